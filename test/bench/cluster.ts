@@ -1,8 +1,10 @@
 // Three members on this machine: load on all of them at once, and how long a cluster is without its leader.
+import { must } from "../../node/lib/assert.ts";
 import { TestClient } from "../conformance/client.ts";
 import type { Message } from "../conformance/messages.ts";
 import { Cluster } from "../tools/cluster.ts";
-import type { Member, MemberKind } from "../tools/member.ts";
+import type { Member } from "../tools/member.ts";
+import type { Contender } from "./contenders.ts";
 import {
   benchmark,
   type GrpcCall,
@@ -14,6 +16,7 @@ import {
   warmUpDivisor,
 } from "./load.ts";
 import { usageOf } from "./process.ts";
+import type { Figure } from "./table.ts";
 
 const memberCount = 3;
 const valueBytes = 256;
@@ -21,12 +24,6 @@ const value = "v".repeat(valueBytes);
 const leaderTimeoutMs = 60_000;
 const pollMs = 20;
 const probeIntervalMs = 5;
-
-export interface ClusterFigure {
-  readonly workload: string;
-  readonly measure: string;
-  readonly value: number;
-}
 
 interface ClusterWorkload {
   readonly name: string;
@@ -88,13 +85,13 @@ const workloads: readonly ClusterWorkload[] = [
 
 /** One round on a new cluster of one kind. */
 export async function measureCluster(
-  kind: MemberKind,
+  { kind, program }: Contender,
   callsDivisor: number,
-): Promise<readonly ClusterFigure[]> {
+): Promise<readonly Figure[]> {
   const kinds = Array.from({ length: memberCount }, () => kind);
-  const cluster = await Cluster.start({ kinds, isVerified: false });
+  const cluster = await Cluster.start({ kinds, program, isVerified: false });
   try {
-    const figures: ClusterFigure[] = [];
+    const figures: Figure[] = [];
     for (const workload of workloads) {
       const members = await rolesOf(cluster);
       const calls = Math.ceil(workload.calls / callsDivisor);
@@ -118,9 +115,13 @@ export async function measureCluster(
 }
 
 /** From SIGKILL of the leader until a write sent after it is acknowledged, once a kill. */
-export async function measureFailover(kind: MemberKind, kills: number): Promise<readonly number[]> {
+export async function measureFailover(
+  { kind, program }: Contender,
+  kills: number,
+): Promise<readonly number[]> {
   const cluster = await Cluster.start({
     kinds: Array.from({ length: memberCount }, () => kind),
+    program,
     isVerified: false,
   });
   try {
@@ -160,13 +161,26 @@ async function firstWriteAt(survivors: readonly Member[]): Promise<number> {
 /** Once all running members agree on a leader. */
 async function rolesOf(cluster: Cluster): Promise<ClusterMembers> {
   const all = cluster.members.flatMap(({ process }) => process ?? []);
+  const leader = await leaderOf(cluster);
+  return {
+    leader,
+    follower: must(
+      all.find((member) => member !== leader),
+      "the cluster has no follower",
+    ),
+    all,
+  };
+}
+
+/** Waits until the members that run agree on a leader. */
+export async function leaderOf(cluster: Cluster): Promise<Member> {
+  const all = cluster.members.flatMap(({ process }) => process ?? []);
   const end = performance.now() + leaderTimeoutMs;
   while (performance.now() < end) {
     const claims = await Promise.all(all.map(claimOf));
     const leader = all[claims.findIndex((claim) => claim?.isOwn === true)];
     const isAgreed = new Set(claims.map((claim) => claim?.leader)).size === 1;
-    const follower = all.find((member) => member !== leader);
-    if (leader !== undefined && follower !== undefined && isAgreed) return { leader, follower, all };
+    if (leader !== undefined && isAgreed) return leader;
     await sleep(pollMs);
   }
   throw new Error(`no leader that all agree on within ${leaderTimeoutMs} ms`);

@@ -1,7 +1,8 @@
 // Kill -9 under load, and a check that every acknowledged put is there with the revision it was told.
 import { TestClient } from "../conformance/client.ts";
 import type { Message } from "../conformance/messages.ts";
-import { type MemberKind, start } from "../tools/member.ts";
+import { start } from "../tools/member.ts";
+import type { Contender } from "./contenders.ts";
 import { revisionOf } from "./workloads.ts";
 
 export interface CrashResult {
@@ -16,8 +17,8 @@ export interface CrashResult {
 const lanes = 64;
 const pageKeys = 10_000;
 
-export async function killUnderLoad(kind: MemberKind, loadMs: number): Promise<CrashResult> {
-  const first = await start({ kind });
+export async function killUnderLoad({ kind, program }: Contender, loadMs: number): Promise<CrashResult> {
+  const first = await start({ kind, program });
   const acknowledged = new Map<string, number>();
   let isDead = false;
   try {
@@ -37,7 +38,7 @@ export async function killUnderLoad(kind: MemberKind, loadMs: number): Promise<C
     await writing;
     client.close();
 
-    const second = await start({ kind, dataDir: first.dataDir, ports: first.ports });
+    const second = await start({ kind, program, dataDir: first.dataDir, ports: first.ports });
     const reader = new TestClient(second.endpoint);
     const stored = await readAll(reader);
     const revision = await revisionOf(reader);

@@ -5,7 +5,8 @@ import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { TestClient } from "../conformance/client.ts";
 import type { Message } from "../conformance/messages.ts";
-import { type Member, type MemberKind, start } from "../tools/member.ts";
+import { type Member, start } from "../tools/member.ts";
+import type { Contender } from "./contenders.ts";
 import { type PutFigures, Puts } from "./puts.ts";
 import { load, revisionOf } from "./workloads.ts";
 
@@ -27,11 +28,11 @@ export interface Defragmented extends PutFigures {
 
 /** Figures by what was defragmented. Throws where a hash changed. */
 export async function measureDefragmentation(
-  kind: MemberKind,
+  { kind, program }: Contender,
   storeBytes: number,
 ): Promise<Readonly<{ compactMs: number; full: Defragmented; trimmed: Defragmented }>> {
   const keys = Math.ceil(storeBytes / (valueBytes + 100));
-  const member = await start({ kind, flags });
+  const member = await start({ kind, program, flags });
   const client = new TestClient(member.endpoint, patienceMs);
   try {
     await load(client, prefix, keys, "x".repeat(valueBytes));

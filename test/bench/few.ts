@@ -2,18 +2,26 @@
 // flight and values of 256 bytes to 16 kB. Both members run; each row is measured on one and then on the other.
 //
 //   npm run bench:few -- [--rounds N] [--calls N] [--work put,create,update,get,list] [--values 256,2048,16384]
-//                        [--in-flight 1,4,16,64] [--members etcd,etcdlike]
+//                        [--in-flight 1,4,16,64] [--members etcd,etcdlike] [--size 3] [--round-trip MS]
 //
 // The rows tell processor time a call, since other work on the machine changes it least, by threads for ours. `--members`
-// also takes the folder of another checkout, to compare two versions.
+// takes the names of contenders.ts. With `--size` each is a cluster whose leader is called: the processor time is that of all
+// members, the memory that of the leader. `--round-trip` (root) is the distance between the client and a single member, or
+// between the members of a cluster, which the client is half as far from.
 import { parseArgs } from "node:util";
 import { must } from "../../node/lib/assert.ts";
+import { endProcess } from "../../node/lib/end-process.ts";
 import { TestClient } from "../conformance/client.ts";
 import { encode, type InputMessage } from "../conformance/messages.ts";
-import { type Member, start } from "../tools/member.ts";
+import { Cluster, type Host } from "../tools/cluster.ts";
+import type { Member } from "../tools/member.ts";
+import { isOutside, Network, runInside } from "../tools/network.ts";
+import { toolPath } from "../tools/toolchain.ts";
 import { CallClient } from "./calls.ts";
+import { leaderOf } from "./cluster.ts";
+import { contendersOf } from "./contenders.ts";
 import { quantile, warmUpDivisor } from "./load.ts";
-import { mappedMemoryOf, type ThreadTimes, threadTimesOf } from "./process.ts";
+import { memoryOf, type ThreadTimes, threadTimesOf } from "./process.ts";
 import { median } from "./table.ts";
 
 const { values: args } = parseArgs({
@@ -24,16 +32,20 @@ const { values: args } = parseArgs({
     values: { type: "string", default: "256,2048,16384" },
     "in-flight": { type: "string", default: "1,4,16,64" },
     members: { type: "string", default: "etcd,etcdlike" },
+    size: { type: "string", default: "1" },
+    "round-trip": { type: "string", default: "0" },
   },
 });
 
+const memberCount = Number(args.size);
+const roundTripMs = Number(args["round-trip"]);
+/** Over a network a row makes no more calls than have their round trips in this time. */
+const rowMs = 2_000;
 const pageKeys = 500;
 const placeholder = "00000000";
 const warmUpCalls = 20_000;
 const warmUpInFlight = 64;
 const warmUpValueBytes = 1_024;
-/** The machine may be busy with other work. */
-const readyTimeoutMs = 180_000;
 const quota = ["--quota-backend-bytes", String(8 * 1024 ** 3)];
 
 interface Work {
@@ -104,6 +116,8 @@ const works: Readonly<Record<string, Work>> = {
 interface Row {
   readonly cpuUs: number;
   readonly threadsUs: ReadonlyMap<string, number>;
+  readonly callsPerSecond: number;
+  readonly residentMib: number;
   readonly p50Ms: number;
   readonly p99Ms: number;
 }
@@ -147,28 +161,41 @@ async function warmUp(member: Member): Promise<void> {
 
 let rowNumber = 0;
 
-async function measure(member: Member, work: Work, valueBytes: number, inFlight: number): Promise<Row> {
+async function measure(cluster: Cluster, work: Work, valueBytes: number, inFlight: number): Promise<Row> {
+  const member = await leaderOf(cluster);
   const prefix = `/registry/configmaps/bench-${rowNumber++}/`;
   await fill(member, prefix, valueBytes, work.keys);
   const client = await CallClient.open(member.endpoint, work.path);
   try {
     const request = requestsOf(work, prefix, valueBytes);
-    const calls = Math.max(inFlight, Math.ceil(Number(args.calls) / work.weight));
+    const wanted = Math.min(Number(args.calls) / work.weight, (inFlight * rowMs) / roundTripMs);
+    const calls = Math.max(inFlight, Math.ceil(wanted));
     const firstCalls = Math.ceil(calls / warmUpDivisor);
     await client.run(firstCalls, inFlight, request);
-    const before = await threadTimesOf(member.pid);
+    const before = await threadTimesOfAll(cluster);
+    const startedMs = performance.now();
     const durationsMs = await client.run(calls, inFlight, (call) => request(firstCalls + call));
-    const threadsUs = spent(before, await threadTimesOf(member.pid), calls);
+    const callsPerSecond = (calls * 1_000) / (performance.now() - startedMs);
+    const threadsUs = spent(before, await threadTimesOfAll(cluster), calls);
     const sorted = [...durationsMs].sort((a, b) => a - b);
     return {
       cpuUs: [...threadsUs.values()].reduce((sum, us) => sum + us, 0),
       threadsUs,
+      callsPerSecond,
+      residentMib: (await memoryOf(member)).residentMib,
       p50Ms: quantile(sorted, 0.5),
       p99Ms: quantile(sorted, 0.99),
     };
   } finally {
     client.close();
   }
+}
+
+async function threadTimesOfAll({ members }: Cluster): Promise<ThreadTimes> {
+  const times = await Promise.all(
+    members.map(({ process }) => threadTimesOf(must(process, "the member runs").pid)),
+  );
+  return new Map(times.flatMap((one) => [...one]));
 }
 
 /** Microseconds a call, by names of threads. */
@@ -188,54 +215,69 @@ function middle(rows: readonly Row[], of: (row: Row) => number): number {
 function describe(rows: readonly Row[], showsThreads: boolean): string {
   const us = middle(rows, (row) => row.cpuUs).toFixed(0);
   const latency = `${middle(rows, (row) => row.p50Ms).toFixed(2)}/${middle(rows, (row) => row.p99Ms).toFixed(2)}`;
-  if (!showsThreads) return `${us.padStart(6)} us ${latency.padStart(12)} ms`;
+  const rate = middle(rows, (row) => row.callsPerSecond).toFixed(0);
+  const memory = middle(rows, (row) => row.residentMib).toFixed(0);
+  const figures = `${us.padStart(6)} us ${rate.padStart(6)}/s ${latency.padStart(12)} ms ${memory.padStart(4)} MiB`;
+  if (!showsThreads) return figures;
   const names = [...new Set(rows.flatMap((row) => [...row.threadsUs.keys()]))];
   const threads = names
     .map((name) => ({ name, us: middle(rows, (row) => row.threadsUs.get(name) ?? 0) }))
     .filter((one) => one.us >= 1)
     .map((one) => `${one.name} ${one.us.toFixed(0)}`);
-  return `${us.padStart(6)} us ${latency.padStart(12)} ms (${threads.join(", ")})`;
+  return `${figures} (${threads.join(", ")})`;
 }
 
-const names = args.members.split(",");
-const members: Member[] = [];
-for (const name of names) {
-  const checkout = name.includes("/") ? { checkout: name } : {};
-  const kind = name === "etcd" ? "etcd" : "etcdlike";
-  const member = await start({ kind, flags: quota, readyTimeoutMs, ...checkout });
-  await warmUp(member);
-  members.push(member);
+/** Returns the hosts of the members of every contender; none where they run on loopback. */
+async function layNetwork(): Promise<readonly Host[]> {
+  if (roundTripMs === 0) return [];
+  if (isOutside) {
+    await toolPath("etcd");
+    await runInside({ namespaces: ["net"] });
+  }
+  const network = new Network();
+  // Packets between two members pass the wires of both.
+  const wire = { roundTripMs: memberCount === 1 ? roundTripMs : roundTripMs / 2 };
+  const hosts: Host[] = [];
+  while (hosts.length < memberCount) hosts.push(await network.addLink(wire));
+  return hosts;
+}
+
+const hosts = await layNetwork();
+const contenders = contendersOf(args.members);
+const clusters: Cluster[] = [];
+for (const { kind, program } of contenders) {
+  const kinds = Array.from({ length: memberCount }, () => kind);
+  const cluster = await Cluster.start({ kinds, program, hosts, flags: quota, isVerified: false });
+  await warmUp(await leaderOf(cluster));
+  clusters.push(cluster);
 }
 
 console.log(
-  `processor time a call, p50/p99 of the latency, of ${names.join(" and ")}; ${args.rounds} rounds`,
+  `ratios of processor time and rate; processor time a call, calls a second, p50/p99 of the latency and resident memory of ${args.members}; ${args.rounds} rounds`,
 );
 for (const [workName, work] of chosenWorks())
   for (const valueBytes of args.values.split(",").map(Number))
     for (const inFlight of args["in-flight"].split(",").map(Number)) {
-      const rows: Row[][] = members.map(() => []);
+      const rows: Row[][] = clusters.map(() => []);
       for (let round = 0; round < Number(args.rounds); round++)
-        for (const [i, member] of members.entries())
-          rows[i]?.push(await measure(member, work, valueBytes, inFlight));
-      const medians = rows.map((one) => middle(one, (row) => row.cpuUs));
-      const ratio = (medians.at(-1) ?? Number.NaN) / (medians[0] ?? Number.NaN);
-      const cells = rows.map((one, i) => describe(one, names[i] !== "etcd"));
+        for (const [i, cluster] of clusters.entries())
+          rows[i]?.push(await measure(cluster, work, valueBytes, inFlight));
+      const ratio = (of: (row: Row) => number) =>
+        (middle(rows.at(-1) ?? [], of) / middle(rows[0] ?? [], of)).toFixed(2);
+      const cells = rows.map((one, i) => describe(one, contenders[i]?.kind !== "etcd"));
       const title = `${workName} ${valueBytes} B x ${inFlight}`.padEnd(22);
-      console.log(`${title}${ratio.toFixed(2)}  ${cells.join(" | ")}`);
+      console.log(
+        `${title}${ratio((row) => row.cpuUs)} ${ratio((row) => row.callsPerSecond)}  ${cells.join(" | ")}`,
+      );
     }
 
-for (const [i, member] of members.entries()) {
-  const { residentMib, privateMib } = await mappedMemoryOf(member.pid);
-  console.log(
-    `${names[i]}: ${residentMib.toFixed(0)} MiB resident, ${privateMib.toFixed(0)} MiB of it private`,
-  );
-}
-
 // One more call after all rows shows that the members still serve.
-for (const member of members) {
-  const client = new TestClient(member.endpoint);
+for (const cluster of clusters) {
+  const leader = await leaderOf(cluster);
+  const client = new TestClient(leader.endpoint);
   const outcome = await client.call("Put", { key: "end", value: "" });
   client.close();
-  await member.stop();
-  if (!outcome.ok) throw new Error(`${member.kind} refuses a put at the end: ${outcome.text}`);
+  await cluster.stop();
+  if (!outcome.ok) throw new Error(`${leader.kind} refuses a put at the end: ${outcome.text}`);
 }
+endProcess(0);

@@ -1,6 +1,7 @@
 // A store of a million keys: how long a start takes, and how much memory the member holds.
 import { TestClient } from "../conformance/client.ts";
-import { type Member, type MemberKind, start } from "../tools/member.ts";
+import { type Member, start } from "../tools/member.ts";
+import type { Contender } from "./contenders.ts";
 import { memoryOf } from "./process.ts";
 import { load } from "./workloads.ts";
 
@@ -16,15 +17,20 @@ export interface LargeResult {
 const valueBytes = 256;
 
 /** Loads `keys` once, then restarts `rounds` times each after SIGTERM and after kill -9. */
-export async function measureLarge(kind: MemberKind, keys: number, rounds: number): Promise<LargeResult> {
-  const first = await start({ kind });
+export async function measureLarge(
+  { kind, program }: Contender,
+  keys: number,
+  rounds: number,
+): Promise<LargeResult> {
+  const first = await start({ kind, program });
   try {
     const client = new TestClient(first.endpoint);
     await load(client, "large/", keys, "x".repeat(valueBytes));
     client.close();
     const { residentMib: loadedMib } = await memoryOf(first);
     await first.kill();
-    const again = () => start({ kind, dataDir: first.dataDir, ports: first.ports, readyTimeoutMs: 300_000 });
+    const again = () =>
+      start({ kind, program, dataDir: first.dataDir, ports: first.ports, readyTimeoutMs: 300_000 });
     const [startMs, startAfterKillMs, memory]: [number[], number[], number[]] = [[], [], []];
     await (await again()).stop();
     for (let round = 0; round < rounds; round++) {

@@ -2,7 +2,8 @@
 import { writeFile } from "node:fs/promises";
 import { setTimeout as delay } from "node:timers/promises";
 import { TestClient } from "../conformance/client.ts";
-import { type MemberKind, start } from "../tools/member.ts";
+import { start } from "../tools/member.ts";
+import type { Contender } from "./contenders.ts";
 import { h2loadLatencies } from "./load.ts";
 import { memoryOf } from "./process.ts";
 import { type PutFigures, Puts } from "./puts.ts";
@@ -21,8 +22,11 @@ export interface LongRange extends PutFigures {
   readonly quietPutP99Ms: number;
 }
 
-export async function measureLongRange(kind: MemberKind, answerBytes: number): Promise<LongRange> {
-  const member = await start({ kind });
+export async function measureLongRange(
+  { kind, program }: Contender,
+  answerBytes: number,
+): Promise<LongRange> {
+  const member = await start({ kind, program });
   try {
     const client = new TestClient(member.endpoint);
     await load(client, prefix, answerBytes / valueBytes, "x".repeat(valueBytes));

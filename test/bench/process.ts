@@ -36,6 +36,8 @@ export async function cpuSecondsOf(pid: string): Promise<readonly [own: number, 
 
 export interface Memory {
   readonly residentMib: number;
+  /** Heaps, buffers and stacks. The rest is pages of files, which the kernel may take back. */
+  readonly anonymousMib: number;
   /** The most that was resident so far. */
   readonly peakMib: number;
 }
@@ -44,7 +46,7 @@ export async function memoryOf(member: Member): Promise<Memory> {
   const status = await readFile(`/proc/${member.pid}/status`, "utf8");
   const mib = (field: string): number =>
     Number(new RegExp(`${field}:\\s+(\\d+) kB`).exec(status)?.[1] ?? Number.NaN) / 1024;
-  return { residentMib: mib("VmRSS"), peakMib: mib("VmHWM") };
+  return { residentMib: mib("VmRSS"), anonymousMib: mib("RssAnon"), peakMib: mib("VmHWM") };
 }
 
 /** Seconds on a processor, by the thread's id. */
@@ -62,14 +64,4 @@ export async function threadTimesOf(pid: number): Promise<ThreadTimes> {
     times.set(id, { name: name?.trim() ?? "", seconds: nanoseconds / 1e9 });
   }
   return times;
-}
-
-/** Memory that is mapped from files counts as private where no other process, and no other mapping, has it. */
-export async function mappedMemoryOf(
-  pid: number,
-): Promise<{ readonly residentMib: number; readonly privateMib: number }> {
-  const text = await readFile(`/proc/${pid}/smaps_rollup`, "utf8");
-  const mib = (field: string): number =>
-    Number(new RegExp(`^${field}:\\s+(\\d+) kB`, "m").exec(text)?.[1] ?? Number.NaN) / 1024;
-  return { residentMib: mib("Rss"), privateMib: mib("Private_Clean") + mib("Private_Dirty") };
 }

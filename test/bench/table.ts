@@ -1,36 +1,41 @@
 // Collects figures by workload, measure and member, and prints medians, spread and the ratio.
-import type { MemberKind } from "../tools/member.ts";
+
+export interface Figure {
+  readonly workload: string;
+  readonly measure: string;
+  readonly value: number;
+}
 
 export class Table {
-  readonly #kinds: readonly MemberKind[];
-  readonly #values = new Map<string, Map<string, Map<MemberKind, number[]>>>();
+  readonly #names: readonly string[];
+  readonly #values = new Map<string, Map<string, Map<string, number[]>>>();
 
-  constructor(kinds: readonly MemberKind[]) {
-    this.#kinds = kinds;
+  constructor(names: readonly string[]) {
+    this.#names = names;
   }
 
-  add(workload: string, measure: string, kind: MemberKind, value: number): void {
-    const measures = entry(this.#values, workload, () => new Map<string, Map<MemberKind, number[]>>());
-    const byKind = entry(measures, measure, () => new Map<MemberKind, number[]>());
-    entry(byKind, kind, () => []).push(value);
+  add(workload: string, measure: string, name: string, value: number): void {
+    const measures = entry(this.#values, workload, () => new Map<string, Map<string, number[]>>());
+    const byName = entry(measures, measure, () => new Map<string, number[]>());
+    entry(byName, name, () => []).push(value);
   }
 
   print(): void {
     for (const [workload, measures] of this.#values) {
       console.log(`\n${workload}`);
-      for (const [measure, byKind] of measures) {
-        const cells = this.#kinds.map((kind) => `${kind} ${summary(byKind.get(kind) ?? [])}`.padEnd(38));
-        console.log(`  ${measure.padEnd(24)} ${cells.join("")} ${this.#ratio(byKind)}`);
+      for (const [measure, byName] of measures) {
+        const cells = this.#names.map((name) => `${name} ${summary(byName.get(name) ?? [])}`.padEnd(38));
+        console.log(`  ${measure.padEnd(24)} ${cells.join("")} ${this.#ratio(byName)}`);
       }
     }
     console.log("");
   }
 
-  /** The last kind's median over the first's. */
-  #ratio(byKind: ReadonlyMap<MemberKind, readonly number[]>): string {
-    const [first, last] = [this.#kinds[0], this.#kinds.at(-1)];
+  /** The last member's median over the first's. */
+  #ratio(byName: ReadonlyMap<string, readonly number[]>): string {
+    const [first, last] = [this.#names[0], this.#names.at(-1)];
     if (first === undefined || last === undefined || first === last) return "";
-    const ratio = median(byKind.get(last) ?? []) / median(byKind.get(first) ?? []);
+    const ratio = median(byName.get(last) ?? []) / median(byName.get(first) ?? []);
     return Number.isFinite(ratio) ? `ratio ${ratio.toFixed(2)}` : "";
   }
 }

@@ -11,6 +11,8 @@ import { freePorts } from "./ports.ts";
 export interface ClusterOptions {
   /** One a member. */
   readonly kinds: readonly MemberKind[];
+  /** As in MemberOptions. */
+  readonly program?: string | undefined;
   readonly flags?: readonly string[];
   /** Real members check themselves at every step, unless they are measured. */
   readonly isVerified?: boolean;
@@ -111,6 +113,7 @@ export class Cluster {
     const initialCluster = state === "new" ? this.#initialCluster : this.#initialClusterText();
     const process = await start({
       kind: member.kind,
+      program: this.#options.program,
       ports: member.ports,
       dataDir: member.dataDir,
       readyTimeoutMs,

@@ -29,8 +29,8 @@ export interface MemberOptions {
   readonly host?: string;
   /** A command that becomes the member's process, such as one that enters a network namespace. */
   readonly prefix?: readonly string[];
-  /** The checkout whose member runs; this one otherwise. */
-  readonly checkout?: string;
+  /** The `bin.mjs` of another checkout or of a build; that of this checkout otherwise. */
+  readonly program?: string | undefined;
   /** Called with its process id at once, long before it is ready. */
   readonly onSpawned?: (pid: number) => void;
 }
@@ -57,7 +57,7 @@ export interface Member {
   kill(): Promise<void>;
 }
 
-const thisCheckout = join(import.meta.dirname, "..", "..");
+const checkout = join(import.meta.dirname, "..", "..");
 const readyTextDefault = "ready to serve client requests";
 const stopTimeoutMs = 20_000;
 const logTailBytes = 4_000;
@@ -134,10 +134,10 @@ export async function start(options: MemberOptions): Promise<Member> {
 async function commandOf({
   kind,
   tool,
-  checkout = thisCheckout,
+  program = join(checkout, "node", "bin.mjs"),
 }: MemberOptions): Promise<readonly [string, ...string[]]> {
   if (kind === "etcd") return [await toolPath(tool ?? "etcd")];
-  return [join(checkout, "node_modules", ".bin", "node"), join(checkout, "node", "bin.mjs")];
+  return [join(checkout, "node_modules", ".bin", "node"), program];
 }
 
 /** Copies the process's output to its log file and resolves at the line that says it serves. */

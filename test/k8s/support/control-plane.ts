@@ -21,6 +21,7 @@ export interface ControlPlane {
   readonly ca: string;
   /** Of a user in system:masters. */
   readonly adminKubeconfig: string;
+  readonly adminToken: string;
   /** Writes a kubeconfig for another server address (a proxy's) or token; returns its path. */
   kubeconfig(name: string, options?: { readonly server?: string; readonly token?: string }): Promise<string>;
   /** What a user asked for, as "VERB GROUP/RESOURCE", and the answers' codes; with `withAudit` only. */
@@ -46,7 +47,7 @@ export interface GivenStorage {
   /** What kube-apiserver is told about it. */
   readonly flags: readonly string[];
   /** Knows the names of its members: the content of kube-apiserver's resolv.conf. */
-  readonly resolverConfig: string;
+  readonly resolverConfig?: string;
 }
 
 export interface ControlPlaneOptions {
@@ -160,6 +161,7 @@ export async function startControlPlane(options: ControlPlaneOptions = {}): Prom
       port,
       ca: await readFile(join(folder, "certs", "apiserver.crt"), "utf8"),
       adminKubeconfig,
+      adminToken: tokens.admin,
       kubeconfig,
       auditOf: (user) => auditedRequests(auditLog, user),
       async killApiServer() {
@@ -182,7 +184,7 @@ async function apiServerCommand(
   storage: GivenStorage | undefined,
 ): Promise<readonly [string, ...string[]]> {
   const path = await toolPath("kube-apiserver");
-  if (storage === undefined) return [path];
+  if (storage?.resolverConfig === undefined) return [path];
   const file = join(folder, "resolv.conf");
   await writeFile(file, storage.resolverConfig);
   const script = 'mount --bind "$0" /etc/resolv.conf && exec "$@"';

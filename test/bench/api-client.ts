@@ -1,0 +1,76 @@
+// A client of kube-apiserver that costs little beside it: one HTTP/2 connection, and answers that stay bytes.
+import { once } from "node:events";
+import { type ClientHttp2Session, type ClientHttp2Stream, connect } from "node:http2";
+import type { ControlPlane } from "../k8s/support/control-plane.ts";
+
+const windowBytes = 16 * 1024 * 1024;
+const newline = 10;
+
+export interface CountedWatch {
+  readonly eventCount: number;
+}
+
+export class ApiClient {
+  readonly #session: ClientHttp2Session;
+  readonly #token: string;
+
+  constructor({ server, ca, adminToken }: ControlPlane) {
+    this.#session = connect(server, { ca, settings: { initialWindowSize: windowBytes } }, (session) =>
+      session.setLocalWindowSize(windowBytes),
+    );
+    this.#token = adminToken;
+  }
+
+  /** Resolves with the JSON text of the answer. Rejects unless its status is 200 or 201. */
+  async call(method: "GET" | "POST" | "PUT", path: string, body?: object): Promise<Buffer> {
+    const stream = await this.#open(method, path, body);
+    return Buffer.concat(await stream.toArray());
+  }
+
+  /** Counts the events of a collection, until the client is closed. The objects that exist are its first events. */
+  async watch(path: string): Promise<CountedWatch> {
+    const stream = await this.#open("GET", `${path}?watch=true`);
+    const watch = { eventCount: 0 };
+    stream.on("data", (chunk: Buffer) => {
+      for (let at = chunk.indexOf(newline); at >= 0; at = chunk.indexOf(newline, at + 1)) watch.eventCount++;
+    });
+    return watch;
+  }
+
+  /** Returns the paths of all collections that can be watched. */
+  async watchablePaths(): Promise<readonly string[]> {
+    const { groups } = JSON.parse(String(await this.call("GET", "/apis"))) as {
+      groups: { preferredVersion: { groupVersion: string } }[];
+    };
+    const paths: string[] = [];
+    for (const root of [
+      "/api/v1",
+      ...groups.map((group) => `/apis/${group.preferredVersion.groupVersion}`),
+    ]) {
+      const { resources } = JSON.parse(String(await this.call("GET", root))) as {
+        resources: { name: string; verbs: string[] }[];
+      };
+      for (const { name, verbs } of resources) if (verbs.includes("watch")) paths.push(`${root}/${name}`);
+    }
+    return paths;
+  }
+
+  close(): void {
+    this.#session.destroy();
+  }
+
+  async #open(method: string, path: string, body?: object): Promise<ClientHttp2Stream> {
+    const stream = this.#session.request({
+      ":method": method,
+      ":path": path,
+      authorization: `Bearer ${this.#token}`,
+      "content-type": "application/json",
+    });
+    if (body !== undefined) stream.end(JSON.stringify(body));
+    const [{ ":status": status }] = await once(stream, "response");
+    if (status === 200 || status === 201) return stream;
+    throw new Error(
+      `${method} ${path} was answered with ${status}: ${Buffer.concat(await stream.toArray())}`,
+    );
+  }
+}

@@ -1,0 +1,176 @@
+// One member behind a real kube-apiserver, while a client watches every kind of object. The API server takes most of the
+// processors, so the member's processor time and memory say more than the rate.
+import { setTimeout as delay } from "node:timers/promises";
+import { must } from "../../node/lib/assert.ts";
+import { eventually } from "../../node/lib/testing/eventually.ts";
+import { startControlPlane } from "../k8s/support/control-plane.ts";
+import { type Member, start } from "../tools/member.ts";
+import { ApiClient } from "./api-client.ts";
+import type { Contender } from "./contenders.ts";
+import { quantile } from "./load.ts";
+import { cpuSecondsOf, memoryOf } from "./process.ts";
+import type { Figure } from "./table.ts";
+
+const inFlight = 40;
+const objectCount = 8_000;
+const listCount = 10;
+const pageObjects = 500;
+const nodeCount = 5_000;
+/** A kubelet renews its Lease this often. */
+const renewalMs = 10_000;
+const text = "x".repeat(3_000);
+const configMaps = "/api/v1/namespaces/default/configmaps";
+const leases = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases";
+/** With its cache the API server would answer lists without the member. Other kinds keep theirs. */
+const uncached = "--watch-cache-sizes=configmaps#0";
+
+/** One round on a new member. Rejects when a request fails, or when a list or a watch lacks an object. */
+export async function measureBehindApiServer(
+  contender: Contender,
+  callsDivisor: number,
+): Promise<readonly Figure[]> {
+  const member = await start(contender);
+  try {
+    const plane = await startControlPlane({
+      storage: { flags: [`--etcd-servers=${member.clientUrl}`, uncached] },
+    });
+    const [client, watcher] = [new ApiClient(plane), new ApiClient(plane)];
+    try {
+      for (const path of await watcher.watchablePaths()) await watcher.watch(path);
+      return [
+        ...(await measureConfigMaps(member, client, objectCount / callsDivisor)),
+        ...(await measureLeases(member, client, nodeCount / callsDivisor)),
+      ];
+    } finally {
+      client.close();
+      watcher.close();
+      await plane.stop();
+    }
+  } finally {
+    await member.stop();
+  }
+}
+
+async function measureConfigMaps(member: Member, client: ApiClient, count: number): Promise<Figure[]> {
+  const watch = await client.watch(configMaps);
+  const objects = new Collection(client, configMaps);
+  const load = { count, inFlight };
+  const figures = [
+    ...(await measure(member, "create ConfigMaps of 3 kB, from the start", load, (i) =>
+      objects.write(i, { data: { text } }),
+    )),
+    ...(await measure(member, "update them", load, (i) => objects.write(i, { data: { text, more: "y" } }))),
+    ...(await measure(member, "create as many more", load, (i) =>
+      objects.write(count + i, { data: { text } }),
+    )),
+  ];
+  await eventually(() => watch.eventCount === 3 * count);
+  const lists = { count: listCount, inFlight: 1 };
+  return [
+    ...figures,
+    ...(await measure(member, `list a quarter as many in pages of ${pageObjects}`, lists, () =>
+      objects.list(count / 4),
+    )),
+  ];
+}
+
+async function measureLeases(member: Member, client: ApiClient, count: number): Promise<Figure[]> {
+  const objects = new Collection(client, leases);
+  const renew = (i: number) => {
+    const renewTime = new Date().toISOString().replace("Z", "000Z");
+    return objects.write(i, { spec: { holderIdentity: `node-${i}`, leaseDurationSeconds: 40, renewTime } });
+  };
+  await run({ count, inFlight }, renew);
+  return measure(
+    member,
+    `renew the Leases of ${count} nodes within 10 s`,
+    { count, inFlight, intervalMs: renewalMs / count },
+    renew,
+  );
+}
+
+/** Numbered objects of one kind. */
+class Collection {
+  readonly #client: ApiClient;
+  readonly #path: string;
+  readonly #versions = new Map<number, string>();
+
+  constructor(client: ApiClient, path: string) {
+    this.#client = client;
+    this.#path = path;
+  }
+
+  /** Creates the object, or updates the version that was written last. */
+  async write(i: number, fields: object): Promise<void> {
+    const metadata = { name: `object-${i}`, resourceVersion: this.#versions.get(i) };
+    const answer = await (metadata.resourceVersion === undefined
+      ? this.#client.call("POST", this.#path, { metadata, ...fields })
+      : this.#client.call("PUT", `${this.#path}/${metadata.name}`, { metadata, ...fields }));
+    this.#versions.set(i, metadataField(answer, "resourceVersion"));
+  }
+
+  /** Reads the first `count` objects. There must be more. */
+  async list(count: number): Promise<void> {
+    let token = "";
+    for (let left = count; left > 0; left -= pageObjects) {
+      const query = `limit=${Math.min(left, pageObjects)}&continue=${token}`;
+      token = metadataField(await this.#client.call("GET", `${this.#path}?${query}`), "continue");
+    }
+  }
+}
+
+/** Metadata stand at the beginning of an answer. Parsing all of it would take processor time from what is measured. */
+function metadataField(answer: Buffer, name: string): string {
+  const found = new RegExp(`"${name}":"([^"]+)"`).exec(answer.toString("latin1", 0, 1_000));
+  return must(found?.[1], "the answer lacks a field of its metadata", { name });
+}
+
+interface Load {
+  readonly count: number;
+  readonly inFlight: number;
+  /** The time from one call to the next; without it each follows an answer at once. */
+  readonly intervalMs?: number;
+}
+
+/** Returns the milliseconds that each call took, in ascending order. */
+async function run(
+  { count, inFlight, intervalMs = 0 }: Load,
+  call: (i: number) => Promise<void>,
+): Promise<number[]> {
+  const durationsMs: number[] = [];
+  const firstMs = performance.now();
+  let next = 0;
+  const lane = async () => {
+    for (let i = next++; i < count; i = next++) {
+      const earlyMs = firstMs + i * intervalMs - performance.now();
+      if (earlyMs > 0) await delay(earlyMs);
+      const startedMs = performance.now();
+      await call(i);
+      durationsMs.push(performance.now() - startedMs);
+    }
+  };
+  await Promise.all(Array.from({ length: inFlight }, lane));
+  return durationsMs.sort((a, b) => a - b);
+}
+
+async function measure(
+  member: Member,
+  what: string,
+  load: Load,
+  call: (i: number) => Promise<void>,
+): Promise<Figure[]> {
+  const [cpuBefore] = await cpuSecondsOf(String(member.pid));
+  const startedMs = performance.now();
+  const durationsMs = await run(load, call);
+  const seconds = (performance.now() - startedMs) / 1_000;
+  const [cpuAfter] = await cpuSecondsOf(String(member.pid));
+  const { residentMib, anonymousMib } = await memoryOf(member);
+  return Object.entries({
+    "calls/s": load.count / seconds,
+    "p50 ms": quantile(durationsMs, 0.5),
+    "p99 ms": quantile(durationsMs, 0.99),
+    "CPU us/call": ((cpuAfter - cpuBefore) * 1e6) / load.count,
+    "resident MiB": residentMib,
+    "private MiB": anonymousMib,
+  }).map(([measure, value]) => ({ workload: `kube-apiserver: ${what}`, measure, value }));
+}

@@ -1,0 +1,31 @@
+// The programs that a benchmark compares, by the names on its command line.
+import { execFileSync } from "node:child_process";
+import { existsSync } from "node:fs";
+import { join, resolve } from "node:path";
+import type { MemberKind } from "../tools/member.ts";
+
+export interface Contender {
+  /** As on the command line. */
+  readonly name: string;
+  readonly kind: MemberKind;
+  /** As in MemberOptions. */
+  readonly program?: string;
+}
+
+const checkout = join(import.meta.dirname, "..", "..");
+
+/**
+ * Reads names with commas between them: `etcd`; `etcdlike`, the sources of this checkout; `built`, the bundle that the
+ * package and the images hold, which is made now; or the folder of another checkout. Throws for any other name.
+ */
+export function contendersOf(names: string): readonly Contender[] {
+  return names.split(",").map((name) => {
+    if (name === "etcd" || name === "etcdlike") return { name, kind: name };
+    if (name === "built") execFileSync(process.execPath, [join(checkout, "node", "build.mjs")]);
+    const program = resolve(name === "built" ? join(checkout, "dist") : name, "node", "bin.mjs");
+    if (!existsSync(program)) {
+      throw new Error(`"${name}" is not etcd, etcdlike, built or the folder of a checkout`);
+    }
+    return { name, kind: "etcdlike", program };
+  });
+}
