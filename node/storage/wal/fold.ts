@@ -105,8 +105,6 @@ export class LogFold {
     for (let i = first; i < this.#terms.length; i++) {
       const position = must(this.#segments[i], "an entry has no segment");
       if (position !== loaded) {
-        // The one before is freed first.
-        segment = emptyBytes;
         segment = load(position);
         loaded = position;
       }

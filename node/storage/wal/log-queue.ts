@@ -1,7 +1,8 @@
 // The queue between the main thread and the log worker: commands in a ring of shared memory. One thread adds commands
 // and the other takes them, without locks. A command has a head of 16 bytes (kind, length of the body, one number) and
 // a body that is padded to eight bytes. It never wraps around the end of the ring. Positions count units of 8 bytes,
-// modulo 2^32.
+// modulo 2^32. Whenever the queue is empty, the next command goes to the beginning of the ring, so that the ring takes only
+// as much memory as has ever waited at a time.
 //
 // Only the thread that has the turn writes to the log. The worker has it from when it wakes until it sleeps again. While
 // it sleeps with an empty queue, and before it has started, the main thread may take the turn for a moment.
@@ -31,7 +32,9 @@ const headBytes = 16;
 const publishedSlot = 0;
 const consumedSlot = 1;
 const turnSlot = 2;
-const controlBytes = 12;
+/** The position that stands at the beginning of the ring. It changes only while the queue is empty. */
+const originSlot = 3;
+const controlBytes = 16;
 
 /** Who may write to the log. Memory begins with zeros, so nobody has the first turn. */
 const turns = { nobody: 0, worker: 1, main: 2 } as const;
@@ -87,10 +90,11 @@ export class QueueSender {
   /** Makes room for a command and writes its head. Returns the offset for the body, or -1 when the ring is full. */
   put(kind: number, number: number, bodyBytes: number): number {
     const units = commandUnits(bodyBytes);
-    const at = (this.#position >>> 0) % this.#units;
+    const queued = (this.#position - Atomics.load(this.#control, consumedSlot)) | 0;
+    if (queued === 0) Atomics.store(this.#control, originSlot, this.#position);
+    const at = unitOf(this.#position, this.#control, this.#units);
     const filler = at + units > this.#units ? this.#units - at : 0;
-    const free = this.#units - ((this.#position - Atomics.load(this.#control, consumedSlot)) | 0);
-    if (filler + units > free) return -1;
+    if (filler + units > this.#units - queued) return -1;
     if (filler >= headBytes / unitBytes)
       this.#writeHead(at, commandKinds.filler, 0, filler * unitBytes - headBytes);
     const start = filler > 0 ? 0 : at;
@@ -166,7 +170,7 @@ export class QueueReceiver {
     for (;;) {
       this.#published = Atomics.load(this.#control, publishedSlot);
       if (this.#position === this.#published) return false;
-      const at = (this.#position >>> 0) % this.#units;
+      const at = unitOf(this.#position, this.#control, this.#units);
       const left = this.#units - at;
       // The rest of the ring is too short for a head, so the sender has skipped it.
       if (left < headBytes / unitBytes) {
@@ -201,6 +205,11 @@ export class QueueReceiver {
       Atomics.wait(this.#control, turnSlot, turns.main);
     }
   }
+}
+
+/** Returns where in a ring of so many units the command at a position stands. */
+function unitOf(position: number, control: Int32Array, units: number): number {
+  return ((position - (control[originSlot] as number)) >>> 0) % units;
 }
 
 function commandUnits(bodyBytes: number): number {

@@ -3,7 +3,6 @@
 // offset. A torn tail (torn.ts) is only reported; repair.ts removes it.
 
 import { must } from "../../lib/assert.ts";
-import { emptyBytes } from "../../lib/bytes.ts";
 import { FatalError } from "../../lib/fatal.ts";
 import { WireError } from "../../wire/error.ts";
 import type { Entry, HardState } from "../../wire/raft.ts";
@@ -55,18 +54,21 @@ export function walExists(disk: Disk, directory: string): boolean {
 export function readWal(disk: Disk, directory: string): WalReading {
   const segments = listSegments(disk, directory);
   const fold = new LogFold(segments[0]?.firstIndex ?? 0);
-  const { end, lastBytes } = readSegments(disk, directory, segments, fold);
-  // Most members need only entries of the last segment, so that one is not read twice.
+  const loader = new SegmentLoader(disk);
+  const end = readSegments(loader, directory, segments, fold);
   const load = (position: number): Uint8Array => {
-    if (position === segments.length - 1) return lastBytes;
     const segment = must(segments[position], "an entry is in an unknown segment");
-    return readSegment(disk, `${directory}/${segmentName(segment)}`).bytes;
+    return loader.load(`${directory}/${segmentName(segment)}`).bytes;
   };
   return {
     metadata: raftCodecs.WalMetadata.decode(fold.metadata),
     segments,
     ...factsOf(fold),
-    entriesFrom: (index) => fold.entriesFrom(index, load),
+    entriesFrom(index) {
+      const entries = fold.entriesFrom(index, load);
+      loader.free();
+      return entries;
+    },
     end,
   };
 }
@@ -84,7 +86,7 @@ export function surveyWal(disk: Disk, directory: string): WalSurvey {
   const fold = new LogFold(segments[0]?.firstIndex ?? 0);
   let damage: FatalError | undefined;
   try {
-    readSegments(disk, directory, segments, fold);
+    readSegments(new SegmentLoader(disk), directory, segments, fold);
   } catch (error) {
     if (!(error instanceof FatalError)) throw error;
     damage = error;
@@ -97,22 +99,18 @@ function factsOf({ hardState, snapshots, baseIndex, lastIndex, lastTerm }: LogFo
   return { hardState, snapshots, firstIndex: baseIndex + 1, lastIndex, lastTerm };
 }
 
-/**
- * Returns the end of the last segment, and its bytes. Throws FatalError; `fold` then holds everything that was read
- * before.
- */
+/** Returns the end of the last segment. Throws FatalError; `fold` then holds everything that was read before. */
 function readSegments(
-  disk: Disk,
+  loader: SegmentLoader,
   directory: string,
   segments: readonly Segment[],
   fold: LogFold,
-): { readonly end: WalEnd; readonly lastBytes: Uint8Array } {
+): WalEnd {
   const [first] = segments;
   if (first === undefined)
     throw new FatalError("WAL_DAMAGED", `there is no write-ahead log in ${directory}`, { file: directory });
   let crc: number | undefined;
   let end: WalEnd | undefined;
-  let lastBytes = emptyBytes;
   for (const [i, segment] of segments.entries()) {
     const file = `${directory}/${segmentName(segment)}`;
     if (segment.sequence !== first.sequence + i) {
@@ -123,9 +121,7 @@ function readSegments(
         { file },
       );
     }
-    lastBytes = emptyBytes;
-    const { bytes, contentEnd: lastContent } = readSegment(disk, file);
-    lastBytes = bytes;
+    const { bytes, contentEnd: lastContent } = loader.load(file);
     fold.beginSegment();
     if (crc !== undefined && end !== undefined && goesOnFromElsewhere(bytes, crc)) {
       const before = `${directory}/${segmentName(must(segments[i - 1], "there is no segment before this one"))}`;
@@ -146,7 +142,7 @@ function readSegments(
     crc = stop.crc;
     end = { file, offset: stop.offset, syncedOffset: stop.markOffset ?? 0, crc, contentEnd, torn };
   }
-  return { end: must(end, "the log has no segments"), lastBytes };
+  return must(end, "the log has no segments");
 }
 
 /** Blocks of a segment are compared with this. */
@@ -220,9 +216,36 @@ function goesOnFromElsewhere(bytes: Uint8Array, crc: number): boolean {
 }
 
 interface SegmentBytes {
-  readonly bytes: Uint8Array;
+  readonly bytes: Uint8Array<ArrayBuffer>;
   /** From this offset on, there are only zeros. */
   readonly contentEnd: number;
+}
+
+/**
+ * Holds one segment at a time, because two take more memory than a small member has. Most members need only entries of
+ * the last segment, and that one is not read twice.
+ */
+class SegmentLoader {
+  readonly #disk: Disk;
+  #held: (SegmentBytes & { readonly path: string }) | undefined;
+
+  constructor(disk: Disk) {
+    this.#disk = disk;
+  }
+
+  /** The bytes are valid until another segment is loaded, or until `free`. */
+  load(path: string): SegmentBytes {
+    if (this.#held?.path === path) return this.#held;
+    this.free();
+    this.#held = { ...readSegment(this.#disk, path), path };
+    return this.#held;
+  }
+
+  /** Frees the memory at once. The garbage collector would do it some segments later. */
+  free(): void {
+    this.#held?.bytes.buffer.transfer(0);
+    this.#held = undefined;
+  }
 }
 
 /**

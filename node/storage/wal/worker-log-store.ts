@@ -4,7 +4,7 @@
 // first append that is not for this thread.
 //
 // The amount of data that waits for the worker is limited. Commands that do not fit into the ring wait here, in order,
-// and `isFull` then tells the replica to refuse proposals. If the limit `queueBytesMax` is exceeded all the same, the
+// and Raft bounds what is not committed. If the limit `queueBytesMax` is exceeded all the same, the
 // disk accepts no more writes, and the member stops with IO_ERROR instead of using ever more memory.
 
 import { Worker } from "node:worker_threads";
@@ -122,7 +122,7 @@ export class WorkerLogStore implements LogStore {
     return this.#queue.queuedBytes + this.#waitingBytes;
   }
 
-  /** True when the ring is full. The replica must refuse proposals until the worker has caught up. */
+  /** True while commands wait for room in the ring. */
   get isFull(): boolean {
     return this.#waiting.length > 0;
   }
