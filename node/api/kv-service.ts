@@ -96,12 +96,13 @@ export class KvService {
   }
 
   /**
-   * Reads the first key for a health check, whoever asks. Rejects with the error that a client would get.
+   * Reads the first key for a health check, whoever asks. Rejects with the error that a client would get. A linearizable
+   * one also waits for the log, as every such read of etcd does: a member whose disk hangs must not count as healthy.
    */
   async probe({ isSerializable }: { readonly isSerializable: boolean }): Promise<void> {
     const startedMs = this.#api.options.clock.nowMs();
     try {
-      if (!isSerializable) await this.#api.readBarrier();
+      if (!isSerializable) await Promise.all([this.#api.readBarrier(), this.#api.logSynced()]);
       const found = this.#readOne(firstKey);
       if (this.#slowReads.isSlow(startedMs)) {
         const response = rangeResponse(this.#api.header(found.revision), found);

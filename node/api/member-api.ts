@@ -14,6 +14,8 @@ import { Callers } from "./callers.ts";
 import { apiError } from "./errors.ts";
 import type { Tokens } from "./tokens.ts";
 
+const logPollMs = 5;
+
 export interface MemberApiOptions {
   readonly replica: Replica;
   readonly clock: Clock;
@@ -170,5 +172,14 @@ export class MemberApi {
 
   delay(ms: number): Promise<void> {
     return new Promise((resolve) => this.options.clock.after(ms, resolve));
+  }
+
+  /** Resolves when the log has synced what it was given so far. Rejects with an ApiError after the request timeout. */
+  async logSynced(): Promise<void> {
+    const { clock } = this.options;
+    const deadlineMs = clock.nowMs() + this.replica.requestTimeoutMs;
+    for (const isSynced = this.replica.markLog(); !isSynced(); await this.delay(logPollMs)) {
+      if (clock.nowMs() >= deadlineMs) throw apiError("timeout");
+    }
   }
 }

@@ -91,7 +91,7 @@ const memberFlags: readonly FlagSpec[] = [
     "compaction-sleep-interval",
     "duration",
     "0s",
-    "Pause between two slices of a compaction. 0 means 10ms.",
+    "Pause between two slices of a compaction. 0 means as long as the slice took, less while nobody writes, and at most 10ms.",
   ),
   choice(
     "auto-compaction-mode",

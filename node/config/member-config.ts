@@ -64,7 +64,8 @@ export interface MemberConfig {
   readonly quotaBackendBytes: number | undefined;
   readonly backendBatchIntervalMs: number;
   readonly compactionBatchLimit: number;
-  readonly compactionSleepIntervalMs: number;
+  /** Undefined where it is not set. */
+  readonly compactionSleepIntervalMs: number | undefined;
   /** Undefined means that automatic compaction is off. */
   readonly autoCompaction: AutoCompaction | undefined;
 
@@ -248,7 +249,7 @@ export function buildConfig(settings: Settings, { notices, isFile }: ConfigSourc
     quotaBackendBytes: quota < 0 ? undefined : quota === 0 ? quotaBytesDefault : quota,
     backendBatchIntervalMs: positive("backend-batch-interval", 100),
     compactionBatchLimit: positive("compaction-batch-limit", 1000),
-    compactionSleepIntervalMs: positive("compaction-sleep-interval", 10),
+    compactionSleepIntervalMs: positive("compaction-sleep-interval", 0) || undefined,
     autoCompaction: buildAutoCompaction(get("auto-compaction-mode"), get("auto-compaction-retention")),
     maxTxnOps: get("max-txn-ops"),
     maxRequestBytes: checkRequestBytes(get("max-request-bytes"), notices),

@@ -33,6 +33,21 @@ test("a panic ends the process at once, whichever thread reaches the point, and 
   for (const one of started.reverse()) await one.stop();
 });
 
+test("a member whose log hangs is alive, but neither healthy nor ready", async (t) => {
+  const { client: port } = await freePorts();
+  const point = `http://127.0.0.1:${port}/walBeforeSync`;
+  const member = await start({ kind: "etcdlike", env: { GOFAIL_HTTP: `127.0.0.1:${port}` }, readyTimeoutMs });
+  t.after(() => member.kill().then(member.stop));
+  const statuses = () =>
+    Promise.all(
+      ["livez", "health", "readyz"].map(async (path) => (await fetch(`${member.clientUrl}/${path}`)).status),
+    );
+  assert.deepEqual(await statuses(), [200, 200, 200]);
+  await fetch(point, { method: "PUT", body: 'sleep("10m")' });
+  await assert.rejects(call(member, "put", { key: "key" }));
+  assert.deepEqual(await statuses(), [200, 503, 503]);
+});
+
 async function call(
   member: Member,
   method: string,

@@ -13,14 +13,17 @@ import { Background } from "./background.ts";
 const pauseMs = 10;
 const batchRecords = 10;
 
-test("a compaction pauses after what it removes, and no longer than it took after what it only reads", () => {
+/** Returns the pauses of a compaction whose slices take 3 ms, after those that only read and those that remove. */
+function pausesOf(compactionPauseMs: number | undefined, { isWritten }: { readonly isWritten: boolean }) {
   const store = new Store(new Overlay(new MemoryEngine()));
-  for (let i = 0; i < 50; i++) {
+  const write = () => {
     const txn = store.beginWrite();
     txn.put({ key: Uint8Array.of(1), value: new Uint8Array(10), lease: noLease });
     txn.end();
-  }
-  assert.ok(store.compact(store.currentRevision).ok);
+  };
+  for (let i = 0; i < 50; i++) write();
+  const revision = store.currentRevision;
+  assert.ok(store.compact(revision).ok);
 
   const pauses: { readonly ms: number; readonly removed: number }[] = [];
   let due: (() => void) | undefined;
@@ -46,7 +49,7 @@ test("a compaction pauses after what it removes, and no longer than it took afte
     store,
     hub: {} as WatchHub,
     compactionBatchRecords: batchRecords,
-    compactionPauseMs: pauseMs,
+    compactionPauseMs,
     isStoreFull: () => false,
     sizes: () => ({ sizeBytes: 2, sizeInUseBytes: 1 }),
     logger: {
@@ -59,15 +62,24 @@ test("a compaction pauses after what it removes, and no longer than it took afte
   while (due !== undefined) {
     const fn = due;
     due = undefined;
+    if (isWritten) write();
     fn();
   }
   assert.equal(store.compaction.removed, 49);
-  assert.deepEqual(told, [["finished scheduled compaction", store.currentRevision, "number"]]);
+  assert.deepEqual(told, [["finished scheduled compaction", revision, "number"]]);
   const reading = pauses.filter(({ removed }) => removed === 0);
   const removing = pauses.filter(({ removed }) => removed > 0);
   assert.ok(reading.length >= 5 && removing.length >= 5);
-  for (const { ms } of reading) assert.equal(ms, 3);
-  for (const { ms } of removing) assert.equal(ms, pauseMs);
+  return [reading, removing].map((some) => [...new Set(some.map(({ ms }) => ms))]);
+}
+
+test("a compaction pauses as it is told after what it removes, and no longer than it took after what it only reads", () => {
+  assert.deepEqual(pausesOf(pauseMs, { isWritten: true }), [[3], [pauseMs]]);
+});
+
+test("by default a compaction leaves half of the time to writers, and pauses less without them", () => {
+  assert.deepEqual(pausesOf(undefined, { isWritten: true }), [[3], [3]]);
+  assert.deepEqual(pausesOf(undefined, { isWritten: false }), [[3, 0.75], [0.75]]);
 });
 
 test("watchers that lag for long are served by one step a turn, however often they ask", () => {

@@ -6,6 +6,7 @@ import type { Clock } from "../../lib/clock.ts";
 import { formatDuration } from "../../lib/duration.ts";
 import type { Logger } from "../../lib/log.ts";
 import type { Metrics } from "../../lib/metrics.ts";
+import type { CompactionProgress } from "../mvcc/compaction.ts";
 import type { Store } from "../mvcc/store.ts";
 import type { WatchHub } from "../watch/watch-hub.ts";
 import { sizeFields } from "./size-fields.ts";
@@ -14,9 +15,9 @@ export interface BackgroundOptions {
   readonly clock: Clock;
   readonly store: Store;
   readonly hub: WatchHub;
-  /** `--compaction-batch-limit` and `--compaction-sleep-interval`. */
+  /** `--compaction-batch-limit` and `--compaction-sleep-interval`; without the latter, pauses follow the work. */
   readonly compactionBatchRecords: number;
-  readonly compactionPauseMs: number;
+  readonly compactionPauseMs: number | undefined;
   /** True while nothing may be written to the store. */
   readonly isStoreFull: () => boolean;
   readonly sizes: () => EngineSize;
@@ -25,6 +26,10 @@ export interface BackgroundOptions {
 }
 
 const compactionBatchBytesMax = 4 * 1024 * 1024;
+/** etcd's default pause. */
+const compactionPauseMsMax = 10;
+/** While nobody writes, a pause takes this part of the time of the slice before it. */
+const quietPauseShare = 1 / 4;
 const hubIntervalMs = 100;
 /** How long a lagging watcher waits for the next round of catching up. */
 const watchSyncDelayMs = 10;
@@ -36,6 +41,8 @@ export class Background {
   #isCounting = false;
   #isSyncing = false;
   #scrubStartedMs = 0;
+  /** The revision of the store at the last slice of a compaction. */
+  #revisionAtSlice = 0;
   /** The longest slice of the compaction under way. */
   #longestSliceMs = 0;
   /** Of the hub's count, what the metrics know of. */
@@ -70,7 +77,7 @@ export class Background {
 
   #scrubSlice(): void {
     if (this.#isStopped) return;
-    const { clock, store, compactionBatchRecords, compactionPauseMs, isStoreFull, metrics } = this.#options;
+    const { clock, store, compactionBatchRecords, isStoreFull, metrics } = this.#options;
     const limits = { recordsMax: compactionBatchRecords, bytesMax: compactionBatchBytesMax };
     const { removed: removedBefore, finishedRevision: finishedBefore } = store.compaction;
     const startedMs = clock.nowMs();
@@ -85,9 +92,22 @@ export class Background {
       metrics.compactionTotalMs.observe(clock.nowMs() - this.#scrubStartedMs);
       return;
     }
-    // What only reads takes half of the time at most, and leaves it to the removals to be gentle to the disk.
-    const pauseMs = progress === "hashing" ? Math.min(tookMs, compactionPauseMs) : compactionPauseMs;
-    clock.after(pauseMs, () => this.#scrubSlice());
+    clock.after(this.#pauseAfter(progress, tookMs), () => this.#scrubSlice());
+    this.#revisionAtSlice = store.currentRevision;
+  }
+
+  /**
+   * A compaction leaves half of the time to clients that write. A pause that the user has set is kept after removals,
+   * because it is meant to spare the disk.
+   */
+  #pauseAfter(progress: CompactionProgress | "waiting for room", tookMs: number): number {
+    const { store, compactionPauseMs } = this.#options;
+    const longestMs = compactionPauseMs ?? compactionPauseMsMax;
+    const followsWork =
+      progress === "hashing" || (progress === "removing" && compactionPauseMs === undefined);
+    if (!followsWork) return longestMs;
+    const isQuiet = store.currentRevision === this.#revisionAtSlice;
+    return Math.min(isQuiet ? tookMs * quietPauseShare : tookMs, longestMs);
   }
 
   #tellFinished(): void {

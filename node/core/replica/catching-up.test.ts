@@ -31,6 +31,9 @@ test("a leader sends a part of what a member lacks, and the next as the member c
       clock.runDeferred();
     }
   };
+  const member = { id: learner, name: "", peerUrls: ["http://m2:2380"], clientUrls: [], isLearner: true };
+  replica.proposeChange({ kind: "add", member }, () => {});
+  settle();
   const value = new Uint8Array(mib - 1024);
   const count = 100;
   for (let number = 0; number < count; number++) {
@@ -38,9 +41,6 @@ test("a leader sends a part of what a member lacks, and the next as the member c
     const put = { key, value, lease: noLease, prevKv: false, ignoreValue: false, ignoreLease: false };
     replica.propose({ put }, () => {});
   }
-  settle();
-  const member = { id: learner, name: "", peerUrls: ["http://m2:2380"], clientUrls: [], isLearner: true };
-  replica.proposeChange({ kind: "add", member }, () => {});
   settle();
 
   let confirmed = 0;

@@ -62,9 +62,11 @@ export interface ReplicaOptions {
   readonly preVote: boolean;
   readonly snapshotCount: number;
   readonly snapshotCatchupEntries: number;
-  /** Of the data in log entries that are kept for followers; a fixed size by default. */
+  /** As in SnapshotterOptions; without them the entries in memory are bounded by their number alone. */
   readonly catchupBytesMax?: number;
+  readonly pinnedBytesMax?: number;
   readonly flushIntervalMs: number;
+  /** The overlay is flushed when it has this size, even if its time has not come. */
   readonly flushBytesMax: number;
   /** When changes of the key index wait for later flushes; never by default. */
   readonly postponing?: PostponingOptions;
@@ -72,7 +74,8 @@ export interface ReplicaOptions {
   readonly turnRecordsMax?: number;
   readonly requestBytesMax: number;
   readonly compactionBatchRecords: number;
-  readonly compactionPauseMs: number;
+  /** As in BackgroundOptions. */
+  readonly compactionPauseMs: number | undefined;
   readonly progressNotifyIntervalMs: number;
   readonly hasLeaseCheckpoints: boolean;
   /** Undefined: off. */

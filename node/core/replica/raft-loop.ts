@@ -18,6 +18,7 @@ import { ReadBarrier, type ReadDone } from "./read-barrier.ts";
 import { readReports } from "./read-reports.ts";
 import type { Recovered } from "./recover.ts";
 import type { RequestIds } from "./request-ids.ts";
+import { StalledLeader } from "./stalled-leader.ts";
 import type { StoreInstallation } from "./store-installation.ts";
 
 export interface RaftLoopParts {
@@ -60,6 +61,9 @@ export class RaftLoop {
   readonly #installation: StoreInstallation;
   readonly #barrier: ReadBarrier;
   readonly #heartbeats: LateHeartbeats;
+  readonly #stalledLeader: StalledLeader;
+  /** The appends of Raft that were given to the log, and those of them that are durable. */
+  readonly #appends = { submitted: 0, synced: 0 };
   #softState: SoftState = { lead: noNode, state: "StateFollower" };
   #leaderElectedMs = Number.NEGATIVE_INFINITY;
   // Invariant: the applied index is at most #hardState.commit.
@@ -85,7 +89,8 @@ export class RaftLoop {
     this.#writtenCommit = this.#loggedCommit;
     this.rawNode = createRawNode(options, storage, applied.index);
     this.#barrier = this.#createBarrier(applied.index);
-    const { heartbeatIntervalMs, clock, logger, metrics } = options;
+    const { nodeId, electionTicks, heartbeatIntervalMs, clock, logger, metrics } = options;
+    this.#stalledLeader = new StalledLeader({ nodeId, rawNode: this.rawNode, electionTicks, logger });
     this.#heartbeats = new LateHeartbeats({
       ...{ heartbeatIntervalMs, logger, metrics },
       nowMs: () => clock.nowMs(),
@@ -112,6 +117,12 @@ export class RaftLoop {
 
   get committedIndex(): number {
     return this.#hardState.commit;
+  }
+
+  /** As `Replica.markLog`. */
+  markLog(): () => boolean {
+    const { submitted } = this.#appends;
+    return () => this.#appends.synced >= submitted;
   }
 
   /** Calls `done` once the first entries of a new cluster and their commit are on disk, since Raft counts on them. */
@@ -222,6 +233,10 @@ export class RaftLoop {
     clock.after(heartbeatIntervalMs, () => {
       if (!this.#parts.isRunning()) return;
       this.rawNode.tick();
+      this.#stalledLeader.onTick(this.isLeader, {
+        committed: this.committedIndex,
+        synced: this.#storage.lastIndex(),
+      });
       this.#parts.onTick();
       this.#barrier.onTick();
       this.drive();
@@ -287,7 +302,9 @@ export class RaftLoop {
         ? this.#stateForLog(isCommitted ? entries.at(-1)?.index : undefined)
         : undefined;
     const commit = this.#writtenCommit;
+    this.#appends.submitted++;
     this.#options.log.append({ hardState, entries }, () => {
+      this.#appends.synced++;
       this.#storage.append(entries);
       this.onLogged(commit);
       this.#answerAppend(responses);

@@ -42,10 +42,6 @@ import { SnapshotSource } from "./snapshot-source.ts";
 import { type AppliedState, Snapshotter } from "./snapshotter.ts";
 import { StoreInstallation } from "./store-installation.ts";
 
-/** Log entries kept in memory for followers that are behind: a quarter of what Raft may hold uncommitted. */
-const catchupBytesMax = 64 * 1024 * 1024;
-/** More than is written while a snapshot of some gigabytes is sent, and little enough to keep in memory. */
-const pinnedBytesMax = 512 * 1024 * 1024;
 /** How long a member that was removed goes on, so that the others hear that its removal is committed. */
 const removedLingerMs = 1000;
 
@@ -188,6 +184,11 @@ export class Replica {
   get lastLogEntry(): { readonly term: number; readonly index: number } {
     const index = this.#storage.lastIndex();
     return { term: this.#storage.term(index) ?? 0, index };
+  }
+
+  /** Returns a function that tells whether the log has synced everything that it was given before this call. */
+  markLog(): () => boolean {
+    return this.#loop.markLog();
   }
 
   /** Runs `fn` while no entry is applied in part: what has no revision, as a lease's keys, can be read then. */
@@ -374,9 +375,11 @@ export class Replica {
     const { nodeId, log, logger, snapshotCount, snapshotCatchupEntries, contents } = this.#options;
     return new Snapshotter(
       {
-        ...{ nodeId, log, storage: this.#storage, logger, snapshotCount, pinnedBytesMax },
+        ...{ nodeId, log, storage: this.#storage, logger, snapshotCount },
         catchupEntries: snapshotCatchupEntries,
-        catchupBytesMax: this.#options.catchupBytesMax ?? catchupBytesMax,
+        catchupBytesMax: this.#options.catchupBytesMax ?? Number.POSITIVE_INFINITY,
+        pinnedBytesMax: this.#options.pinnedBytesMax ?? Number.POSITIVE_INFINITY,
+        matchIndexes: () => this.raftStatus.progress.map(({ match }) => match),
         raftAppliedIndex: () => this.#loop.rawNode.basicStatus().applied,
       },
       contents.snapshot.index,

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { nodeId } from "../../lib/ids.ts";
 import { silentLogger } from "../../lib/log.ts";
+import type { Member } from "../membership/member.ts";
 import { emptyConfState } from "../raft/conf-state.ts";
 import { MemoryStorage } from "../raft/memory-storage.ts";
 import type { LogSnapshot, LogStore } from "./log-store.ts";
@@ -14,6 +15,7 @@ class Fixture {
   readonly saved: LogSnapshot[] = [];
   readonly saving: (() => void)[] = [];
   readonly snapshotter: Snapshotter;
+  members: readonly Member[] = [];
   raftAppliedIndex = Number.MAX_SAFE_INTEGER;
 
   constructor(options: Partial<SnapshotterOptions> = {}) {
@@ -39,6 +41,8 @@ class Fixture {
         catchupBytesMax: 100 * kilobyte,
         pinnedBytesMax: 2000 * kilobyte,
         raftAppliedIndex: () => this.raftAppliedIndex,
+        // A follower lacks everything, so only snapshots release entries.
+        matchIndexes: () => [0],
         ...options,
       },
       0,
@@ -51,7 +55,7 @@ class Fixture {
       this.storage.append([{ type: "EntryNormal", term: 1, index, data: new Uint8Array(entryBytes) }]);
     }
     const state = { index: lastIndex, term: 1, confState: emptyConfState };
-    this.snapshotter.onFlushed({ ...state, members: [], clusterVersion: undefined });
+    this.snapshotter.onFlushed({ ...state, members: this.members, clusterVersion: undefined });
   }
 
   finishSaving(): void {
@@ -160,4 +164,33 @@ test("nothing is released that Raft does not know to be applied", () => {
     fixture.finishSaving();
   }
   assert.equal(fixture.storage.firstIndex(), 4);
+});
+
+test("between snapshots, entries beyond the catch-up entries are released unless a follower lacks them", () => {
+  let match = 100;
+  const fixture = new Fixture({ matchIndexes: () => [900, match] });
+  fixture.grow(900, 10);
+  assert.equal(fixture.storage.firstIndex(), 101);
+  match = 900;
+  fixture.grow(901, 10);
+  assert.equal(fixture.storage.firstIndex(), 402);
+  assert.equal(fixture.storage.snapshot().metadata.index, 901);
+  assert.equal(fixture.saved.length, 0);
+});
+
+test("released entries still bring the next snapshot forward, because a start reads them", () => {
+  const fixture = new Fixture({ matchIndexes: () => [] });
+  for (let index = 1; index <= 110; index++) {
+    fixture.grow(index, 10 * kilobyte);
+    fixture.finishSaving();
+    assert.ok(fixture.storage.bytes <= 100 * kilobyte, `${fixture.storage.bytes} bytes`);
+  }
+  assert.equal(fixture.saved.length, 10);
+});
+
+test("a member without others keeps 4 MiB of entries", () => {
+  const fixture = new Fixture({ matchIndexes: () => [], catchupBytesMax: 64 << 20 });
+  fixture.members = [{ id: nodeId(1), name: "a", peerUrls: [], clientUrls: [], isLearner: false }];
+  fixture.grow(10, 1 << 20);
+  assert.equal(fixture.storage.firstIndex(), 7);
 });

@@ -1,6 +1,7 @@
 // The log's snapshots: every `snapshotCount` applied entries the `.snap` file and the log's snapshot record name a
 // position that the store holds durably; older segments go, and the log in memory keeps only what slow followers
-// may still ask for.
+// may still ask for. Between two snapshots every flush releases the entries in memory that are beyond that and that no
+// follower lacks; etcd 3.6 compacts its log in memory between snapshots, too.
 
 import { utf8 } from "../../lib/bytes.ts";
 import { hexId, type NodeId } from "../../lib/ids.ts";
@@ -39,7 +40,12 @@ export interface SnapshotterOptions {
    * behind the store, and still reads those in between.
    */
   readonly raftAppliedIndex: () => number;
+  /** Up to where each member has the log; empty unless this member leads. */
+  readonly matchIndexes: () => readonly number[];
 }
+
+/** A member without others keeps only this much for one that may join. Beyond it, that one gets a snapshot. */
+const loneBytesMax = 4 * 1024 * 1024;
 
 /** A line that operators and tests look for. */
 export const savedSnapshot = "saved snapshot to disk";
@@ -47,7 +53,10 @@ export const savedSnapshot = "saved snapshot to disk";
 export class Snapshotter {
   readonly #options: SnapshotterOptions;
   #snapshotIndex: number;
-  /** Of the entries in memory, what the last snapshot kept. At the start all of them came after it. */
+  /**
+   * Of the entries in memory, what the last snapshot kept, less what was released since. So the bytes in memory exceed it
+   * by what came after that snapshot, which a start has to read. At the start all of them came after it.
+   */
   #keptBytes = 0;
   #isSaving = false;
   /** Indexes behind which somebody still needs every entry. */
@@ -79,7 +88,11 @@ export class Snapshotter {
   /** The store holds `state` durably: saves a snapshot of it when enough came since the last one. */
   onFlushed(state: AppliedState): void {
     const { nodeId, log, storage, logger, snapshotCount } = this.#options;
-    if (this.#isSaving || !this.#isDue(state.index)) return;
+    if (this.#isSaving) return;
+    if (!this.#isDue(state.index)) {
+      this.#release(state);
+      return;
+    }
     logger.info("triggering snapshot", {
       "local-member-id": hexId(nodeId),
       "local-member-applied-index": state.index,
@@ -89,13 +102,13 @@ export class Snapshotter {
     });
     this.#isSaving = true;
     const { index, term, confState } = state;
-    const data = utf8(encodeV2Document(state.members, state.clusterVersion));
+    const data = documentOf(state);
     log.saveSnapshot({ index, term, confState, data }, index, () => {
       this.#isSaving = false;
       this.#snapshotIndex = index;
       logger.info(savedSnapshot, { "snapshot-index": index });
       storage.createSnapshot(index, { confState, data });
-      this.#compact(index);
+      this.#compact(state);
     });
   }
 
@@ -105,13 +118,31 @@ export class Snapshotter {
     return index > this.#snapshotIndex && storage.bytes - this.#keptBytes > catchupBytesMax;
   }
 
-  #compact(index: number): void {
-    const { storage, logger, catchupEntries, catchupBytesMax, raftAppliedIndex } = this.#options;
-    this.#dropPins();
+  /** Returns the last entry that need not stay in memory when the store holds `state`. */
+  #lastUnneeded({ index, members }: AppliedState): number {
+    const { storage, catchupEntries, catchupBytesMax, raftAppliedIndex } = this.#options;
     const pinned = [...this.#pins].map((pin) => pin.index);
-    const wanted = Math.max(1, index - catchupEntries, storage.indexBeforeLast(catchupBytesMax));
-    // No further than the snapshot, whatever came behind it meanwhile.
-    const compactIndex = Math.min(wanted, index, raftAppliedIndex(), ...pinned);
+    const bytesMax = members.length === 1 ? Math.min(catchupBytesMax, loneBytesMax) : catchupBytesMax;
+    const wanted = Math.max(index - catchupEntries, storage.indexBeforeLast(bytesMax));
+    // No further than the store, whatever came behind it meanwhile.
+    return Math.min(wanted, index, raftAppliedIndex(), ...pinned);
+  }
+
+  #release(state: AppliedState): void {
+    const { storage, matchIndexes } = this.#options;
+    const lastIndex = Math.min(this.#lastUnneeded(state), ...matchIndexes());
+    if (lastIndex < storage.firstIndex()) return;
+    const bytesBefore = storage.bytes;
+    storage.createSnapshot(state.index, { confState: state.confState, data: documentOf(state) });
+    storage.compact(lastIndex);
+    this.#keptBytes -= bytesBefore - storage.bytes;
+  }
+
+  #compact(state: AppliedState): void {
+    const { storage, logger, raftAppliedIndex } = this.#options;
+    this.#dropPins();
+    // The first entry always goes, as in etcd: a member that joins from now on begins with a snapshot.
+    const compactIndex = Math.max(Math.min(1, raftAppliedIndex()), this.#lastUnneeded(state));
     if (storage.firstIndex() <= compactIndex) {
       storage.compact(compactIndex);
       logger.info("compacted Raft logs", { "compact-index": compactIndex });
@@ -132,4 +163,8 @@ export class Snapshotter {
       });
     }
   }
+}
+
+function documentOf({ members, clusterVersion }: AppliedState): Uint8Array {
+  return utf8(encodeV2Document(members, clusterVersion));
 }

@@ -245,6 +245,35 @@ for (const isCutOff of [true, false]) {
   });
 }
 
+test("a leader whose disk hangs while the others write hands over, and leases are renewed meanwhile", () => {
+  const stage = new Stage({ voters: 3 });
+  const old = stage.awaitLeader();
+  const follower = stage.running.find((one) => one !== old) as Replica;
+  const ttlSeconds = 4;
+  const lease = leaseId(7n);
+  grant(stage, old.nodeId, lease, ttlSeconds);
+  stage.write(old.nodeId, "session", "mine", lease);
+  stage.member(old.nodeId).diskStalledUntilMs = stage.nowMs + 600_000;
+  stage.write(follower.nodeId, "more", "x");
+  for (let round = 0; round < 20; round++) {
+    renew(stage, lease, ttlSeconds);
+    stage.runFor(500);
+  }
+  assert.equal(old.isLeader, false);
+  assert.equal(stage.readServed(follower.nodeId, "session"), "mine");
+});
+
+test("a leader stays while the disks of the others hang as well", () => {
+  const stage = new Stage({ voters: 3 });
+  const leader = stage.awaitLeader();
+  stage.write(leader.nodeId, "first", "x");
+  const { term } = leader;
+  for (const { nodeId } of stage.running) stage.member(nodeId).diskStalledUntilMs = stage.nowMs + 6_000;
+  stage.write(leader.nodeId, "second", "x");
+  stage.runFor(5_000);
+  assert.deepEqual([leader.isLeader, leader.term], [true, term]);
+});
+
 /** Proposes, and waits until it is applied. */
 function ask(stage: Stage, id: NodeId, operation: Parameters<Replica["propose"]>[0]): void {
   let isApplied = false;
