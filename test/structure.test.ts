@@ -182,10 +182,7 @@ function withoutComments(text: string): string {
 
 test("the tables name only what is there", () => {
   const folders = new Set(sources.map(({ folder }) => folder));
-  // Held free for authentication.
-  const unused = Object.keys(mayImport).filter(
-    (folder) => !folders.has(folder) && folder !== "node/core/auth",
-  );
+  const unused = Object.keys(mayImport).filter((folder) => !folders.has(folder));
   assert.deepEqual(unused, []);
   const files = new Set(sources.map(({ path }) => path));
   assert.deepEqual(

@@ -3,12 +3,9 @@
 // these threads and collects nothing, so that the process would stay for ever, with its sockets open
 // (github.com/nodejs/node/issues/54918). A collection right before leaves them more room than they can still use.
 
-import { setFlagsFromString } from "node:v8";
-import { runInNewContext } from "node:vm";
+import { collectGarbage } from "./garbage.ts";
 
 export function endProcess(exitCode: number): never {
-  setFlagsFromString("--expose-gc");
-  const collectGarbage = runInNewContext("gc") as () => void;
   collectGarbage();
   process.exit(exitCode);
 }

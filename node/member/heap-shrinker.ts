@@ -5,7 +5,8 @@
 import { performance } from "node:perf_hooks";
 import { getHeapSpaceStatistics, getHeapStatistics } from "node:v8";
 import type { Clock, Timer } from "../lib/clock.ts";
-import { collectAllGarbage, returnFreedMemory } from "./garbage.ts";
+import { collectAllGarbage, quickHeapBytesMax } from "../lib/garbage.ts";
+import { returnFreedMemory } from "./allocator.ts";
 
 /** What the shrinker sees and does; tests replace it. */
 export interface Heap {
@@ -28,8 +29,6 @@ const quietShare = 0.05;
 const youngBytesKept = 8 * 1024 * 1024;
 /** Buffers of this size may have come since the last time. */
 const newBufferBytesMax = 64 * 1024 * 1024;
-/** With more than this alive, V8 takes too long: heartbeats would be late. */
-const usedBytesMax = 64 * 1024 * 1024;
 /** After shrinking, this many checks pass before the next time. */
 const restingChecks = 30;
 
@@ -65,7 +64,7 @@ export class HeapShrinker {
     if (this.#quiet < quietChecks || this.#resting > 0) return;
     const { youngBytes, bufferBytes, usedBytes, shrink } = this.#heap;
     const isLarge = youngBytes() > youngBytesKept || bufferBytes() - this.#bufferBytes > newBufferBytesMax;
-    if (!isLarge || usedBytes() > usedBytesMax) return;
+    if (!isLarge || usedBytes() > quickHeapBytesMax) return;
     shrink();
     this.#bufferBytes = bufferBytes();
     this.#resting = restingChecks;

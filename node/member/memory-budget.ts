@@ -1,29 +1,67 @@
-// Decides how much memory the responses to long ranges and large transactions may take. It is a part of what the process
-// may use, so that enough is left for the page cache of the store and the queues.
+// Decides how much memory the parts of a member may take: its log, its flushes, its garbage, and the responses to long
+// ranges and large transactions. Each is a part of what the process may use, so that enough is left for the page cache of
+// the store and the queues. `npm run bench:limit` tries them in a container's limit.
 
-import { totalmem } from "node:os";
 import { getHeapStatistics } from "node:v8";
 import { type AnswerMemories, AnswerMemory } from "../api/answer-memory.ts";
+import type { ReplicaOptions } from "../core/replica/options.ts";
+import { GarbageLimit } from "../lib/garbage.ts";
+import { fitToMemory, mebibyte, memoryLimitBytes } from "../lib/memory-limit.ts";
+import { returnFreedMemory, returnLargeBuffersAtOnce } from "./allocator.ts";
 
 const partOfMemory = 8;
-const bytesMin = 64 * 1024 * 1024;
-const bytesMax = 512 * 1024 * 1024;
+const bytesMin = 64 * mebibyte;
+const bytesMax = 512 * mebibyte;
 /** A response that is alone may take this part of the memory, or of the heap. */
 const lonePartOfMemory = 4;
 const lonePartOfHeap = 2;
 const partOfHeap = 4;
+/** A busy member takes this much without any response. Responses get at most half of the rest. */
+const memberBytes = 96 * mebibyte;
+const roomBytesMin = 8 * mebibyte;
 
 export function answerMemories(): AnswerMemories {
-  // This is the limit of the control group. Without such a limit the number has no meaning.
-  const allowed = process.constrainedMemory();
-  const memory = allowed > 0 ? Math.min(allowed, totalmem()) : totalmem();
+  const memory = memoryLimitBytes();
   const heap = getHeapStatistics().heap_size_limit;
-  const together = Math.min(bytesMax, Math.max(bytesMin, Math.floor(memory / partOfMemory)));
+  const room = Math.max(roomBytesMin, (memory - memberBytes) / 2);
+  const fitted = (bytes: number): number => Math.floor(Math.min(bytes, room));
+  const together = Math.min(bytesMax, Math.max(bytesMin, memory / partOfMemory));
   return {
-    encoded: new AnswerMemory(together, Math.max(together, Math.floor(memory / lonePartOfMemory))),
-    objects: new AnswerMemory(
-      Math.min(together, Math.floor(heap / partOfHeap)),
-      Math.floor(heap / lonePartOfHeap),
-    ),
+    encoded: new AnswerMemory(fitted(together), fitted(Math.max(together, memory / lonePartOfMemory))),
+    objects: new AnswerMemory(fitted(Math.min(together, heap / partOfHeap)), fitted(heap / lonePartOfHeap)),
   };
+}
+
+export function replicaSizes(): Pick<
+  ReplicaOptions,
+  "catchupBytesMax" | "pinnedBytesMax" | "flushBytesMax" | "postponing"
+> {
+  return {
+    // This is a quarter of what Raft may hold uncommitted.
+    catchupBytesMax: fitToMemory(64 * mebibyte),
+    // This is more than is written while a snapshot of some gigabytes is sent.
+    pinnedBytesMax: fitToMemory(512 * mebibyte),
+    // To hand over twice as much would keep the main thread for a fifth of a second.
+    flushBytesMax: fitToMemory(16 * mebibyte),
+    // Of a round of 16 MiB, some 90,000 changes of short keys wait at a time. With a million keys in the store, 16 of them
+    // share a page, and two with ten million. A longer round would save more, but a member that stops has to write what
+    // waits before its supervisor kills it: 80 MB of pages with a million keys, 400 MB with ten million.
+    postponing: { changesMin: 1000, roundBytes: fitToMemory(16 * mebibyte) },
+  };
+}
+
+/** A busy member drops a few megabytes of buffers in this time. */
+const garbageCheckMs = 10;
+/** With this much memory, V8's own collections come early enough. */
+const uncheckedMemoryBytes = 1024 * mebibyte;
+
+/** Bounds the garbage of the main thread where memory is short, until the returned function is called. */
+export function limitGarbage(): () => void {
+  if (memoryLimitBytes() >= uncheckedMemoryBytes) return () => {};
+  returnLargeBuffersAtOnce();
+  const limit = new GarbageLimit();
+  const timer = setInterval(() => {
+    if (limit.check()) returnFreedMemory();
+  }, garbageCheckMs).unref();
+  return () => clearInterval(timer);
 }

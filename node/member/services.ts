@@ -16,12 +16,12 @@ import { SnapshotService } from "../api/snapshot-service.ts";
 import type { Passwords } from "../api/tokens.ts";
 import { WatchService } from "../api/watch-service.ts";
 import type { MemberConfig } from "../config/member-config.ts";
+import { collectYoungGarbage } from "../lib/garbage.ts";
 import type { Logger } from "../lib/log.ts";
 import { sha1 } from "../lib/sha1.ts";
 import type { MemberServices } from "../network/grpc/member-routes.ts";
 import type { PeerCalls } from "../network/peer/peer-calls.ts";
 import { realClock } from "../observe/real-clock.ts";
-import { collectYoungGarbage } from "./garbage.ts";
 import { answerMemories } from "./memory-budget.ts";
 
 export interface ServicesOptions {

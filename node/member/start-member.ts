@@ -40,6 +40,7 @@ import { localAddressOf } from "./local-address.ts";
 import { logWriteReports } from "./log-writes.ts";
 import { openLogin } from "./login/open-login.ts";
 import { BcryptPasswords } from "./login/passwords.ts";
+import { limitGarbage, replicaSizes } from "./memory-budget.ts";
 import { hasData, openData } from "./open-data.ts";
 import { peerAnswers } from "./peer-answers.ts";
 import { PeerSnapshots } from "./peer-snapshots.ts";
@@ -63,20 +64,9 @@ export interface RunningMember {
   stop(): Promise<void>;
 }
 
-/**
- * The overlay is flushed when it has this size, even if its time has not come. To hand over twice as much would keep the
- * main thread for a fifth of a second.
- */
-const flushBytesMax = 16 * 1024 * 1024;
-/**
- * Of a round of 16 MiB, some 90,000 changes of short keys wait at a time. With a million keys in the store, 16 of them
- * share a page, and two with ten million. A longer round would save more, but a member that stops has to write what waits
- * before its supervisor kills it: 80 MB of pages with a million keys, 400 MB with ten million.
- */
-const postponing = { changesMin: 1000, roundBytes: 16 * 1024 * 1024 };
-
 export async function startMember(options: MemberOptions): Promise<RunningMember> {
   const { config, log } = options;
+  const endGarbageLimit = limitGarbage();
   const dataDir = openDataDir(config.dataDir, log);
   const fixtures = `${config.dataDir}/fixtures`;
   const tls = {
@@ -213,6 +203,7 @@ export async function startMember(options: MemberOptions): Promise<RunningMember
       await Promise.all(running);
       await new Promise<void>((resolve) => replica.stop(resolve));
       await peers.stop();
+      endGarbageLimit();
       dataDir.unlock();
       log.info("closed etcd server", { name: config.name, "data-dir": config.dataDir });
     },
@@ -250,8 +241,7 @@ function createReplica(
     snapshotCount: config.snapshotCount,
     snapshotCatchupEntries: config.snapshotCatchupEntries,
     flushIntervalMs: config.backendBatchIntervalMs,
-    flushBytesMax,
-    postponing,
+    ...replicaSizes(),
     requestBytesMax: config.maxRequestBytes,
     compactionBatchRecords: config.compactionBatchLimit,
     compactionPauseMs: config.compactionSleepIntervalMs,

@@ -6,10 +6,12 @@ import { Overlay } from "../core/mvcc/overlay.ts";
 import { RecordImport } from "../core/mvcc/record-import.ts";
 import { type Backend, type Bucket, type Engine, etcdBuckets } from "../lib/backend.ts";
 import { textOf } from "../lib/bytes.ts";
+import { GarbageLimit } from "../lib/garbage.ts";
+import { fitToMemory, mebibyte } from "../lib/memory-limit.ts";
 import type { BoltReader, BoltRecord } from "../storage/bbolt/reader.ts";
 
 /** The overlay is flushed to disk when it has this size. */
-const flushBytes = 16 * 1024 * 1024;
+const flushBytes = fitToMemory(16 * mebibyte);
 
 export interface FillOptions {
   /** Says which records of the small buckets are copied; the default is all. */
@@ -23,8 +25,11 @@ export async function fillStore(engine: Engine, reader: BoltReader, options: Fil
   const { isCopied = () => true, complete } = options;
   const overlay = new Overlay(engine);
   const flush = (): Promise<void> => new Promise((done) => overlay.flush(done));
+  const garbage = new GarbageLimit();
   const flushIfLarge = async (): Promise<void> => {
-    if (overlay.activeBytes >= flushBytes) await flush();
+    if (overlay.activeBytes < flushBytes) return;
+    await flush();
+    garbage.check();
   };
   for (const bucket of etcdBuckets) {
     if (bucket === "key") continue;

@@ -10,6 +10,7 @@ import { assert, must } from "../../lib/assert.ts";
 import { type Bucket, etcdBucketsByName } from "../../lib/backend.ts";
 import { compareBytes, emptyBytes, successor } from "../../lib/bytes.ts";
 import type { FatalDetails, FatalReason } from "../../lib/fatal.ts";
+import { GarbageLimit } from "../../lib/garbage.ts";
 import { type DiskFile, nodeDisk } from "../disk.ts";
 import type { Meta } from "../lmdb/data-file.ts";
 import { trailerBytes } from "../lmdb/envelope.ts";
@@ -170,6 +171,7 @@ function* countKeys(walk: KeyWalk, counter: PageCounter): Generator<FromStoreFil
 
 yieldToOtherThreads();
 
+const garbage = new GarbageLimit();
 let tree: TreeFile | undefined;
 let spare: ArrayBuffer | undefined;
 const work = answers(() => new KeyWalk(must(tree, "work began before the store was opened")));
@@ -178,6 +180,7 @@ port.on("message", ({ meta, spare: given }: ToStoreFileWorker) => {
   spare = given ?? spare;
   const answer = nextAnswer(meta);
   port.postMessage(answer, answer.kind === "piece" ? [answer.bytes.buffer] : []);
+  garbage.check();
 });
 
 function nextAnswer(meta: Meta): FromStoreFileWorker {

@@ -4,17 +4,16 @@
 // messages, and the process may exit there.
 
 import { parentPort, workerData } from "node:worker_threads";
-import { packArena } from "../../lib/arena.ts";
 import { must } from "../../lib/assert.ts";
-import { type Bucket, buckets, type EngineOperation } from "../../lib/backend.ts";
-import { emptyBytes, successor } from "../../lib/bytes.ts";
 import { failpoints } from "../../lib/failpoints.ts";
-import type { FatalError } from "../../lib/fatal.ts";
+import { FatalError } from "../../lib/fatal.ts";
+import { GarbageLimit } from "../../lib/garbage.ts";
+import { fitToMemory, mebibyte } from "../../lib/memory-limit.ts";
 import { nodeDisk } from "../disk.ts";
 import { extendDataFile, readDataFile } from "./data-file.ts";
 import { dataFileName, Environment } from "./environment.ts";
 import { availableBytesAt } from "./errors.ts";
-import { StoreReader } from "./reader.ts";
+import { RecordCopy } from "./record-copy.ts";
 import { RecordedFlushes, reserveBytes } from "./recorded-flushes.ts";
 import { sealGeneration } from "./store-folder.ts";
 import { readFormat } from "./store-format.ts";
@@ -48,15 +47,15 @@ export type FromDefragmentWorker =
   | { readonly kind: "failed"; readonly text: string; readonly isDamaged: boolean };
 
 /**
- * The limits of one transaction of the copy. They are large enough to fill pages and to save syncs, and small enough
+ * The size of one transaction of the copy. It is large enough to fill pages and to save syncs, and small enough
  * that a transaction does not take long.
  */
-const batchRecordsMax = 10_000;
-const batchBytesMax = 8 * 1024 * 1024;
+const batchBytesMax = fitToMemory(8 * mebibyte);
 
 const port = must(parentPort ?? undefined, "this file must run as a worker thread");
 const { source, target, recordPath, turnMemory } = workerData as DefragmentWorkerData;
 const turn = new Turn(turnMemory);
+const garbage = new GarbageLimit();
 const inbox: ToDefragmentWorker[] = [];
 let isCancelled = false;
 let wake: () => void = () => {};
@@ -69,13 +68,14 @@ port.on("message", (message: ToDefragmentWorker) => {
 /** Thrown when the process is exiting, which must not wait for another transaction. */
 class Ending extends Error {}
 
-/** Thrown when the live store is damaged. */
-class Damage extends Error {}
-
 run().then(answer, (error: unknown) => {
   if (error instanceof Ending) return;
   const text = error instanceof Error ? error.message : String(error);
-  answer({ kind: "failed", text, isDamaged: error instanceof Damage });
+  answer({
+    kind: "failed",
+    text,
+    isDamaged: error instanceof FatalError && error.reason === "STORE_DAMAGED",
+  });
 });
 
 async function run(): Promise<FromDefragmentWorker> {
@@ -109,53 +109,17 @@ function failAt(name: "defragOpenFileError" | "defragdbFail"): void {
 
 /** Copies the records of one read transaction on the old store, however long it takes. */
 async function copy(environment: Environment): Promise<void> {
-  const writer = new StoreWriter(environment, { isCopying: true });
   const old = new Environment(source);
-  let damage: FatalError | undefined;
-  const onFatal = (error: FatalError): void => {
-    if (error.reason === "STORE_DAMAGED") damage = error;
-  };
-  const reader = new StoreReader({ environment: old, file: `${source}/${dataFileName}`, onFatal });
+  const records = new RecordCopy(old, environment, `${source}/${dataFileName}`);
   try {
-    for (const bucket of buckets) {
-      let start: Uint8Array | undefined = emptyBytes;
-      while (start !== undefined && !isCancelled) {
-        start = copyBatch(reader, writer, bucket, start);
-        await turnOfEventLoop();
-      }
+    while (!records.isDone && !isCancelled) {
+      write(Math.min(batchBytesMax, records.bytesLeft), () => records.copyBatch(batchBytesMax));
+      await turnOfEventLoop();
     }
-  } catch (error) {
-    throw damage === undefined ? error : new Damage(damage.message, { cause: damage });
   } finally {
-    reader.close();
+    records.close();
     await new Promise<void>((done) => old.close(done));
   }
-}
-
-/** Copies one batch. Returns where the next one begins, or undefined after the last record. */
-function copyBatch(
-  reader: StoreReader,
-  writer: StoreWriter,
-  bucket: Bucket,
-  start: Uint8Array,
-): Uint8Array | undefined {
-  const operations: EngineOperation[] = [];
-  let bytes = 0;
-  let isLast = false;
-  const cursor = reader.cursor(bucket, { start });
-  while (operations.length < batchRecordsMax && bytes < batchBytesMax) {
-    if (!cursor.next()) {
-      isLast = true;
-      break;
-    }
-    const { key, value } = cursor;
-    operations.push({ bucket, key, value });
-    bytes += key.length + value.length;
-  }
-  cursor.close();
-  if (operations.length > 0) write(writer, packArena(operations));
-  const last = operations.at(-1);
-  return isLast || last === undefined ? undefined : successor(last.key);
 }
 
 async function replay(environment: Environment): Promise<void> {
@@ -167,7 +131,8 @@ async function replay(environment: Environment): Promise<void> {
     else if (message.kind === "finish") return;
     else if (message.kind === "replay") {
       while (flushes.position < message.end && !isCancelled) {
-        write(writer, flushes.next());
+        const arena = flushes.next();
+        write(arena.length, () => writer.write(arena));
         await turnOfEventLoop();
       }
       answer({ kind: "replayed", end: message.end });
@@ -175,14 +140,16 @@ async function replay(environment: Environment): Promise<void> {
   }
 }
 
-function write(writer: StoreWriter, arena: Uint8Array): void {
+/** Runs a transaction of about so many bytes, if the disk has room for it. */
+function write(bytes: number, transaction: () => void): void {
   const available = availableBytesAt(target);
-  if (available < reserveBytes + arena.byteLength) {
+  if (available < reserveBytes + bytes) {
     throw new Error(
-      `the next ${arena.byteLength} bytes do not fit: ${available} bytes are free on the disk, and ${reserveBytes} must stay free`,
+      `the next ${bytes} bytes do not fit: ${available} bytes are free on the disk, and ${reserveBytes} must stay free`,
     );
   }
-  inTurn(() => writer.write(arena));
+  inTurn(transaction);
+  garbage.check();
 }
 
 /** Runs a transaction, unless the process is exiting. */

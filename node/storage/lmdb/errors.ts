@@ -1,6 +1,7 @@
 // Turns errors of LMDB and of the file system into FatalErrors.
 
 import { statfsSync } from "node:fs";
+import type { Bucket } from "../../lib/backend.ts";
 import { FatalError, type FatalReason, fatalOfSystemError } from "../../lib/fatal.ts";
 import type { PageFault } from "./page.ts";
 import { pageBytes } from "./page-size.ts";
@@ -68,4 +69,10 @@ export function fatalOfFailedWrite(error: unknown, file: string, space: WriteSpa
 function reasonOf(code: number): FatalReason {
   if (code === noSpace || code === quotaExceeded) return "DISK_FULL";
   return damageCodes.has(code) ? "STORE_DAMAGED" : "IO_ERROR";
+}
+
+/** Returns the error for a record whose envelope is wrong. `fault` says how. */
+export function fatalOfRecord(file: string, bucket: Bucket, key: Uint8Array, fault: string): FatalError {
+  const text = `${file}: bucket ${bucket}, key ${Buffer.from(key).toString("hex")}: ${fault}`;
+  return new FatalError("STORE_DAMAGED", text, { file });
 }

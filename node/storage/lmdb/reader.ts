@@ -19,7 +19,7 @@ import type {
   RangeOptions,
   ReadTransaction,
 } from "./environment.ts";
-import { fatalOfPage, fatalOfStoreError } from "./errors.ts";
+import { fatalOfPage, fatalOfRecord, fatalOfStoreError } from "./errors.ts";
 import { valueOfNode } from "./node-value.ts";
 import { type Page, PageFault } from "./page.ts";
 import { BucketTree, TreeFile, type TreeWalk } from "./tree.ts";
@@ -190,8 +190,7 @@ export class StoreReader implements BackendReader {
   }
 
   #damage(bucket: Bucket, key: Uint8Array, fault: string): FatalError {
-    const text = `${this.#file}: bucket ${bucket}, key ${Buffer.from(key).toString("hex")}: ${fault}`;
-    return this.#fatal(new FatalError("STORE_DAMAGED", text, { file: this.#file }));
+    return this.#fatal(fatalOfRecord(this.#file, bucket, key, fault));
   }
 
   /** Returns the FatalError for an error. One that was reported before is not reported again. */

@@ -14,14 +14,8 @@ const overflowBytesMin = 4000;
 const append = { append: true };
 const appendBucketNumber = buckets.indexOf("key");
 
-export interface WriterOptions {
-  /** True when a store is copied in key order, so that every key is above all earlier keys of its bucket. */
-  readonly isCopying?: boolean;
-}
-
 export class StoreWriter {
   readonly #environment: Environment;
-  readonly #isCopying: boolean;
   /**
    * A key that is not below any key of the `key` bucket. Revision keys ascend, and appending those above it fills the
    * pages completely and costs half as much.
@@ -33,9 +27,8 @@ export class StoreWriter {
   /** The time that the last flush took to put its operations into pages. */
   fillMs = 0;
 
-  constructor(environment: Environment, { isCopying = false }: WriterOptions = {}) {
+  constructor(environment: Environment) {
     this.#environment = environment;
-    this.#isCopying = isCopying;
     this.#lastRevisionKey = lastKeyOf(environment, "key") ?? new Uint8Array(0);
   }
 
@@ -105,7 +98,6 @@ export class StoreWriter {
   }
 
   #mayAppend(bucketNumber: number, key: Uint8Array): boolean {
-    if (this.#isCopying) return true;
     if (bucketNumber !== appendBucketNumber || compareBytes(key, this.#lastRevisionKey) <= 0) return false;
     this.#lastRevisionKey = key;
     return true;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { getHeapSpaceStatistics } from "node:v8";
-import { collectAllGarbage, collectYoungGarbage, returnFreedMemory } from "./garbage.ts";
+import { collectAllGarbage, collectWithoutHelpers, collectYoungGarbage, GarbageLimit } from "./garbage.ts";
 
 const bufferBytes = 1024 * 1024;
 
@@ -26,15 +26,20 @@ test("the young generation is small after everything is collected", () => {
   assert.notEqual(kept, undefined);
 });
 
-test("the memory of freed buffers goes back to the system, though others lie between them", () => {
-  const buffers = Array.from({ length: 20_000 }, () => new Uint8Array(4_096).fill(1));
-  kept = buffers.filter((_, i) => i % 100 === 0);
-  buffers.length = 0;
+test("buffers that live long enough to get old do not pile up beyond the limit", () => {
+  collectWithoutHelpers();
   collectAllGarbage();
-  const before = process.memoryUsage().rss;
-  returnFreedMemory();
-  const returned = before - process.memoryUsage().rss;
-  assert.ok(returned > 20 * 1024 * 1024, `${returned} bytes`);
+  const before = process.memoryUsage().arrayBuffers;
+  const limit = new GarbageLimit(8 * bufferBytes);
+  const alive: Uint8Array[] = [];
+  let [most, fullCount] = [0, 0];
+  for (let i = 0; i < 200; i++) {
+    alive[i % 10] = new Uint8Array(bufferBytes);
+    most = Math.max(most, process.memoryUsage().arrayBuffers - before);
+    if (limit.check()) fullCount++;
+  }
+  assert.ok(most < 24 * bufferBytes, `${most} bytes`);
+  assert.ok(fullCount <= 200 / 8, `${fullCount} full collections`);
 });
 
 let kept: unknown;

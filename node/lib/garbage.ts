@@ -1,0 +1,86 @@
+// Collects the garbage of this thread on request. V8 collects it when its own heap needs it. It hardly considers the
+// buffers that belong to objects there, and it keeps the young generation as large as the busiest moment needed it.
+
+import { getHeapStatistics, setFlagsFromString } from "node:v8";
+import { runInNewContext } from "node:vm";
+import { fitToMemory, mebibyte } from "./memory-limit.ts";
+
+interface Collection {
+  readonly type: "minor" | "major";
+  /** "last-resort" collects until nothing more is found, and gives unused memory of the heap back to the system. */
+  readonly flavor?: "last-resort";
+}
+
+/** With more than this in use, a full collection takes so long that heartbeats would be late. */
+export const quickHeapBytesMax = 64 * mebibyte;
+
+let collector: ((options: Collection) => void) | undefined;
+
+/**
+ * Collects the young generation. The time that this takes depends on what is alive there, not on what is dead. So the
+ * best moment is when little is alive.
+ */
+export function collectYoungGarbage(): void {
+  collect({ type: "minor" });
+}
+
+/** Collects both generations once. */
+export function collectGarbage(): void {
+  collect({ type: "major" });
+}
+
+/** Collects everything and gives back what the heap does not need. Takes tens of milliseconds. */
+export function collectAllGarbage(): void {
+  collect({ type: "major", flavor: "last-resort" });
+}
+
+/**
+ * Bounds the memory of dropped buffers. Left alone, V8 lets 64 MiB of them pile up in every thread, however little memory
+ * the process has.
+ */
+export class GarbageLimit {
+  readonly #bytesMax: number;
+  /** The least memory that buffers took since the last full collection, and since the last one of any kind. */
+  #bytesAfterFull = 0;
+  #bytesAfterAny = 0;
+
+  constructor(bytesMax = fitToMemory(128 * mebibyte)) {
+    this.#bytesMax = bytesMax;
+  }
+
+  /** Collects when buffers have grown by too much; call it often. Returns true after a full collection. */
+  check(): boolean {
+    const { external_memory: bytes, used_heap_size: heapBytes } = getHeapStatistics();
+    this.#bytesAfterAny = Math.min(this.#bytesAfterAny, bytes);
+    this.#bytesAfterFull = Math.min(this.#bytesAfterFull, bytes);
+    if (bytes - this.#bytesAfterAny < this.#bytesMax / 4) return false;
+    collectYoungGarbage();
+    const isFull = bufferBytes() - this.#bytesAfterFull > this.#bytesMax && heapBytes <= quickHeapBytesMax;
+    if (isFull) collectGarbage();
+    this.#bytesAfterAny = bufferBytes();
+    if (isFull) this.#bytesAfterFull = this.#bytesAfterAny;
+    return isFull;
+  }
+}
+
+function bufferBytes(): number {
+  return getHeapStatistics().external_memory;
+}
+
+/**
+ * Lets every thread collect its young generation and free its buffers by itself. Little is alive there, so waking V8's
+ * helper threads costs more than their share of the work. Call it before other threads are started.
+ */
+export function collectWithoutHelpers(): void {
+  setFlagsFromString("--no-parallel-scavenge");
+  setFlagsFromString("--no-concurrent-array-buffer-sweeping");
+}
+
+function collect(options: Collection): void {
+  if (collector === undefined) {
+    // The flag adds the function to contexts that are created afterwards.
+    setFlagsFromString("--expose-gc");
+    collector = runInNewContext("gc") as (options: Collection) => void;
+  }
+  collector(options);
+}
