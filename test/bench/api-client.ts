@@ -23,17 +23,24 @@ export class ApiClient {
 
   /** Resolves with the JSON text of the answer. Rejects unless its status is 200 or 201. */
   async call(method: "GET" | "POST" | "PUT", path: string, body?: object): Promise<Buffer> {
-    const stream = await this.#open(method, path, body);
-    return Buffer.concat(await stream.toArray());
+    const stream = this.#open(method, path, body);
+    const chunks: Buffer[] = [];
+    stream.on("data", (chunk: Buffer) => chunks.push(chunk));
+    const [status] = await Promise.all([statusOf(stream), once(stream, "end")]);
+    const answer = Buffer.concat(chunks);
+    if (status > 201) throw new Error(`${method} ${path} was answered with ${status}: ${answer}`);
+    return answer;
   }
 
   /** Counts the events of a collection, until the client is closed. The objects that exist are its first events. */
   async watch(path: string): Promise<CountedWatch> {
-    const stream = await this.#open("GET", `${path}?watch=true`);
+    const stream = this.#open("GET", `${path}?watch=true`);
     const watch = { eventCount: 0 };
     stream.on("data", (chunk: Buffer) => {
       for (let at = chunk.indexOf(newline); at >= 0; at = chunk.indexOf(newline, at + 1)) watch.eventCount++;
     });
+    const status = await statusOf(stream);
+    if (status !== 200) throw new Error(`a watch of ${path} was answered with ${status}`);
     return watch;
   }
 
@@ -59,7 +66,7 @@ export class ApiClient {
     this.#session.destroy();
   }
 
-  async #open(method: string, path: string, body?: object): Promise<ClientHttp2Stream> {
+  #open(method: string, path: string, body?: object): ClientHttp2Stream {
     const stream = this.#session.request({
       ":method": method,
       ":path": path,
@@ -67,10 +74,11 @@ export class ApiClient {
       "content-type": "application/json",
     });
     if (body !== undefined) stream.end(JSON.stringify(body));
-    const [{ ":status": status }] = await once(stream, "response");
-    if (status === 200 || status === 201) return stream;
-    throw new Error(
-      `${method} ${path} was answered with ${status}: ${Buffer.concat(await stream.toArray())}`,
-    );
+    return stream;
   }
+}
+
+async function statusOf(stream: ClientHttp2Stream): Promise<number> {
+  const [headers] = await once(stream, "response");
+  return headers[":status"];
 }
