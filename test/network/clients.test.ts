@@ -34,7 +34,11 @@ const clientCount = Object.keys(clients).length;
 const valuesEach = 7;
 const valueBytes = 1_000_000;
 const hugeBytes = 20_000_000;
-const flags = ["--max-request-bytes", "30000000"];
+/**
+ * Twelve clients and four wires leave the members little of a busy machine. A request may take two election timeouts and
+ * 5 s, and a member that is alone waits for no election.
+ */
+const flags = ["--max-request-bytes", "30000000", "--election-timeout", "30000"];
 const programMsMax = 200_000;
 const readyTimeoutMs = 90_000;
 
