@@ -1,7 +1,7 @@
 // Collects the garbage of this thread on request. V8 collects it when its own heap needs it. It hardly considers the
 // buffers that belong to objects there, and it keeps the young generation as large as the busiest moment needed it.
 
-import { getHeapStatistics, setFlagsFromString } from "node:v8";
+import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { fitToMemory, mebibyte } from "./memory-limit.ts";
 
@@ -13,6 +13,8 @@ interface Collection {
 
 /** With more than this in use, a full collection takes so long that heartbeats would be late. */
 export const quickHeapBytesMax = 64 * mebibyte;
+
+const exposeAttempts = 8;
 
 let collector: ((options: Collection) => void) | undefined;
 
@@ -63,6 +65,12 @@ export class GarbageLimit {
   }
 }
 
+/** Returns the memory of the young generation, and how much of it holds objects, alive or not. */
+export function youngGeneration(): { readonly residentBytes: number; readonly usedBytes: number } {
+  const space = getHeapSpaceStatistics().find(({ space_name }) => space_name === "new_space");
+  return { residentBytes: space?.physical_space_size ?? 0, usedBytes: space?.space_used_size ?? 0 };
+}
+
 function bufferBytes(): number {
   return getHeapStatistics().external_memory;
 }
@@ -77,10 +85,20 @@ export function collectWithoutHelpers(): void {
 }
 
 function collect(options: Collection): void {
-  if (collector === undefined) {
-    // The flag adds the function to contexts that are created afterwards.
+  collector ??= exposeCollector();
+  collector?.(options);
+}
+
+/**
+ * The flag adds the function to contexts that are created while it is set. It is taken back, because threads that start
+ * with other flags cannot use cached code. Another thread may take it back too early, so this tries some times.
+ */
+function exposeCollector(): typeof collector {
+  for (let attempt = 0; attempt < exposeAttempts; attempt++) {
     setFlagsFromString("--expose-gc");
-    collector = runInNewContext("gc") as (options: Collection) => void;
+    const exposed = runInNewContext("globalThis.gc") as typeof collector;
+    setFlagsFromString("--no-expose-gc");
+    if (exposed !== undefined) return exposed;
   }
-  collector(options);
+  return undefined;
 }

@@ -1,5 +1,5 @@
-// Makes the C library give memory back that the member has freed. Nothing happens where the C library is not glibc, which
-// alone has these calls, or where the optional package that makes them is missing.
+// Makes the C library give memory back that the member has freed. Nothing happens where the C library lacks a call, as all
+// but glibc do for some, or where the optional package that makes them is missing.
 
 import { loadKoffi } from "../observe/system-library.ts";
 
@@ -7,6 +7,10 @@ import { loadKoffi } from "../observe/system-library.ts";
 const mapThresholdOption = -3;
 const mapThresholdBytes = 128 * 1024;
 
+/** MADV_DONTNEED of madvise(2). */
+const notNeeded = 4;
+
+let advise: ((address: number, bytes: number, advice: number) => number) | undefined;
 let trim: ((keptBytes: number) => number) | undefined;
 
 /**
@@ -24,6 +28,12 @@ export function returnFreedMemory(): void {
  */
 export function returnLargeBuffersAtOnce(): void {
   libraryFunction("int mallopt(int, int)")(mapThresholdOption, mapThresholdBytes);
+}
+
+/** Drops pages of a shared mapping of a file from the process. In any other memory this would destroy the contents. */
+export function dropPages(address: number, bytes: number): void {
+  advise ??= libraryFunction("int madvise(uintptr_t, size_t, int)");
+  advise(address, bytes, notNeeded);
 }
 
 function libraryFunction(prototype: string): (...values: number[]) => number {

@@ -3,9 +3,9 @@
 // ones are made, for example those of a long log that was read at the start. People and their container limits see both.
 
 import { performance } from "node:perf_hooks";
-import { getHeapSpaceStatistics, getHeapStatistics } from "node:v8";
+import { getHeapStatistics } from "node:v8";
 import type { Clock, Timer } from "../lib/clock.ts";
-import { collectAllGarbage, quickHeapBytesMax } from "../lib/garbage.ts";
+import { collectAllGarbage, quickHeapBytesMax, youngGeneration } from "../lib/garbage.ts";
 import { returnFreedMemory } from "./allocator.ts";
 
 /** What the shrinker sees and does; tests replace it. */
@@ -71,17 +71,21 @@ export class HeapShrinker {
   }
 }
 
-function ownHeap(): Heap {
+/** Returns a function like `Heap.busyShare`. */
+export function busyShareMeter(): () => number {
   let last = performance.eventLoopUtilization();
+  return () => {
+    const now = performance.eventLoopUtilization();
+    const { utilization } = performance.eventLoopUtilization(now, last);
+    last = now;
+    return utilization;
+  };
+}
+
+function ownHeap(): Heap {
   return {
-    busyShare() {
-      const now = performance.eventLoopUtilization();
-      const { utilization } = performance.eventLoopUtilization(now, last);
-      last = now;
-      return utilization;
-    },
-    youngBytes: () =>
-      getHeapSpaceStatistics().find(({ space_name }) => space_name === "new_space")?.physical_space_size ?? 0,
+    busyShare: busyShareMeter(),
+    youngBytes: () => youngGeneration().residentBytes,
     bufferBytes: () => getHeapStatistics().external_memory,
     usedBytes: () => getHeapStatistics().used_heap_size,
     shrink() {

@@ -1,13 +1,11 @@
-// Decides how much memory the parts of a member may take: its log, its flushes, its garbage, and the responses to long
+// Decides how much memory the parts of a member may take: its log, its flushes, and the responses to long
 // ranges and large transactions. Each is a part of what the process may use, so that enough is left for the page cache of
 // the store and the queues. `npm run bench:limit` tries them in a container's limit.
 
 import { getHeapStatistics } from "node:v8";
 import { type AnswerMemories, AnswerMemory } from "../api/answer-memory.ts";
 import type { ReplicaOptions } from "../core/replica/options.ts";
-import { GarbageLimit } from "../lib/garbage.ts";
 import { fitToMemory, mebibyte, memoryLimitBytes } from "../lib/memory-limit.ts";
-import { returnFreedMemory, returnLargeBuffersAtOnce } from "./allocator.ts";
 
 const partOfMemory = 8;
 const bytesMin = 64 * mebibyte;
@@ -48,20 +46,4 @@ export function replicaSizes(): Pick<
     // waits before its supervisor kills it: 80 MB of pages with a million keys, 400 MB with ten million.
     postponing: { changesMin: 1000, roundBytes: fitToMemory(16 * mebibyte) },
   };
-}
-
-/** A busy member drops a few megabytes of buffers in this time. */
-const garbageCheckMs = 10;
-/** With this much memory, V8's own collections come early enough. */
-const uncheckedMemoryBytes = 1024 * mebibyte;
-
-/** Bounds the garbage of the main thread where memory is short, until the returned function is called. */
-export function limitGarbage(): () => void {
-  if (memoryLimitBytes() >= uncheckedMemoryBytes) return () => {};
-  returnLargeBuffersAtOnce();
-  const limit = new GarbageLimit();
-  const timer = setInterval(() => {
-    if (limit.check()) returnFreedMemory();
-  }, garbageCheckMs).unref();
-  return () => clearInterval(timer);
 }

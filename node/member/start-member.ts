@@ -35,12 +35,12 @@ import { failpointInterference } from "./failpoints/interference.ts";
 import { serverNameOf } from "./find-cluster.ts";
 import { defragmentFirst } from "./first-defragmentation.ts";
 import { HashMonitor } from "./hash-monitor.ts";
-import { HeapShrinker } from "./heap-shrinker.ts";
 import { localAddressOf } from "./local-address.ts";
 import { logWriteReports } from "./log-writes.ts";
 import { openLogin } from "./login/open-login.ts";
 import { BcryptPasswords } from "./login/passwords.ts";
-import { limitGarbage, replicaSizes } from "./memory-budget.ts";
+import { replicaSizes } from "./memory-budget.ts";
+import { keepMemoryLow } from "./memory-keeper.ts";
 import { hasData, openData } from "./open-data.ts";
 import { peerAnswers } from "./peer-answers.ts";
 import { PeerSnapshots } from "./peer-snapshots.ts";
@@ -66,7 +66,6 @@ export interface RunningMember {
 
 export async function startMember(options: MemberOptions): Promise<RunningMember> {
   const { config, log } = options;
-  const endGarbageLimit = limitGarbage();
   const dataDir = openDataDir(config.dataDir, log);
   const fixtures = `${config.dataDir}/fixtures`;
   const tls = {
@@ -175,6 +174,7 @@ export async function startMember(options: MemberOptions): Promise<RunningMember
   const hashes = new HashMonitor({ api, maintenance: services.maintenance, calls: peers.calls, config, log });
   // A member without data has nothing to compare.
   if (replica.appliedIndex > 0) await hashes.checkBeforeServing();
+  const stopKeepingMemory = keepMemoryLow(() => engine.pages.path);
   await new Promise<void>((resolve) => replica.start(resolve));
   defragmentFirst(replica, config.bootstrapDefragmentBytes, log);
   const versions = new VersionMonitor({ replica, calls: peers.calls, log });
@@ -190,20 +190,18 @@ export async function startMember(options: MemberOptions): Promise<RunningMember
     tls: tls.client?.server,
     connections,
   });
-  const shrinker = new HeapShrinker(realClock);
   log.info("ready to serve client requests");
   return {
     async stop() {
-      shrinker.stop();
       versions.stop();
       hashes.stop();
       promoter.stop();
       await leaveLeadership(api, log);
       await clientServers.stop();
       await Promise.all(running);
+      stopKeepingMemory();
       await new Promise<void>((resolve) => replica.stop(resolve));
       await peers.stop();
-      endGarbageLimit();
       dataDir.unlock();
       log.info("closed etcd server", { name: config.name, "data-dir": config.dataDir });
     },
