@@ -1,4 +1,4 @@
-// What the package gives to a program that imports it.
+// A program that imports the package gets these exports.
 
 import { main } from "./main.ts";
 

@@ -28,7 +28,7 @@ const signalNames: Partial<Record<NodeJS.Signals, string>> = { SIGTERM: "termina
  */
 const startGraceMs = 3_000;
 
-/** What may follow the word "snapshot" beside etcdutl's commands. */
+/** These words may follow "snapshot", besides etcdutl's commands. */
 const backupWords: readonly string[] = ["upload", "verify", "fetch", "bootstrap", "salvage", "delete"];
 
 /** `argv` is without the program's own name. A word that is no flag's value names a command on files. */

@@ -16,7 +16,7 @@ export interface AccountCopiesOptions<W extends Followed> {
   readonly client: KubeClient;
   readonly clock: Clock;
   readonly log: Logger;
-  /** Where the lists are. */
+  /** The API paths of the lists. */
   readonly paths: readonly string[];
   /** Makes empty copies of these lists. */
   readonly follow: () => readonly W[];
@@ -47,7 +47,7 @@ export class AccountCopies<W extends Followed> {
     return this.#obstacle ?? this.#unread;
   }
 
-  /** What is still to be read. Lists that are out of reach are not waited for. */
+  /** Names a list that is still to be read. Lists that are out of reach are not waited for. */
   get missing(): string | undefined {
     return this.#isDecided ? this.#unread : "users and roles";
   }

@@ -1,4 +1,4 @@
-// What metrics say of the objects that the operator watches.
+// Computes the metrics about the objects that the operator watches.
 import type { Cluster } from "./model/objects.ts";
 import type { Schedule, Snapshot } from "./model/snapshot-objects.ts";
 import type { ClusterFigures } from "./runtime/cluster-metrics.ts";

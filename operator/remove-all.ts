@@ -114,7 +114,7 @@ async function release({ client, log }: RemoveAllPorts, { resource, object }: Fo
   await unlessAnother(() => client.request({ method: "PATCH", path, contentType: patchTypes.merge, body }));
 }
 
-/** What is gone, or there anew, is seen in the next list. */
+/** Ignores an object that is gone or was created again: the next list shows it. */
 async function unlessAnother(request: () => Promise<unknown>): Promise<void> {
   try {
     await request();

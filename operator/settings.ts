@@ -43,7 +43,7 @@ etcdlike-operator remove-all [--namespaces A,B]
 /** Throws an Error that names the flag, its value and what was expected. */
 export function settingsOf(
   argv: readonly string[],
-  /** Of the API server, as Kubernetes tells it to Pods. */
+  /** The address of the API server, as Kubernetes tells it to Pods. */
   serverAddress = "",
 ): OperatorSettings {
   const { values } = parseArgs({

@@ -8,7 +8,7 @@ export interface Call {
   readonly metadata: ReadonlyMap<string, string>;
   /** The common name of the client's certificate, if the client showed one and it was verified. */
   readonly commonName?: string | undefined;
-  /** Where the client connects from; undefined for calls from within the process. */
+  /** The client's address; undefined for calls from within the process. */
   readonly peer?: { readonly address: string; readonly port: number } | undefined;
   /** True when the client has gone away or the deadline has passed. */
   readonly isCancelled: boolean;

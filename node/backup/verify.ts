@@ -16,7 +16,7 @@ import type { HashAnswer } from "./member-client.ts";
 import { hashOfStore } from "./scratch-store.ts";
 import type { ArtifactStore } from "./store.ts";
 
-/** What is known about the artifact from the time when it was written. Undefined values are not compared. */
+/** The facts that were recorded when the artifact was written. Undefined values are not compared. */
 export interface Expected {
   /** The SHA-256 in lower-case hexadecimal. */
   readonly sha256: string | undefined;

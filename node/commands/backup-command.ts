@@ -99,7 +99,7 @@ const messageCharsMax = 3_000;
 
 type Result = Readonly<Record<string, unknown>>;
 
-/** What the commands are given besides their arguments. */
+/** The inputs of a command besides its arguments. */
 export interface Surroundings {
   readonly log: Logger;
   readonly environment: Environment;

@@ -14,7 +14,7 @@ export function refuseOwnStore(path: string): void {
   );
 }
 
-/** What `etcdlike migrate` answers; etcdutl changes the version of the file with this command. */
+/** The answer of `etcdlike migrate`; etcdutl changes the version of the file with this command. */
 export const migrateRefusal =
   "the store of etcdlike has no version to migrate. For an older etcd, make a data directory of etcd with: " +
   "etcdlike export-datadir --data-dir DIR --out NEW-DIR, and then run: etcdutl migrate --data-dir NEW-DIR";

@@ -1,4 +1,4 @@
-// What the table of flags says about one flag, and the functions that write its rows.
+// Defines a row of the table of flags, and the functions that write the rows.
 
 import type { FeatureGate, Support } from "./feature-gates.ts";
 

@@ -85,7 +85,7 @@ export interface MemberConfig {
   readonly warningApplyDurationMs: number;
   /** The time between two comparisons of the members' data; zero turns them off. */
   readonly corruptCheckTimeMs: number;
-  /** What a defragmentation at the start has to free at least; undefined where there is none. */
+  /** A defragmentation at the start runs only if it frees this much; undefined turns it off. */
   readonly bootstrapDefragmentBytes: number | undefined;
   /** The time between two comparisons of the hashes that compactions computed. */
   readonly compactHashCheckTimeMs: number;
@@ -102,7 +102,7 @@ export interface MemberConfig {
   readonly peerTls: TlsConfig;
 
   readonly metrics: "basic" | "extensive";
-  /** Where traces go; undefined turns them off. */
+  /** The destination of traces; undefined turns them off. */
   readonly tracing: TracingConfig | undefined;
   /** Whether clients may take profiles. */
   readonly hasProfiles: boolean;

@@ -50,7 +50,7 @@ export const failpointNames = [
 
 export type FailpointName = (typeof failpointNames)[number];
 
-/** What the thread that reached a point has to do. A point that ends the process is never answered. */
+/** The order for the thread that reached a point. A point that ends the process is never answered. */
 export interface FailpointOrder {
   readonly sleepMs: number;
   /** The value of a "return" term; undefined for other terms. */

@@ -1,6 +1,6 @@
 // Network addresses: where to listen, and the texts that Go makes of them.
 
-/** Where to listen. A path means a unix socket; without a host it is every address of the machine. */
+/** An address to listen on. A path means a unix socket; without a host it is every address of the machine. */
 export type ListenAddress = { readonly host?: string; readonly port: number } | { readonly path: string };
 
 /**

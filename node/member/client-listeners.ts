@@ -30,7 +30,7 @@ export interface Listeners {
   close(): void;
 }
 
-/** What is served at an address, and the servers that do it. */
+/** The protocols that are served at an address, and their servers. */
 interface Traffic
   extends Pick<ClientPortOptions, "http2" | "http2OverTls" | "http1" | "allowsProhibitedSuites"> {
   readonly name: string;

@@ -5,7 +5,7 @@
 import type { Server, Socket } from "node:net";
 import type { Logger } from "../lib/log.ts";
 
-/** Who connects to a listener. Other members are still accepted when clients are refused. */
+/** The kind of caller at a listener. Other members are still accepted when clients are refused. */
 export type Caller = "client" | "member";
 
 /** Clients never get the last 150 descriptors, as in etcd. Where the limit is small, they get a quarter of it. */

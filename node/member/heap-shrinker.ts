@@ -8,7 +8,7 @@ import type { Clock, Timer } from "../lib/clock.ts";
 import { collectAllGarbage, quickHeapBytesMax, youngGeneration } from "../lib/garbage.ts";
 import { returnFreedMemory } from "./allocator.ts";
 
-/** What the shrinker sees and does; tests replace it. */
+/** The shrinker's access to the heap; tests replace it. */
 export interface Heap {
   /** Returns the share of the time since the last call in which the main thread was busy, from 0 to 1. */
   readonly busyShare: () => number;

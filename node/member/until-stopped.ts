@@ -1,5 +1,5 @@
-// What runs beside a member asks its peers, and a peer that hangs may take a minute to answer. A member that stops does not
-// wait for that.
+// Background tasks of a member ask its peers, and a peer that hangs may take a minute to answer. A member that stops
+// does not wait for that.
 
 /** Resolves or rejects as the work does, and resolves at once when the signal comes first. */
 export function untilStopped(work: Promise<void>, signal: AbortSignal): Promise<void> {

@@ -1,5 +1,5 @@
-// Where log lines go. Writing one never stops the member: a regular file takes it at once, and what a pipe or terminal
-// does not take waits in a buffer. Once that is full, further lines are dropped and counted.
+// Writes log lines to their outputs. Writing one never stops the member: a regular file takes it at once, and what a
+// pipe or terminal does not take waits in a buffer. Once that is full, further lines are dropped and counted.
 
 import { constants, fstatSync, openSync, writeSync } from "node:fs";
 import { Socket } from "node:net";

@@ -133,7 +133,7 @@ function timeText(at: Date, isLocal: boolean): string {
   return shifted.toISOString().slice(0, -1).replaceAll(":", "-");
 }
 
-/** What a compression that was cut short left behind is written anew. */
+/** Compresses a file, and overwrites the result of a compression that was cut short. */
 async function compress(path: string): Promise<void> {
   await pipeline(
     createReadStream(path),

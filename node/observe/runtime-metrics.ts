@@ -10,7 +10,7 @@ import type { Family, NamedSample, Sample } from "./instruments.ts";
 /** Go's quantiles are those of so many collections. */
 const pausesMax = 256;
 const quantiles = [0, 0.25, 0.5, 0.75, 1];
-/** What Go's library gives for a limit that is not set. */
+/** Go's library reports this for a limit that is not set. */
 const unlimited = 2 ** 64;
 
 /** Measures the garbage collections of the main thread. */

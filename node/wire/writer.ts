@@ -14,7 +14,7 @@ const encoder = new TextEncoder();
 
 export class Writer {
   #buffer = new Uint8Array(initialBytes);
-  /** Where the written bytes start. */
+  /** The offset of the first written byte. */
   #start = initialBytes;
 
   /** The number of bytes written so far. The difference of two sizes is the length of what was written in between. */

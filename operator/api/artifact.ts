@@ -1,4 +1,4 @@
-// Where snapshots are stored, in the form that several custom resources share.
+// Declares where snapshots are stored, in the form that several custom resources share.
 import { boolean, type Infer, integer, object, optional, type Rule, string } from "./schema.ts";
 
 const name = (description: string) => string({ description, minLength: 1, maxLength: 253 });
@@ -132,7 +132,7 @@ export const bumpRevision = integer({
   format: "int64",
 });
 
-/** What a member's data begins with. It is decided when the member is created. */
+/** The source of a member's first data. It is decided when the member is created. */
 export const restoreOrigin = object(
   {
     source: optional(artifactSource),

@@ -1,7 +1,7 @@
 // The reasons that conditions give. Each is one word for programs. docs/kubernetes/troubleshooting.md says what they
 // mean and what to do; reasons.test.ts compares the two.
 
-/** What keeps a Pod from running, in Kubernetes' words. */
+/** The reasons why a Pod does not run, in Kubernetes' words. */
 const problems = [
   "Unschedulable",
   "VolumeNotBound",

@@ -1,4 +1,4 @@
-// What is known about the certificates of a cluster; it is the part status.certificates.
+// Declares status.certificates, which describes the certificates of a cluster.
 import { dateTime, type Infer, list, object, oneOf, optional, string } from "./schema.ts";
 
 const planeStatus = object(

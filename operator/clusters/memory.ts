@@ -1,10 +1,11 @@
-// What one operator remembers of clusters between passes. Nothing depends on it: forgotten, it is found out again.
+// Holds what one operator remembers of clusters between passes. Nothing depends on it: whatever is forgotten is found
+// out again.
 import type { Refusal } from "../kube/refusal.ts";
 import type { Cluster } from "../model/objects.ts";
 import type { RefusedAction } from "../model/observation.ts";
 
 const clustersMax = 10_000;
-/** Of one cluster. Actions that are never tried again may be among them. */
+/** So many refusals are kept for one cluster. Actions that are never tried again may be among them. */
 const refusalsMax = 32;
 /** The operator that looks after a cluster says so once a minute, also while it waits after failures. */
 const silenceMaxMs = 180_000;
@@ -14,7 +15,7 @@ const staleMs = 15 * 60_000;
 interface Remembered {
   /** The last one comes last. */
   readonly refusals?: readonly RefusedAction[];
-  /** What another operator wrote last, and since when it stands there by our own clock. */
+  /** The last mark of another operator, and since when it stands there by our own clock. */
   readonly sign?: { readonly text: string; readonly sinceMs: number };
 }
 

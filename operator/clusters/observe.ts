@@ -158,7 +158,7 @@ async function volumesOf(
   );
 }
 
-/** Of a first member that is about to be started with a snapshot. */
+/** Returns what is missing for a first member that is about to be started with a snapshot. */
 async function unmetNeedOf(
   { client }: ObservePorts,
   { cluster, members, pods }: Observation,

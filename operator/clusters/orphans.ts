@@ -1,5 +1,5 @@
-// What a cluster leaves behind that was deleted with `--cascade=orphan`: the API server takes the owner off its members,
-// Services, policies and Secrets, and members go on serving. A cluster that is declared again under the name has them back.
+// When a cluster is deleted with `--cascade=orphan`, the API server takes the owner off its members, Services, policies
+// and Secrets, and members go on serving. A cluster that is declared again under the name has them back.
 import { clusterLabels } from "../api/group.ts";
 import { type KubeObject, kinds } from "../kube/objects.ts";
 import { operatorPlaceOf, rootSecretNameOf } from "../model/accounts.ts";

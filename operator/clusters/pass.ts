@@ -27,7 +27,7 @@ export interface PassPorts extends ObservePorts, ActPorts {
   readonly client: KubeClient;
   readonly readCached: (namespace: string, name: string) => ClusterState;
   readonly readFresh: (namespace: string, name: string) => Promise<ClusterState>;
-  /** Of a cluster that the copies say is gone. */
+  /** Reads the remains of a cluster that the cached copies say is gone. */
   readonly readRemains: (namespace: string, name: string) => Promise<Remains>;
   readonly tell: (
     cluster: Cluster,
@@ -149,7 +149,7 @@ function otherOperatorOf(ports: PassPorts, cluster: Cluster | undefined): string
   return other;
 }
 
-/** What the copies say may be a moment old: whatever begins or takes away something is decided from now. */
+/** Cached copies may be a moment old, so a step that begins or removes something is decided from a fresh reading. */
 function needsFreshReading({ step, status }: Decision): boolean {
   if (step.kind === "Act") {
     // Members that a restore has stopped must not start again.
@@ -249,7 +249,7 @@ async function writeMemberStatuses(
   }
 }
 
-/** What somebody has to do something about, unless the status said so before. */
+/** Says whether a problem is new, that is, not yet in the status. */
 function isNews({ status }: Cluster, { reason, message }: Step & { readonly kind: "Wait" }): boolean {
   if (reason === "Waiting" || reason === "Paused") return false;
   const told = status?.conditions?.find(({ type }) => type === "Progressing")?.message;

@@ -22,7 +22,7 @@ import { type Secret, textOf } from "./secrets.ts";
 /** bcrypt takes no more of a password. */
 const passwordBytesMax = 72;
 
-/** Of the users that the operator itself can sign in as: its own first, once it is known to have its role. */
+/** Returns the passwords of the users that the operator can sign in as: its own first, once it is known to have its role. */
 function loginPlacesOf(cluster: Cluster): readonly PasswordPlace[] {
   const { enabled, credentialsSecretRef } = cluster.spec.auth ?? {};
   // Members go on asking for passwords when spec.auth is taken away.

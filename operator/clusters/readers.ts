@@ -107,7 +107,7 @@ function withoutAccounts(state: ClusterState, accountsObstacle: string | undefin
   return accountsObstacle === undefined ? state : { ...state, users: [], roles: [], accountsObstacle };
 }
 
-/** What holds a cluster that is gone back, or waits for it. */
+/** The objects that hold back the deletion of a cluster, or wait for it. */
 export interface Remains {
   readonly cluster: Cluster | undefined;
   readonly members: readonly Member[];
@@ -116,7 +116,7 @@ export interface Remains {
   readonly roles: readonly Role[];
 }
 
-/** Of a cluster that is gone: nothing else is read, as its namespace, roles and definitions may be going with it. */
+/** Reads the remains of a deleted cluster and nothing else, as its namespace, roles and definitions may be going with it. */
 export async function readRemains(client: KubeClient, namespace: string, name: string): Promise<Remains> {
   const list = async (resource: Resource) => {
     try {

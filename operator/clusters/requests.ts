@@ -102,7 +102,7 @@ export async function remove(client: KubeClient, path: string, uid?: string): Pr
   return done;
 }
 
-/** What is gone, or has another uid under its name, needs no deletion. */
+/** An object that is gone, or has another uid under its name, needs no deletion. */
 export async function ifThere(attempt: Promise<Outcome>): Promise<Outcome> {
   try {
     return await attempt;

@@ -104,7 +104,7 @@ function restoreErrorOf(container: ContainerStatus | undefined): string | undefi
   return agentResultOf(ended.message ?? "")?.error ?? `it ended with code ${ended.exitCode}`;
 }
 
-/** Of a container that is not running; between restarts its last end stands in lastState. */
+/** Returns the exit of a container that is not running; between restarts it stands in lastState. */
 function exitOf(
   container: { readonly state?: ContainerState; readonly lastState?: ContainerState } | undefined,
 ): PodExit | undefined {

@@ -18,7 +18,7 @@ import {
   volumeFactOf,
 } from "./state.ts";
 
-/** Whoever is to stop has to be seen. */
+/** Finds Pods that lost their labels, because a member that is to stop has to be seen. */
 export async function unlabelledPods(
   client: KubeClient,
   { pods }: ClusterState,

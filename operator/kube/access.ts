@@ -1,4 +1,4 @@
-// Where the API server is, and as whom it is asked: as the Pod's service account, or as a kubeconfig says.
+// Finds the API server and the credentials for it: those of the Pod's service account, or of a kubeconfig.
 
 import { existsSync, readFileSync } from "node:fs";
 import type { RequestOptions } from "node:https";
@@ -14,7 +14,7 @@ export interface ApiAccess {
   applyToHTTPSOptions(options: RequestOptions): Promise<void>;
 }
 
-/** Where Kubernetes mounts what belongs to a Pod's service account. */
+/** Kubernetes mounts the files of a Pod's service account here. */
 const serviceAccountFolder = "/var/run/secrets/kubernetes.io/serviceaccount";
 /** Kubernetes renews the token long before it expires; its own clients read it again this often. */
 const rereadMs = 60_000;

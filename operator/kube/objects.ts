@@ -28,7 +28,7 @@ export interface KubeObject {
   readonly metadata: ObjectMeta;
 }
 
-/** Where the API has a kind of object. */
+/** The place of a kind of object in the API. */
 export interface Resource {
   readonly apiVersion: string;
   readonly kind: string;

@@ -51,7 +51,7 @@ export function refusalOf(error: unknown): Refusal | undefined {
 /** The API server answers an apply of an object with such a field with status 500. */
 const mistypedField = /failed to create typed patch object/;
 
-/** Of a Pod that a Job did not get, from the event about it. Each attempt has another name for the Pod. */
+/** Reads from an event why a Job's Pod was refused. Each attempt has another name for the Pod. */
 export function refusalOfPod(event: string): Refusal {
   const message = event.replace(/^Error creating: /, "").replace(/^pods "[^"]*" is/, "its Pod is");
   return { reason: knownReasonOf(message) ?? "Refused", message };

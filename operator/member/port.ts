@@ -2,13 +2,13 @@
 import type { AuthChange, AuthState } from "../model/accounts.ts";
 import type { Login, MemberAccess, Probe, Roster } from "../model/observation.ts";
 
-/** What a member says about itself. The member list is there only if the member has a quorum. */
+/** A member's report about itself. The member list is there only if the member has a quorum. */
 export interface Answer {
   readonly probe: Probe;
   readonly roster?: Roster;
 }
 
-/** Where a member serves clients, and how to connect to it. Without `tls` the connection is in clear text. */
+/** A member's client address, and how to connect to it. Without `tls` the connection is in clear text. */
 export interface Endpoint {
   /** The address as ADDRESS:PORT. */
   readonly address: string;
@@ -40,7 +40,7 @@ export interface Members {
   moveLeader(at: Endpoint, toId: string): Promise<void>;
   /** Starts a defragmentation, or finds the one that is running, and waits some seconds for its end. */
   defragment(at: Endpoint): Promise<Defragmentation>;
-  /** What its keys hash to, with the revisions that belong to it. Undefined while it is not known. */
+  /** Returns the hash of the member's keys, with the revisions that belong to it. Undefined while it is not known. */
   hashKv(at: Endpoint): Promise<string | undefined>;
   /** Clears an alarm of a member. */
   disarm(at: Endpoint, id: string, alarm: "NOSPACE" | "CORRUPT"): Promise<void>;

@@ -27,7 +27,7 @@ export class Session {
     this.#authenticate = authenticate;
   }
 
-  /** Whose token is kept; undefined while none is needed. */
+  /** The user whose token is kept; undefined while none is needed. */
   get user(): string | undefined {
     return this.#user;
   }

@@ -9,7 +9,7 @@ export interface Permission {
   readonly rangeEnd: string;
 }
 
-/** What members have. */
+/** The state of authentication in the members. */
 export interface AuthState {
   readonly isEnabled: boolean;
   /** The user that told them, if it had to sign in. */
@@ -36,7 +36,7 @@ export type AuthChange =
 
 /** A Secret with a password, as it was read. Holds the password. */
 export interface PasswordFact {
-  /** Of this very content: its uid and version. */
+  /** Identifies this very content by its uid and version. */
   readonly version: string;
   readonly password: string;
   /** Its resourceVersion, if it goes with the cluster. */
@@ -45,7 +45,7 @@ export interface PasswordFact {
   readonly problem?: string;
 }
 
-/** Where the password of a user is. */
+/** The place of a user's password. */
 export interface PasswordPlace {
   readonly user: string;
   readonly secret: string;
@@ -71,7 +71,7 @@ export function rootPlaceOf({ metadata, spec }: Cluster): PasswordPlace {
   };
 }
 
-/** Where the operator puts root's password while spec names no other Secret. */
+/** Names the Secret for root's password while spec names no other. */
 export function rootSecretNameOf({ metadata }: Pick<Cluster, "metadata">): string {
   return `${metadata.name}-root-login`;
 }
@@ -108,7 +108,7 @@ export function hasOperatorUser({ spec, status }: Cluster): boolean {
   return isMade || spec.auth?.enabled === true;
 }
 
-/** Of the user that the operator's Jobs sign in as. */
+/** Returns the place of the password of the user that the operator's Jobs sign in as. */
 export function loginPlaceOf(cluster: Cluster): PasswordPlace | undefined {
   if (hasOperatorUser(cluster)) return operatorPlaceOf(cluster);
   return cluster.spec.auth?.credentialsSecretRef === undefined ? undefined : rootPlaceOf(cluster);

@@ -1,4 +1,4 @@
-// What the Secrets of a cluster say, without their keys.
+// Describes the Secrets of a cluster, without their keys.
 import { fnv1a } from "../lib/fnv1a.ts";
 
 /** A Secret that is there. */
@@ -21,15 +21,15 @@ export interface CertificateFact {
   readonly notAfterMs: number;
 }
 
-/** What the operator wrote down with a Secret of its own. */
+/** The notes that the operator keeps on a Secret of its own. */
 export interface SecretNotes {
-  /** Of the names in the certificate, as `noteOf` makes it. */
+  /** The note about the names in the certificate, as `noteOf` makes it. */
   readonly hosts?: string;
-  /** Of the request for a rotation that was in force. */
+  /** The note about the request for a rotation that was in force. */
   readonly request?: string;
   /** When its contents changed last, wall clock. */
   readonly writtenAtMs?: number;
-  /** Of a certificate authority. */
+  /** Only a certificate authority has a phase. */
   readonly phase?: AuthorityPhase;
 }
 

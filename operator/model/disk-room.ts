@@ -1,8 +1,9 @@
-// What a member's volume has to hold: the store up to its quota, a copy of it while it is defragmented or sent as a
-// snapshot, and the log. All members fill their disks together, so the quota has to end it before the disk does.
+// Computes what a member's volume has to hold: the store up to its quota, a copy of it while it is defragmented or sent
+// as a snapshot, and the log. All members fill their disks together, so the quota has to stop writes before the disk
+// does.
 
 const mebibyte = 2 ** 20;
-/** What the members keep of their log for others to catch up, its segments and what comes before the next snapshot. */
+/** The room for a member's log: entries for others to catch up, its segments and what comes before the next snapshot. */
 const logBytesMax = 256 * mebibyte;
 /** File systems and Kubernetes' own limits take their part. */
 const usableShare = 0.9;

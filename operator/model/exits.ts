@@ -1,4 +1,5 @@
-// What the way a member ended demands. The words are the member's own, from its container's termination message.
+// Maps the reason of a member's exit to the operator's response. The reasons are the member's own, from its container's
+// termination message.
 
 export const exitReasons = [
   "WAL_DAMAGED",

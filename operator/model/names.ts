@@ -52,7 +52,7 @@ export function hostOf(cluster: Cluster, member: string): string {
   return `${member}.${peerServiceName(cluster)}.${cluster.metadata.namespace}.svc`;
 }
 
-/** Of a cluster of the same name that is made later, too, it differs. */
+/** Returns a token that also differs from that of a later cluster of the same name. */
 export function clusterTokenOf(cluster: Cluster): string {
   return `${cluster.metadata.namespace}-${cluster.metadata.name}-${cluster.metadata.uid}`;
 }

@@ -54,12 +54,12 @@ export interface Observation {
   readonly auth: AuthState | undefined;
   /** Why they do not tell them. */
   readonly authError?: string;
-  /** What the keys of each member hash to, by its name. Asked for while the alarm CORRUPT stands. */
+  /** The hash of each member's keys, by its name. Asked for while the alarm CORRUPT stands. */
   readonly hashes?: ReadonlyMap<string, string>;
   readonly settings: Settings;
   /** Why the snapshot that the first member begins with is out of reach. */
   readonly unmetNeed?: UnmetNeed;
-  /** What was refused, and has not been done since; the last one comes last. */
+  /** The actions that were refused and have not been done since, oldest first. */
   readonly refusals?: readonly RefusedAction[];
 }
 
@@ -119,7 +119,7 @@ export interface PodFact {
   readonly uid: string;
   /** Somebody took the labels away by which it is found. */
   readonly isUnlabelled?: true;
-  /** Of the cluster object that it belongs to; missing on those of operators before. */
+  /** The uid of the cluster that it belongs to; missing where an earlier operator made it. */
   readonly clusterUid?: string;
   readonly phase: string;
   readonly isTerminating: boolean;
@@ -129,9 +129,9 @@ export interface PodFact {
   readonly nodeName?: string;
   /** None of its containers runs now. */
   readonly isIdle?: boolean;
-  /** What keeps the kubelet from running it. */
+  /** The reason why the kubelet does not run it. */
   readonly problem?: Problem;
-  /** What the scheduler says while it finds no node for it. */
+  /** The scheduler's message while it finds no node for it. */
   readonly unschedulable?: string;
   readonly address?: string;
   readonly templateHash?: string;
@@ -145,7 +145,7 @@ export interface PodFact {
   readonly restoreError?: string;
 }
 
-/** What Kubernetes says of a Pod or a claim. */
+/** A problem that Kubernetes reports about a Pod or a claim. */
 export interface Problem {
   readonly reason: ProblemReason;
   readonly message: string;
@@ -170,14 +170,14 @@ export interface VolumeFact {
   readonly isLost: boolean;
   readonly clusterId?: string;
   readonly clusterToken?: string;
-  /** Of the cluster object that it belongs to, or belonged to. */
+  /** The uid of the cluster that it belongs to, or belonged to. */
   readonly clusterUid?: string;
-  /** Of the cluster object that it goes with. */
+  /** The uid of the cluster that it is deleted with. */
   readonly ownerUid?: string;
   /** The member it was made for. */
   readonly member?: string;
   readonly slot?: number;
-  /** What the claim was made to ask for, whatever webhooks made of it; it cannot change before it is bound. */
+  /** The size that the claim was created with, whatever webhooks made of it; it cannot change before it is bound. */
   readonly requestedBytes?: number;
   /** Why it is not bound. */
   readonly problem?: Problem;
@@ -226,7 +226,7 @@ export type Probe =
       readonly isLoginRefused?: boolean;
     };
 
-/** Of an entry of the Raft log. */
+/** The position of an entry in the Raft log. */
 export interface LogPosition {
   readonly term: number;
   readonly index: number;

@@ -10,12 +10,12 @@ export function ownerOf({
   return { apiVersion, kind: resources.cluster.kind, name, uid, controller: true };
 }
 
-/** Of an EtcdLikeMember. */
+/** Returns the labels of an EtcdLikeMember. */
 export function memberLabelsOf({ clusterName, slot }: MemberSpec): Readonly<Record<string, string>> {
   return { [labels.cluster]: clusterName, [labels.slot]: String(slot) };
 }
 
-/** Of a Secret. */
+/** Returns the labels of a Secret. */
 export function secretLabelsOf({ metadata, spec }: Cluster): Readonly<Record<string, string>> {
   return { ...spec.objectLabels, ...clusterLabels(metadata.name) };
 }

@@ -1,4 +1,4 @@
-// What keeps a Pod from running, from its status. The words are Kubernetes' own, and say what somebody has to correct.
+// Reads from a Pod's status why it does not run. The words are Kubernetes' own, and say what somebody has to correct.
 import type { Problem } from "./observation.ts";
 
 export interface ContainerState {
@@ -43,7 +43,7 @@ export function problemOfContainer(container: ContainerStatus | undefined): Prob
   return { reason: "OOMKilled", message: "it needed more memory than its limit allows" };
 }
 
-/** What the scheduler says while it finds no node; undefined when it has found one, or has not looked yet. */
+/** Returns the scheduler's message while it finds no node; undefined when it has found one, or has not looked yet. */
 export function unschedulableText(conditions: readonly PodCondition[] | undefined): string | undefined {
   const unplaced = conditions?.find(
     ({ type, status, reason }) => type === "PodScheduled" && status === "False" && reason === "Unschedulable",

@@ -1,4 +1,4 @@
-// Who may connect to a cluster's clients' port.
+// Decides who may connect to a cluster's client port.
 import type { Reach } from "../api/cluster-spec.ts";
 import type { Json } from "../api/schema.ts";
 import type { Observation } from "./observation.ts";

@@ -25,7 +25,7 @@ export interface Restore {
   readonly status?: RestoreStatus;
 }
 
-/** What a Job does with an artifact. */
+/** The work of a Job on an artifact. */
 export type Task = "Take" | "Verify" | "Delete";
 
 export interface Problem {
@@ -36,7 +36,7 @@ export interface Problem {
 export interface JobFact {
   readonly name: string;
   readonly uid: string;
-  /** Of the snapshot it was made for. */
+  /** The uid of the snapshot that it was made for. */
   readonly ownerUid: string;
   readonly isTerminating: boolean;
   readonly outcome: "Active" | "Complete" | "Failed";
@@ -46,9 +46,9 @@ export interface JobFact {
   readonly isHeldUp?: boolean;
   /** Whether a Pod of it is still there and has not ended. */
   readonly isRunning: boolean;
-  /** What keeps its Pod from running, or from being made. */
+  /** The reason why its Pod does not run, or is not created. */
   readonly problem?: Problem;
-  /** What its last Pod said at its end; undefined when no Pod is left that said something. */
+  /** The termination message of its last Pod; undefined when no Pod with one is left. */
   readonly result: AgentResult | undefined;
 }
 
@@ -58,7 +58,7 @@ export interface AgentResult {
   readonly artifact?: { readonly sizeBytes: number; readonly sha256: string };
   readonly endpoint?: string;
   readonly clusterId?: string;
-  /** Where the log on a volume ends; all are 0 where no member has ever started. */
+  /** The end of the log on a volume; all are 0 where no member has ever started. */
   readonly log?: { readonly lastTerm: number; readonly lastIndex: number; readonly commit: number };
   readonly verification?:
     | {

@@ -28,17 +28,17 @@ export function authoritySecretNameOf(cluster: Cluster, plane: Plane): string {
   return `${cluster.metadata.name}-${plane}-ca`;
 }
 
-/** What a member mounts. */
+/** Names the Secret that a member mounts. */
 export function memberSecretNameOf(cluster: Cluster, plane: Plane, member: string): string {
   return cluster.spec.tls[plane].secretName ?? `${member}-${plane}-tls`;
 }
 
-/** What the operator shows to members. */
+/** Names the Secret with the certificate that the operator shows to members. */
 export function operatorSecretNameOf(cluster: Cluster): string {
   return cluster.spec.tls.client.secretName ?? `${cluster.metadata.name}-operator-tls`;
 }
 
-/** What clients mount. */
+/** Names the Secret that clients mount. */
 export function clientSecretNameOf(cluster: Cluster): string {
   return cluster.spec.tls.client.secretName ?? `${cluster.metadata.name}-client-tls`;
 }

@@ -21,7 +21,7 @@ export interface AgentJob {
   /** The snapshot or the restore that it works for, and goes with. */
   readonly owner: { readonly kind: string; readonly metadata: StoredMeta };
   readonly source: ArtifactSource;
-  /** Of its content, as it was found when it was written. */
+  /** The facts about its content that were recorded when it was written. */
   readonly known: { readonly revision?: number; readonly hash?: number };
   readonly activeDeadlineSeconds: number;
   /** Undefined when it is gone; a snapshot is only taken of one that is there. */
@@ -55,7 +55,7 @@ export function restoreJobNameOf(restore: string): string {
   return `${restore}-verify`;
 }
 
-/** What the user last asked to have verified again. */
+/** Returns the user's last request to verify the snapshot again. */
 export function verifyRequestOf({ metadata }: Snapshot): string | undefined {
   return metadata.annotations?.[annotations.verify]?.slice(0, 253);
 }
@@ -139,7 +139,7 @@ function podSpecOf(job: AgentJob, cluster: Cluster | undefined): JsonObject {
   };
 }
 
-/** What Pods of all Jobs have in common: where they may run, and as whom. */
+/** Returns the fields that Pods of all Jobs share: where they may run, and as whom. */
 export function podBasicsOf(cluster: Cluster | undefined, settings: Settings): JsonObject {
   const { template, image } = cluster?.spec ?? {};
   return {

@@ -15,7 +15,7 @@ export interface Access {
   readonly env: readonly JsonObject[];
   readonly volumes: readonly JsonObject[];
   readonly mounts: readonly JsonObject[];
-  /** Of the Pod's spec: who it is to the store, if no Secret says so. Its token for Kubernetes is never mounted. */
+  /** The fields of the Pod's spec that identify it to the store, if no Secret does. Its token for Kubernetes is never mounted. */
   readonly identity: JsonObject;
 }
 
@@ -69,7 +69,7 @@ export function problemOfIdentity(
   return `the service account ${name} is not among those that the operator allows for snapshots`;
 }
 
-/** What has to be there before a Pod is made that reaches the artifact. */
+/** Returns the objects that have to exist before a Pod is made that reaches the artifact. */
 export function needsOf({ s3, pvc }: ArtifactSource): Needs {
   if (s3 === undefined) {
     return { secrets: [], claims: [{ name: pvc?.claimName ?? "", foreignLabel: labels.member }] };

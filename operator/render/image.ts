@@ -27,7 +27,7 @@ export function problemOfRepository(
     : `images of ${repository} are not allowed here, but those of ${allowed.join(", ")}`;
 }
 
-/** Of a cluster that is gone: what a new one would get. */
+/** Returns a cluster's image; for a cluster that is gone, the one that a new cluster would get. */
 export function imageOf(cluster: Cluster | undefined, { memberImageRepository }: Settings): string {
   if (cluster === undefined) return `${memberImageRepository}:${defaultVersion}`;
   const { image, version } = cluster.spec;

@@ -1,5 +1,5 @@
-// What spec.template.pod adds to the members' Pods, and what it must not change: the member's own program, its identity and
-// its data.
+// Merges spec.template.pod into the members' Pods. It must not change the member's own program, its identity and its
+// data.
 import type { Json } from "../api/schema.ts";
 import { canonical } from "../lib/canonical.ts";
 import { strategicMerge } from "../lib/strategic-merge.ts";
@@ -37,7 +37,7 @@ export function problemOfTemplate(
     .find((problem) => problem !== undefined);
 }
 
-/** What is read here has to have its form; the API server checks the rest. */
+/** Checks the form of the fields that are read here; the API server checks the rest. */
 function misshapenOf(of: JsonObject, fields: readonly string[], path: string): string | undefined {
   const isObject = (item: Json) => typeof item === "object" && item !== null && !Array.isArray(item);
   const wrong = fields.find((field) => {
@@ -47,7 +47,7 @@ function misshapenOf(of: JsonObject, fields: readonly string[], path: string): s
   return wrong === undefined ? undefined : `spec.template.pod.${path}${wrong} must be a list of objects`;
 }
 
-/** Of containers, and of volumes that are made from one. */
+/** Returns the images of containers, and of volumes that are made from an image. */
 function imagesOf(spec: JsonObject): readonly string[] {
   const listed = (field: string) => (spec[field] ?? []) as readonly JsonObject[];
   const references = [

@@ -95,7 +95,7 @@ function withOperatorsSettings(spec: JsonObject): JsonObject {
   return { ...spec, containers: [{ ...container, env }, ...others] };
 }
 
-/** Of Secrets with certificates. Not part of the hash either: members that run need no restart for it. */
+/** Mounts only the named keys of Secrets with certificates. This is not part of the hash: running members need no restart. */
 function withNamedKeys(spec: JsonObject): JsonObject {
   const items = ["tls.crt", "tls.key", "ca.crt"].map((key) => ({ key, path: key }));
   const volumes = (spec["volumes"] as readonly JsonObject[]).map((volume) =>
@@ -166,7 +166,7 @@ function accessToOrigin({ source, survivor }: RestoreOrigin): Access {
   };
 }
 
-/** Of now if it is known: a member whose disk was emptied has to ask the others what became of it. */
+/** Uses the current members if they are known: a member whose disk was emptied has to ask the others what became of it. */
 function initialClusterFor(
   { cluster, roster }: Observation,
   { spec }: Member,
@@ -177,7 +177,7 @@ function initialClusterFor(
   return must(spec.initialCluster, "a Pod waits for initialCluster");
 }
 
-/** Of everything in the Pod that an update brings in. */
+/** Returns the hash of everything in the Pod that an update brings in. */
 export function templateHashOf(observation: Observation, name: string): string {
   const member = observation.members.find((one) => one.metadata.name === name);
   if (member === undefined) return "";
@@ -185,7 +185,7 @@ export function templateHashOf(observation: Observation, name: string): string {
   return createHash("sha256").update(text).digest("hex").slice(0, 16);
 }
 
-/** What spec puts on Pods: the template's own, and how metrics are found. */
+/** Returns the marks that spec puts on Pods: the template's own, and those by which metrics are found. */
 function marksOf({ spec: { template, monitoring } }: Observation["cluster"]): {
   readonly labels: Readonly<Record<string, string>>;
   readonly annotations: Readonly<Record<string, string>>;

@@ -34,7 +34,7 @@ export function findSource({ snapshotRef, source }: Declared, snapshots: readonl
   return { ok: true, source: sourceOf(snapshot) };
 }
 
-/** What the first member after a restore begins with. `chosen`: the member whose data is taken over. */
+/** Returns the source of the first member's data after a restore. `chosen` is the member whose data is taken over. */
 export function originOfRestore(
   { spec: { survivor, bumpRevision, ...declared } }: Restore,
   { snapshots, members, volumes }: Observation,
@@ -58,7 +58,7 @@ export type FoundOrigin =
   | { readonly ok: true; readonly origin: RestoreOrigin | undefined }
   | { readonly ok: false; readonly message: string };
 
-/** What a cluster that is formed begins with: a snapshot, or nothing. */
+/** Returns the source of a new cluster's data: a snapshot, or nothing. */
 export function originOf({ cluster, snapshots }: Observation): FoundOrigin {
   const declared = cluster.spec.bootstrap?.restoreFrom;
   if (declared === undefined) return { ok: true, origin: undefined };

@@ -1,4 +1,4 @@
-// What the restricted Pod security standard asks of every Pod that we make, and a root file system nobody writes to.
+// Every Pod that the operator makes meets the restricted Pod security standard, and has a read-only root file system.
 
 import type { Settings } from "../model/observation.ts";
 

@@ -1,5 +1,5 @@
-// What TLS adds to a member's Pod: the Secrets it mounts and the flags that name the files. The member reads files
-// anew when they change, so what is in a Secret is no part of the Pod.
+// Adds TLS to a member's Pod: the Secrets it mounts and the flags that name the files. The member reads files anew when
+// they change, so what is in a Secret is no part of the Pod.
 import type { Json } from "../api/schema.ts";
 import type { Plane } from "../model/names.ts";
 import type { Cluster } from "../model/objects.ts";

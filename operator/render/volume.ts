@@ -58,7 +58,7 @@ export function volumeLabelsOf(
 
 type Labels = Readonly<Record<string, string>>;
 
-/** Of a volume with a cluster's data: only under Delete it goes with its cluster. */
+/** Returns the owners of a volume with a cluster's data: only under Delete it goes with its cluster. */
 export function volumeOwnersOf({
   metadata,
   spec,

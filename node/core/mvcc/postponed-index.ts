@@ -72,7 +72,7 @@ interface Batch {
   readonly key: Uint8Array;
   /** The size of its changes, as `bytesOf` counts it. */
   readonly bytes: number;
-  /** Where the round through the keys was when the batch was written. */
+  /** The state of the round through the keys when the batch was written. */
   readonly round: number;
   readonly position: SortKey;
 }

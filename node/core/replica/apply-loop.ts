@@ -31,7 +31,7 @@ export interface ApplyLoopOptions {
   readonly onApplied: (idLow: number, idHigh: number, outcome: Outcome) => void;
   /** A membership change is due. */
   readonly applyConfChange: (change: ConfChange) => AppliedConfChange;
-  /** What became of it. Whoever waits for it is answered after `onMessageDone`. */
+  /** Reports the outcome of a membership change. Its proposer is answered after `onMessageDone`. */
   readonly onConfChanged: (changeId: bigint, outcome: Outcome) => void;
   /** The empty entry with which a leader's term begins. */
   readonly onTermBegins: () => void;
@@ -78,7 +78,7 @@ export class ApplyLoop {
     this.#confState = state.confState;
   }
 
-  /** Where the member stands, between two entries. */
+  /** The applied state between two entries. */
   get state(): DurableState {
     return { index: this.#index, term: this.#term, confState: this.#confState };
   }

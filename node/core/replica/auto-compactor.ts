@@ -87,7 +87,7 @@ export class AutoCompactor {
   }
 }
 
-/** What log readers know the policy by. */
+/** Returns the fields that name the policy in log lines. */
 function policyFields(policy: AutoCompaction): Readonly<Record<string, number | string>> {
   return policy.mode === "periodic"
     ? { "compact-period": `${policy.retentionMs / 1000}s` }

@@ -45,7 +45,7 @@ export class Background {
   #revisionAtSlice = 0;
   /** The longest slice of the compaction under way. */
   #longestSliceMs = 0;
-  /** Of the hub's count, what the metrics know of. */
+  /** The hub's count of events when the metrics were last updated. */
   #eventsReported = 0;
 
   constructor(options: BackgroundOptions) {

@@ -33,7 +33,7 @@ export function writeDurableState(backend: Pick<Backend, "put">, state: DurableS
   writeConfState(backend, state.confState);
 }
 
-/** What hashes count as well: it has to be there as soon as it is in force, and not with the next flush only. */
+/** Stores the configuration at once instead of with the next flush, because hashes include it. */
 export function writeConfState(backend: Pick<Backend, "put">, confState: ConfState): void {
   backend.put("meta", confStateKey, utf8(encodeConfState(confState)));
 }

@@ -22,7 +22,7 @@ export interface FirstElectionOptions {
 const lookEveryMs = 50;
 const looksMax = 100;
 const activePeersMin = 2;
-/** What is left before the election timeout: a leader sends a heartbeat every tick. */
+/** This many ticks are left before the election timeout: a leader sends a heartbeat every tick. */
 const ticksLeft = 2;
 
 export function hastenFirstElection(options: FirstElectionOptions): void {

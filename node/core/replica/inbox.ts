@@ -1,5 +1,5 @@
-// What other members say to Raft, and what of it is refused. A member that proves who it is may end this one, by telling
-// it of entries that it lost; whoever only says to be a member may not.
+// Hands messages of other members to Raft, or refuses them. A member that proves who it is may end this one, by telling
+// it of entries that it lost; a sender that only claims to be a member may not.
 
 import { FatalError } from "../../lib/fatal.ts";
 import { hexId } from "../../lib/ids.ts";

@@ -1,6 +1,5 @@
-// What the leader does about leases as time passes: proposes the revocation of expired ones and, where they are
-// switched on, checkpoints of the time that is left. Everything takes effect through the log; a follower's
-// keeper does nothing.
+// As time passes, the leader proposes the revocation of expired leases and, where they are switched on, checkpoints of
+// the time that is left. Everything takes effect through the log; a follower's keeper does nothing.
 
 import type { Clock } from "../../lib/clock.ts";
 import type { LeaseId } from "../../lib/ids.ts";

@@ -38,7 +38,7 @@ export interface LogStore {
   close(done: () => void): void;
 }
 
-/** What a log held when it was opened. */
+/** The contents of a log when it was opened. */
 export interface LogContents {
   readonly clusterId: bigint;
   readonly nodeId: NodeId;

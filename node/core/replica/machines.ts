@@ -17,7 +17,7 @@ export interface Machines {
   readonly applier: Applier;
 }
 
-/** What etcd allows a message above the request limit. */
+/** etcd allows a message this much above the request limit. */
 const grpcOverheadBytes = 512 * 1024;
 
 /** Reads what the backend holds. `onSyncWanted` as in WatchHubPorts. Throws FatalError for what cannot be served. */

@@ -1,4 +1,4 @@
-// What a replica is made of and how it is tuned.
+// Declares the ports and settings of a replica.
 
 import type { Engine } from "../../lib/backend.ts";
 import type { Clock } from "../../lib/clock.ts";
@@ -83,7 +83,7 @@ export interface ReplicaOptions {
   /** Applying one entry longer than this is worth a warning. */
   readonly slowApplyMs: number;
   readonly metrics: Metrics;
-  /** Of users that signed in; undefined where they have tokens of another kind. */
+  /** The simple tokens of users that signed in; undefined where they have tokens of another kind. */
   readonly tokens?: SimpleTokens | undefined;
   readonly interference?: Interference | undefined;
 }

@@ -1,5 +1,5 @@
-// What a member proposes without being asked: its own name and client URLs, and as leader the revocation of expired
-// leases and compactions. Everything takes effect through the log.
+// Makes the proposals that no client asks for: the member's own name and client URLs, and as leader the revocation of
+// expired leases and compactions. Everything takes effect through the log.
 
 import { noNode } from "../../lib/ids.ts";
 import type { ApplyLoop } from "./apply-loop.ts";

@@ -1,5 +1,5 @@
-// What the network reports about other members: messages that were lost, a process that has ended, snapshots that
-// arrived or did not. Raft hears of it while the member runs.
+// Takes the network's reports about other members: messages that were lost, a process that has ended, snapshots that
+// arrived or did not. Raft hears of them while the member runs.
 
 import type { NodeId } from "../../lib/ids.ts";
 import type { ApplyLoop } from "./apply-loop.ts";

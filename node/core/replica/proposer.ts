@@ -21,7 +21,7 @@ import type { RequestIds } from "./request-ids.ts";
 import { timeoutReason } from "./timeout-reason.ts";
 import { Unproposed } from "./unproposed.ts";
 
-/** What a client asks for; the proposer adds the header. */
+/** A client's request; the proposer adds the header. */
 export type Operation = Partial<Omit<InternalRaftRequest, "header">>;
 
 export interface ProposerParts {

@@ -1,5 +1,5 @@
-// What a member tells the cluster about itself, through the log: its name and client URLs, and as leader the
-// cluster's version. It is ready to serve once these are known.
+// Tells the cluster about this member, through the log: its name and client URLs, and as leader the cluster's version.
+// The member is ready to serve once these are known.
 
 import type { Clock } from "../../lib/clock.ts";
 import { hexId, type NodeId } from "../../lib/ids.ts";

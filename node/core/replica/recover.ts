@@ -1,4 +1,4 @@
-// Where a member stands when it starts: what the log held and what the store held have to fit together.
+// Recovers the state of a member that starts. Its log and its store have to fit together.
 
 import { FatalError } from "../../lib/fatal.ts";
 import { noNode } from "../../lib/ids.ts";
@@ -11,7 +11,7 @@ export interface Recovered {
   /** Raft's log, from the newest snapshot on. */
   readonly storage: MemoryStorage;
   readonly hardState: HardState;
-  /** Where the state machines stand. */
+  /** The last entry that the state machines have applied. */
   readonly applied: DurableState;
 }
 

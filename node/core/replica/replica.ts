@@ -248,7 +248,7 @@ export class Replica {
     return this.#defragmenter.isUnderWay;
   }
 
-  /** What a snapshot of this moment holds. Whoever opened it closes it: it holds compactions back. */
+  /** Opens a snapshot of this moment. The caller must close it, because it holds compactions back. */
   openSnapshot(): SnapshotSource {
     return new SnapshotSource(this.#overlay, this.store, this.#appliedState());
   }

@@ -1,6 +1,6 @@
-// What became of the snapshots that this leader sends, on its way to Raft. Raft asks for the next one as soon as it
-// hears that one has failed, so a failure that comes again (a disk without room for the file, a follower that takes
-// none) is reported later each time. Success is reported at once.
+// Tells Raft the outcome of the snapshots that this leader sends. Raft asks for the next one as soon as it hears that
+// one has failed, so a failure that comes again (a disk without room for the file, a follower that takes none) is
+// reported later each time. Success is reported at once.
 
 import type { Clock, Timer } from "../../lib/clock.ts";
 import type { NodeId } from "../../lib/ids.ts";
@@ -11,7 +11,7 @@ export interface SnapshotReportsOptions {
   readonly report: (peer: NodeId, ok: boolean, index?: number) => void;
 }
 
-/** Of the second failure in a row; each further one waits twice as long. */
+/** The second failure in a row is reported after this delay; each further one waits twice as long. */
 const firstDelayMs = 200;
 /** Once there is room again, a follower waits no longer than this. */
 const delayMsMax = 5_000;
@@ -23,7 +23,7 @@ interface Failures {
 
 export class SnapshotReports {
   readonly #options: SnapshotReportsOptions;
-  /** Of peers whose last snapshot failed. */
+  /** The failures of each peer whose last snapshot failed. */
   readonly #failures = new Map<NodeId, Failures>();
 
   constructor(options: SnapshotReportsOptions) {
@@ -50,7 +50,7 @@ export class SnapshotReports {
     this.#failures.set(peer, { count, due: clock.after(delayMs, () => report(peer, false)) });
   }
 
-  /** What became of one leadership's snapshots means nothing to the next. */
+  /** Forgets all failures, because they do not carry over to the next leadership. */
   clear(): void {
     for (const { due } of this.#failures.values()) due?.cancel();
     this.#failures.clear();

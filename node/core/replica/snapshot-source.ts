@@ -17,7 +17,7 @@ import { writeDurableState } from "./durable-state.ts";
 import type { AppliedState } from "./snapshotter.ts";
 
 export class SnapshotSource {
-  /** Where the member stood: index, term, configuration, members. */
+  /** The applied state at the snapshot: index, term, configuration, members. */
   readonly state: AppliedState;
   readonly revision: Revision;
   /** The records of the bucket `key` below this key belong to the snapshot. */

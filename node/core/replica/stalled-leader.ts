@@ -13,7 +13,7 @@ export interface StalledLeaderOptions {
   readonly logger: Logger;
 }
 
-/** Where the log stands. The others have committed without this member while `committed` is above `synced`. */
+/** The others have committed without this member while `committed` is above `synced`. */
 export interface LogIndexes {
   readonly committed: number;
   readonly synced: number;

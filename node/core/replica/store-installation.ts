@@ -56,7 +56,7 @@ export class StoreInstallation {
         readonly index: number;
         readonly generation: StoreGeneration;
         isInstalling: boolean;
-        /** What is answered, once it is installed, about entries that follow it. As many as a leader has in flight. */
+        /** Responses about entries after the snapshot, held until it is installed. As many as a leader has in flight. */
         readonly behind: Message[];
       }
     | undefined;

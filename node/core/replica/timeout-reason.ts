@@ -12,7 +12,7 @@ export interface TimeoutView {
   /** When the leader was first seen; before any time when there never was one. */
   readonly leaderElectedMs: number;
   readonly electionTimeoutMs: number;
-  /** Of all members, this one included. Empty on a member that has not read of its own addition yet: it never leads. */
+  /** All members, this one included. Empty on a member that has not read of its own addition yet: it never leads. */
   readonly memberIds: readonly NodeId[];
   /** Undefined while the member is out of reach. */
   readonly activeSinceMs: (id: NodeId) => number | undefined;

@@ -96,7 +96,7 @@ interface EventPool {
   readonly bytesMax: number;
 }
 
-/** What a stream has of the hub. */
+/** The part of the hub that a stream uses. */
 export interface WatchStreamHost {
   readonly pool: EventPool;
   create(stream: WatchStream, request: WatchCreateRequest): CreateOutcome;

@@ -11,9 +11,9 @@ import { FailpointRegistry } from "./registry.ts";
 
 export interface FailpointWorkerData {
   readonly memory: SharedArrayBuffer;
-  /** Where the API is served; undefined when it is not. */
+  /** The address of the API; undefined when it is not served. */
   readonly address: { readonly host: string; readonly port: number } | undefined;
-  /** What is set from the beginning. */
+  /** The failpoints that are set from the start. */
   readonly terms: readonly (readonly [name: string, terms: string])[];
 }
 

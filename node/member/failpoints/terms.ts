@@ -1,4 +1,4 @@
-// What may be set for a failpoint, in the language of gofail:
+// Parses the setting of a failpoint, in the language of gofail:
 //
 //   terms   = term *("->" term)               the first term that is allowed acts
 //   term    = *modifier action [value]

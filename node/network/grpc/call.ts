@@ -15,7 +15,7 @@ import type { EndedCall } from "./request-stats.ts";
 import type { Route } from "./routes.ts";
 import { malformedMessage } from "./status.ts";
 
-/** What calls need of the server that they run on. */
+/** The part of the server that calls use. */
 export interface CallHost {
   readonly messageBytesMax: number;
   readonly deadlines: Deadlines;

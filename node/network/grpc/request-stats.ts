@@ -1,4 +1,4 @@
-// What the line "request stats" says about a call that took long, with etcd's fields. etcd counts and prints the calls of
+// Builds the line "request stats" for a call that took long, with etcd's fields. etcd counts and prints the calls of
 // KV, and has -1 for all others. This only runs for lines that are written.
 
 import { formatDuration } from "../../lib/duration.ts";

@@ -20,7 +20,7 @@ import type { Route } from "./routes.ts";
 import { type OpenStream, StreamCall, type StreamHost } from "./stream-call.ts";
 import { UnaryCall } from "./unary-call.ts";
 
-/** What the server needs to know about the leader, for calls that ask for one (`hasleader: true`). */
+/** Tells the server whether there is a leader, for calls that ask for one (`hasleader: true`). */
 export interface LeaderWatch {
   hasLeader(): boolean;
   /** Runs `fn` once when there was no leader for three election timeouts. Returns a function that stops waiting. */

@@ -21,7 +21,7 @@ export interface Verdict {
   readonly fields: readonly string[];
 }
 
-/** What the guard looks at in a request. */
+/** The parts of a request that the guard checks. */
 export interface Asked {
   readonly method: string;
   /** The host may have a port. */

@@ -1,4 +1,4 @@
-// What all parts of the adapter share: the ports, the limits and the dialer.
+// Declares what all parts of the adapter share: the ports, the limits and the dialer.
 
 import type { Clock } from "../../lib/clock.ts";
 import type { Logger } from "../../lib/log.ts";

@@ -6,11 +6,11 @@ import { AlertRecords, explainTlsError } from "./alert.ts";
 import type { Credentials } from "./credentials.ts";
 import { serverRefusal } from "./peer-check.ts";
 
-/** What a client in Go tells a server whose certificate it refuses, whatever the reason. */
+/** A client in Go sends this alert to a server whose certificate it refuses, whatever the reason. */
 const badCertificate = 42;
 
 export interface ConnectOptions {
-  /** Where connections come from; when it is undefined, the system chooses. */
+  /** The source address of connections; when it is undefined, the system chooses. */
   readonly localAddress?: string | undefined;
   /** The name that every certificate has to be valid for; when it is undefined, the host of the URL. */
   readonly serverName?: string | undefined;

@@ -43,7 +43,7 @@ import { Turn } from "./turn.ts";
 /** A transaction takes tens of milliseconds. If the disk takes longer than this, it will not finish either. */
 const exitWaitMs = 10_000;
 
-/** What this thread writes itself takes about a millisecond, and the disk's time. */
+/** Within these limits a flush takes this thread about a millisecond, and the disk's time. */
 const flushBytesHere = 64 * 1024;
 const storeBytesHere = 64 * 1024 * 1024;
 const availableBytesHere = 64 * 1024 * 1024;
@@ -419,7 +419,7 @@ interface OpenStore {
   readonly reader: StoreReader;
   /** Undefined until there is more to write than suits the main thread. */
   worker?: Worker;
-  /** What writes on this thread while there is no worker. */
+  /** Writes flushes on this thread while there is no worker. */
   flusher?: StoreFlusher | undefined;
   /** Lets the worker end its transaction before the process exits. */
   onExit?: () => void;

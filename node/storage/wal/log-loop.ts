@@ -16,7 +16,7 @@ import { WalEnd, type WalEndMemory } from "./wal-end.ts";
 /** The data with which the worker is started. */
 export interface LogWorkerData {
   readonly memory: QueueMemory;
-  /** Where each thread leaves the end of the log for the other. The main thread may have written since `position`. */
+  /** Each thread leaves the end of the log here for the other. The main thread may have written since `position`. */
   readonly endMemory: WalEndMemory;
   readonly memberDir: string;
   readonly walDir: string | undefined;

@@ -36,7 +36,7 @@ const turnSlot = 2;
 const originSlot = 3;
 const controlBytes = 16;
 
-/** Who may write to the log. Memory begins with zeros, so nobody has the first turn. */
+/** The thread that may write to the log. Memory begins with zeros, so nobody has the first turn. */
 const turns = { nobody: 0, worker: 1, main: 2 } as const;
 
 export interface QueueMemory {

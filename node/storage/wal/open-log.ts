@@ -33,7 +33,7 @@ export interface LogOptions {
 export interface OpenedLog {
   readonly contents: LogContents;
   readonly position: WalPosition;
-  /** What was removed after the last durable record, for a log line; undefined when nothing was. */
+  /** The torn tail that was removed after the last durable record, for a log line; undefined without one. */
   readonly repaired: { readonly file: string; readonly offset: number; readonly what: string } | undefined;
 }
 

@@ -19,7 +19,7 @@ interface WalFacts {
   readonly snapshots: readonly WalSnapshot[];
   readonly firstIndex: number;
   readonly lastIndex: number;
-  /** Of the entry at `lastIndex`; undefined when the log does not say it. */
+  /** The term of the entry at `lastIndex`; undefined when the log does not say it. */
   readonly lastTerm: number | undefined;
 }
 
@@ -41,7 +41,7 @@ export interface WalEnd {
   readonly crc: number;
   /** From this offset on, the file holds only zeros. It is at least `offset`. */
   readonly contentEnd: number;
-  /** What was found after the end, when there is a torn tail. */
+  /** Describes the bytes after the end, when there is a torn tail. */
   readonly torn: string | undefined;
 }
 
@@ -165,7 +165,7 @@ interface SegmentStop {
   readonly frames: number;
   /** The offset of the last sync mark; undefined when there is none. */
   readonly markOffset: number | undefined;
-  /** What is wrong at `offset`; undefined at a regular end. */
+  /** Describes the fault at `offset`; undefined at a regular end. */
   readonly what: string | undefined;
 }
 

@@ -37,7 +37,7 @@ export class SmallAppends {
   readonly #frames = new FrameBuffer(0);
   /** The last segment as this thread has opened it; undefined once the worker has a file of its own. */
   #ownFile: DiskFile | undefined;
-  /** What a sync took lately, on either thread. */
+  /** The moving average of the time of a sync, on either thread. */
   #syncSeconds = 0;
   #restsUntilMs = 0;
   readonly #slowCalls: SlowCalls;

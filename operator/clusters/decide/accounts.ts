@@ -21,7 +21,7 @@ import type { Observation } from "../../model/observation.ts";
 import { permissionsOf } from "./permissions.ts";
 import { compare } from "./view.ts";
 
-/** What is to be told of one EtcdLikeUser or EtcdLikeRole. */
+/** The status to report for one EtcdLikeUser or EtcdLikeRole. */
 export interface AccountReport {
   readonly object: User | Role;
   readonly kind: "User" | "Role";
@@ -36,7 +36,7 @@ export interface AccountsPlan {
   readonly missing: PasswordPlace | undefined;
   /** In this order. */
   readonly changes: readonly AuthChange[];
-  /** Of now, with the names that are about to be taken. */
+  /** The current record, with the names that are about to be taken. */
   readonly record: AccountsRecord | undefined;
   /** Once the changes are made. */
   readonly recordAfter: AccountsRecord | undefined;
@@ -319,7 +319,7 @@ class Planner {
     return { reason: "SecretMissing", message: `Secret ${secret} ${rest}` };
   }
 
-  /** What was made once and is declared no more. */
+  /** Plans to delete users and roles that the operator made and that are no longer declared. */
   #planDeletions(live: AuthState): void {
     const { users, roles } = this.#observation;
     const declaredUsers = new Set([rootUser, operatorUser, ...users.map(userNameOf)]);
@@ -415,7 +415,7 @@ function givenSecretOf(place: PasswordPlace | undefined): string | undefined {
   return place?.isMade === false ? place.secret : undefined;
 }
 
-/** Who declared a name first has it. */
+/** Orders by age, because a name belongs to the object that declared it first. */
 function byAge(a: User | Role, b: User | Role): number {
   const [left, right] = [a.metadata, b.metadata];
   return (

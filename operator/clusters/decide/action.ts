@@ -1,4 +1,5 @@
-// What a decision may demand. Every action is idempotent: doing it again after a crash changes nothing more.
+// Declares the actions that a decision may demand. Every action is idempotent: doing it again after a crash changes
+// nothing more.
 import type { AccountsRecord } from "../../api/cluster-status.ts";
 import type { DefragSpec, DefragStatus } from "../../api/defrag.ts";
 import type { MemberSpec } from "../../api/member.ts";
@@ -107,7 +108,7 @@ export type CertificateAction =
       /** It goes with this member; with the cluster without one. */
       readonly member?: string;
       readonly request?: string;
-      /** Of the Secret whose certificate is replaced. */
+      /** The version of the Secret whose certificate is replaced. */
       readonly resourceVersion?: string;
     }
   | {
@@ -129,7 +130,7 @@ export function isAboutCertificates(action: Action): action is Action & Certific
   }
 }
 
-/** What is done beside everything else, without anybody noticing. */
+/** Says whether the action runs beside all others, without a visible effect. */
 export function isQuiet(action: Action): boolean {
   const kinds: readonly Action["kind"][] = ["MakePassword", "ChangeAccounts"];
   return isAboutCertificates(action) || kinds.includes(action.kind);

@@ -13,7 +13,7 @@ interface Adoptable {
   readonly slot: number;
 }
 
-/** What to do about volumes that no member of this cluster has, before it is formed; undefined without any. */
+/** Decides about volumes that belong to no member, before the cluster is formed; undefined without any. */
 export function stepBeforeAdopting(view: View): Step | undefined {
   const { observation } = view;
   const own = observation.members.map((one) => one.spec.volumeName);

@@ -212,7 +212,7 @@ export function problemToStart(observation: Observation, member: string): string
 export interface CertificatesReport {
   /** Undefined while no side has TLS. */
   readonly certificates: readonly PlaneStatus[] | undefined;
-  /** What somebody has to do something about. */
+  /** The problems that a person has to solve. */
   readonly problems: readonly string[];
   /** Whether all that are wanted are there. */
   readonly isComplete: boolean;

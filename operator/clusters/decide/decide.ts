@@ -75,7 +75,7 @@ function nextStep(view: View, rendered: Rendered, postponed: Postponed): Step {
   return postponed.firstOf(stepsBeside(view)) ?? mainStep(view, rendered, postponed);
 }
 
-/** What members need, and what leads to them. */
+/** Yields the steps for the objects that members need, and for those that lead clients to them. */
 function* stepsBeside(view: View): Generator<Step | undefined> {
   yield* stepsToOwn(view);
   yield stepToLabel(view);
@@ -123,7 +123,7 @@ function mainStep(view: View, rendered: Rendered, postponed: Postponed): Step {
   );
 }
 
-/** What members are there for, once all that should be there are. */
+/** Yields the steps that apply once the cluster has all its members. */
 function* stepsOfHealthy(view: View, rendered: Rendered): Generator<Step | undefined> {
   const corruption = stepAtCorruption(view);
   if (corruption === undefined) {
@@ -331,7 +331,7 @@ function stepToHeal(view: View): Step | undefined {
 
 const hourMs = 3_600_000;
 
-/** What an operation left behind whose record was lost, or somebody else put there. */
+/** Cleans up after an operation whose record was lost, or after somebody else. */
 function stepToTidy(view: View): Step | undefined {
   const left = learnerOf(view) ?? view.members.find(({ entry }) => entry === undefined);
   if (left === undefined) return undefined;
@@ -386,7 +386,7 @@ function freeSlotOf(view: View): number {
   return slot;
 }
 
-/** Who leaves first: the ill, those who share a node, the highest slot; the leader last of the healthy. */
+/** Orders members for removal: unhealthy ones, those that share a node, the highest slot; the leader last of the healthy. */
 function victimOrder(view: View): (a: MemberView, b: MemberView) => number {
   const onNode = (one: MemberView) =>
     view.members.filter(

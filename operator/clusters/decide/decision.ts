@@ -1,4 +1,4 @@
-// What a decision consists of, and small helpers to write one down.
+// Declares a decision, and small helpers to write one down.
 import { type ClusterStatus, type Operation, operationReasonMax } from "../../api/cluster-status.ts";
 import { plainLine } from "../../lib/plain-text.ts";
 import { secondTime } from "../../lib/time.ts";
@@ -6,13 +6,13 @@ import type { Observation } from "../../model/observation.ts";
 import type { AccountReport } from "./accounts.ts";
 import type { Action } from "./action.ts";
 
-/** What is written to the cluster's status, and the one thing that is done next. */
+/** The new status of the cluster, and the one step that is taken next. */
 export interface Decision {
   /** Written first, if it differs from what is there. */
   readonly status: ClusterStatus;
   readonly action: Action | undefined;
   readonly step: Step;
-  /** What the objects of users and roles say. */
+  /** The statuses for the objects of users and roles. */
   readonly accounts: readonly AccountReport[];
   /** When to look again if nothing changes; 0 at once. */
   readonly requeueAfterMs: number;

@@ -61,7 +61,7 @@ export function withOutcome(
   return { ...status, members };
 }
 
-/** What a run says while its cluster is not there; undefined when it says so already, or is over. */
+/** Returns the status of a run whose cluster does not exist; undefined when it says so already, or is over. */
 export function statusWithoutCluster(run: Defrag): DefragStatus | undefined {
   const message = `there is no EtcdLikeCluster ${run.spec.clusterRef.name} in this namespace`;
   if (isOver(run) || run.status?.message === message) return undefined;

@@ -32,7 +32,7 @@ export function stepToGrow(view: View): Step | undefined {
   return undefined;
 }
 
-/** What volumes were given stays on record, as they cannot shrink. One may have more than it was asked for. */
+/** Keeps the size that volumes were given on record, as they cannot shrink. One may have more than it was asked for. */
 export function storageRecordOf(view: View): Pick<ClusterStatus, "storageSize"> {
   const given = view.members.flatMap(({ volume }) =>
     volume?.bound === undefined ? [] : Math.min(volume.bound.requestedBytes, volume.bound.capacityBytes),

@@ -1,4 +1,4 @@
-// What has to be there before a member's Pod is made, and before one that runs makes room for it.
+// Checks what has to exist before a member's Pod is made, and before a running Pod is stopped for it.
 import type { Observation } from "../../model/observation.ts";
 import { problemOfIdentity } from "../../render/artifact.ts";
 import { problemOfImage } from "../../render/image.ts";

@@ -9,7 +9,7 @@ import { act, type Step, wait } from "./decision.ts";
 import { refusalOfStep } from "./refused.ts";
 import type { View } from "./view.ts";
 
-/** Whoever changes them back at once gets no tug-of-war: it is told instead. */
+/** An object that is changed back within this time is reported instead of corrected again. */
 const correctionMs = 60_000;
 
 type JsonObject = { readonly [key: string]: Json };

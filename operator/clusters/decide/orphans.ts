@@ -1,6 +1,6 @@
-// What belongs to the cluster, and what goes with it when it is deleted: its objects, its volumes if spec says so, and root's
-// password only after them. Objects that lost their labels get them back. What a cluster of this name left behind that was
-// deleted with `--cascade=orphan` goes on serving under its new owner.
+// Decides what belongs to the cluster, and what goes with it when it is deleted: its objects, its volumes if spec says
+// so, and root's password only after them. Objects that lost their labels get them back. After a deletion with
+// `--cascade=orphan`, the objects of a cluster of this name go on serving under their new owner.
 import { labels, resources } from "../../api/group.ts";
 import { passwordKeyOf, rootPlaceOf, rootSecretNameOf } from "../../model/accounts.ts";
 import type { Observation } from "../../model/observation.ts";

@@ -1,4 +1,4 @@
-// Who may connect, as the status tells it.
+// Reports in the status who may connect.
 import type { ClusterStatus } from "../../api/cluster-status.ts";
 import type { ClusterVerdictOf } from "../../api/reasons.ts";
 import { clusterTokenOf } from "../../model/names.ts";

@@ -1,4 +1,4 @@
-// What the API server or the members refused before, and is still to be done.
+// Handles actions that the API server or the members refused before, and that are still to be done.
 import type { RefusedAction } from "../../model/observation.ts";
 import { subjectOf } from "./action.ts";
 import type { Step } from "./decision.ts";

@@ -46,7 +46,7 @@ function seedOfLeftRestore({ members }: View): MemberView | undefined {
     .at(-1);
 }
 
-/** What was formed goes on without the members of before; otherwise these go on, as if it had not been asked for. */
+/** Ends an abandoned restore. A cluster that it has formed goes on without the old members; otherwise these go on. */
 function stepToEndLeftRestore(view: View): Step | undefined {
   const seed = seedOfLeftRestore(view);
   if (seed === undefined) return undefined;
@@ -85,7 +85,7 @@ export function stepToRestore(view: View, newName: string): Step | undefined {
 /** How long members may take to say how far they are. */
 const survivorPatienceMs = 60_000;
 
-/** Of members that do not answer counts where their logs end, as their volumes said, or they themselves before. */
+/** A member that does not answer counts with the end of its log, as its volume or its last answer told it. */
 function candidatesOf({ members }: View, { status }: Restore): readonly Candidate[] {
   return members
     .filter(({ member, volume }) => member !== undefined && isUsable(volume))

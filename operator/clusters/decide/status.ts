@@ -77,7 +77,7 @@ export function statusOf(
   };
 }
 
-/** What must not be lost: the latch, the operation in flight, how many names were given out, what was tried. */
+/** Returns the part of the status that must not be lost: the latch, the operation in flight, the count of names, the attempts. */
 function recordOf(view: View, step: Step): Partial<ClusterStatus> {
   const { cluster, nowMs } = view.observation;
   const before = cluster.status ?? {};
@@ -378,7 +378,7 @@ function progressingOf(view: View, step: Step, status: ClusterStatus): ClusterVe
   return { type, holds: false, reason: "Idle", message: "" };
 }
 
-/** What somebody has to do something about. */
+/** Returns the problem that a person has to solve. */
 function problemOf(
   view: View,
   step: Step,

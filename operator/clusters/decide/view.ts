@@ -28,7 +28,7 @@ export interface MemberView {
   readonly health: MemberStatus["health"];
   readonly reason: string;
   readonly exitReason: ExitReason | undefined;
-  /** What keeps it from running, in Kubernetes' words. */
+  /** The reason why the Pod does not run, in Kubernetes' words. */
   readonly problem: Problem | undefined;
   /** Since when it is healthy, or is not; wall clock. */
   readonly sinceMs: number;

@@ -53,7 +53,7 @@ export class Sender {
   #first = 0;
   /** Bytes that are queued on streams and wait for a window or for the socket. What a source has yet to make is none. */
   queuedBytes = 0;
-  /** What the sources of all streams have yet to make. Their memory is taken already. */
+  /** The bytes that the sources of all streams have yet to produce. Their memory is taken already. */
   #sourceBytes = 0;
   /** True while the socket accepts no more. Bodies wait then, but control frames do not. */
   isCongested = false;

@@ -22,7 +22,7 @@ export class PulledBody extends Readable {
     this.destroy();
   };
   #stall: NodeJS.Timeout | undefined;
-  /** What was given since the last wait. */
+  /** The bytes that were handed out since the last wait. */
   #turnBytes = 0;
 
   constructor(options: PulledBodyOptions) {
