@@ -90,7 +90,7 @@ const refusedAtCreation: readonly { readonly what: string; readonly spec: object
     {
       what: "the label of a volume that was put aside",
       spec: { objectLabels: { "etcdlike.io/quarantined": "true" } },
-      text: "spec.objectLabels: Invalid value: labels that begin with etcdlike.io/ are the operator's",
+      text: `spec.objectLabels: Invalid value: "object": labels that begin with etcdlike.io/ are the operator's`,
     },
     {
       what: "an election timeout too close to the heartbeat",

@@ -10,8 +10,8 @@ import { diesWithParent } from "../tools/network.ts";
 
 export type Outcome = "passed" | "failed" | "skipped" | "did not end";
 
-/** After it the test ends itself, and says where it was. */
-const limitMs = 1_200_000;
+/** After it the test ends itself, and says where it was. One of those that are known to fail would wait for ever. */
+const limitsMs = { usual: 1_200_000, knownToFail: 180_000 };
 const graceMs = 10_000;
 
 /** Settings of the members in single tests. */
@@ -55,7 +55,11 @@ export class EtcdTests {
     return new EtcdTests(name, program, scratch);
   }
 
-  async run(test: string): Promise<{ readonly outcome: Outcome; readonly output: string }> {
+  async run(
+    test: string,
+    isKnownToFail: boolean,
+  ): Promise<{ readonly outcome: Outcome; readonly output: string }> {
+    const limitMs = isKnownToFail ? limitsMs.knownToFail : limitsMs.usual;
     const folder = mkdtempSync(join(this.scratch, "run-"));
     // Tests find files by relative paths, and some leave data in the working directory, which others would start with.
     const cwd = join(folder, "tests", this.name);

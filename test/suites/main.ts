@@ -77,7 +77,7 @@ async function work(): Promise<void> {
 /** Returns what went wrong; undefined where the outcome is as it should be. */
 async function runOne({ suite, name, run }: Test): Promise<string | undefined> {
   const startedAt = performance.now();
-  const { outcome, output } = await suite.run(name);
+  const { outcome, output } = await suite.run(name, exceptions.has(name));
   const took = `${((performance.now() - startedAt) / 1000).toFixed(0)} s`;
   const verdict = verdictOf(name, outcome);
   if (isCounted(verdict)) {
