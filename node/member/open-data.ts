@@ -60,7 +60,7 @@ export async function openData(
   }
   const place = { memberPath: dataDir.member, walDirectory: walDirectory(location) };
   const takeover = await planTakeover(place, log);
-  const opened = openLog(location);
+  const opened = openLog(location, takeover?.store?.index ?? takeover?.ownIndex);
   if (config.exitOnClusterMismatch && !config.forceNewCluster) {
     const { initialAdvertisePeerUrls: peerUrls, initialCluster, name } = config;
     const others = initialCluster.filter((member) => member.name !== name).map(({ url }) => url);

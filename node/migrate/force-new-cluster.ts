@@ -51,7 +51,7 @@ export function forceNewCluster(
   wal.write();
   wal.sync();
   wal.close();
-  return openLog(location);
+  return openLog(location, contents.omittedIndex);
 }
 
 type Role = "voter" | "learner";

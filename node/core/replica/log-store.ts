@@ -50,4 +50,6 @@ export interface LogContents {
    * as the member lives, and the log is cut meanwhile.
    */
   readonly entries: Entry[];
+  /** Entries up to this index have only their term and index, because the store holds them and they are large. */
+  readonly omittedIndex?: number;
 }

@@ -97,3 +97,12 @@ test("after the start, nothing but Raft's log holds the entries, so that cutting
   assert.equal(storage.lastIndex(), 20);
   assert.deepEqual(log.entries, []);
 });
+
+test("entries whose data were omitted are never sent to a follower", () => {
+  const log = { ...contents({ snapshotIndex: 10, lastIndex: 20, commit: 20 }), omittedIndex: 15 };
+  const { storage } = recover(log, [], { index: 15, term: 3, confState });
+  assert.deepEqual(
+    [storage.firstIndex(), storage.lastIndex(), storage.snapshot().metadata.index],
+    [16, 20, 15],
+  );
+});

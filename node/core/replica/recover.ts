@@ -1,5 +1,6 @@
 // Recovers the state of a member that starts. Its log and its store have to fit together.
 
+import { assert } from "../../lib/assert.ts";
 import { FatalError } from "../../lib/fatal.ts";
 import { noNode } from "../../lib/ids.ts";
 import type { Entry, HardState } from "../../wire/raft.ts";
@@ -37,6 +38,9 @@ export function recover(
   if (applied.index > index) {
     storage.createSnapshot(applied.index, { confState: applied.confState, data });
   }
+  const { omittedIndex = 0 } = contents;
+  assert(omittedIndex <= applied.index, "entries were omitted that the store lacks", { omittedIndex });
+  storage.compact(omittedIndex);
   const hardState = firstHardState(contents, bootstrap, applied.index);
   storage.setHardState(hardState);
   return { storage, hardState, applied };

@@ -194,3 +194,18 @@ test("a member without others keeps 4 MiB of entries", () => {
   fixture.grow(10, 1 << 20);
   assert.equal(fixture.storage.firstIndex(), 7);
 });
+
+test("a log that was too long to be read at the start gets one snapshot with the first flush", () => {
+  const storage = new MemoryStorage();
+  storage.append([{ type: "EntryNormal", term: 1, index: 1, data: new Uint8Array(0) }]);
+  storage.compact(1);
+  const fixture = new Fixture({ storage });
+  for (const index of [2, 3]) {
+    fixture.grow(index, 10);
+    fixture.finishSaving();
+  }
+  assert.deepEqual(
+    fixture.saved.map(({ index }) => index),
+    [2],
+  );
+});

@@ -65,6 +65,8 @@ export class Snapshotter {
   constructor(options: SnapshotterOptions, snapshotIndex: number) {
     this.#options = options;
     this.#snapshotIndex = snapshotIndex;
+    // Entries after the snapshot that are not in memory were too large to be read, so the next one is due at once.
+    if (options.storage.firstIndex() > snapshotIndex + 1) this.#keptBytes = Number.NEGATIVE_INFINITY;
   }
 
   /** The last entry that the newest snapshot holds. */

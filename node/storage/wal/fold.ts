@@ -57,7 +57,7 @@ export class LogFold {
 
   /** The term at `lastIndex`. Undefined when the log has no entry and no record of the term before its first one. */
   get lastTerm(): number | undefined {
-    return this.#termOf(this.lastIndex);
+    return this.termOf(this.lastIndex);
   }
 
   /** Says that the next records are from the next segment. */
@@ -101,7 +101,7 @@ export class LogFold {
     let block = emptyBytes;
     let used = 0;
     const first = Math.max(0, index - this.baseIndex - 1);
-    const newBlockBytes = this.#bytesFrom(first) > longLogBytes ? blockBytes.ofLongLog : blockBytes.usual;
+    const newBlockBytes = this.bytesFrom(index) > longLogBytes ? blockBytes.ofLongLog : blockBytes.usual;
     for (let i = first; i < this.#terms.length; i++) {
       const position = must(this.#segments[i], "an entry has no segment");
       if (position !== loaded) {
@@ -122,10 +122,10 @@ export class LogFold {
     return entries;
   }
 
-  /** Returns the size of all entries from a position in the lists on. */
-  #bytesFrom(first: number): number {
+  /** Returns the size of the entries from `index` on. */
+  bytesFrom(index: number): number {
     let bytes = 0;
-    for (let i = first; i < this.#terms.length; i++) {
+    for (let i = Math.max(0, index - this.baseIndex - 1); i < this.#terms.length; i++) {
       bytes += (this.#ends[i] as number) - (this.#starts[i] as number);
     }
     return bytes;
@@ -181,7 +181,7 @@ export class LogFold {
   #addSnapshot(snapshot: WalSnapshot): void {
     this.snapshots.push(snapshot);
     const { index, term } = snapshot;
-    if (index < this.baseIndex || this.#termOf(index) === term) return;
+    if (index < this.baseIndex || this.termOf(index) === term) return;
     if (index === this.baseIndex && this.#baseTerm === undefined) this.#baseTerm = term;
     else if (this.hardState.commit >= index) this.#restart(index, term);
     else this.#replacement = snapshot;
@@ -207,7 +207,8 @@ export class LogFold {
     this.#terms.length = count;
   }
 
-  #termOf(index: number): number | undefined {
+  /** Returns undefined where the log does not say it. */
+  termOf(index: number): number | undefined {
     if (index === this.baseIndex) return this.#baseTerm;
     return this.#terms[index - this.baseIndex - 1];
   }

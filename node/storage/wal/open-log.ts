@@ -2,10 +2,11 @@
 // newest snapshot that is valid in both, and the entries after it.
 
 import type { LogContents, LogSnapshot } from "../../core/replica/log-store.ts";
-import { assert } from "../../lib/assert.ts";
+import { assert, must } from "../../lib/assert.ts";
 import { emptyBytes } from "../../lib/bytes.ts";
 import { failpoints } from "../../lib/failpoints.ts";
 import { FatalError } from "../../lib/fatal.ts";
+import { fitToMemory, mebibyte } from "../../lib/memory-limit.ts";
 import type { HardState } from "../../wire/raft.ts";
 import type { WalMetadata } from "../../wire/raft-codec.ts";
 import { type Disk, fatalOfDisk, makeDirectory } from "../disk.ts";
@@ -57,12 +58,15 @@ export function createLog(options: LogOptions, metadata: WalMetadata): OpenedLog
   return { contents, position, repaired: undefined };
 }
 
-/** Reads and checks the log, and prepares it for writing. Throws FatalError, and has then changed nothing. */
-export function openLog(options: LogOptions): OpenedLog {
+/**
+ * Reads and checks the log, and prepares it for writing. Throws FatalError, and has then changed nothing. `appliedIndex` is
+ * an entry that the store is known to hold: the data up to there may be left out, see `LogContents.omittedIndex`.
+ */
+export function openLog(options: LogOptions, appliedIndex = 0): OpenedLog {
   const { disk, memberDir } = options;
   const directory = walDirectory(options);
   const reading = readWal(disk, directory);
-  const contents = contentsOf(disk, memberDir, reading);
+  const contents = contentsOf(disk, memberDir, reading, appliedIndex);
   makeSnapDirectory(options);
   removeTemporarySnapFiles(disk, snapDirectory(memberDir));
   const position = repairWal(disk, directory, reading);
@@ -84,7 +88,12 @@ function makeSnapDirectory({ disk, memberDir }: LogOptions): void {
 }
 
 /** Returns the content of a log without changing anything. Throws FatalError. */
-export function contentsOf(disk: Disk, memberDir: string, reading: WalReading): LogContents {
+export function contentsOf(
+  disk: Disk,
+  memberDir: string,
+  reading: WalReading,
+  appliedIndex = 0,
+): LogContents {
   const { hardState, metadata, lastIndex } = reading;
   const snapshot = newestSnapshot(disk, memberDir, reading);
   if (hardState.commit > Math.max(lastIndex, snapshot.index)) {
@@ -99,8 +108,26 @@ export function contentsOf(disk: Disk, memberDir: string, reading: WalReading): 
     nodeId: metadata.nodeId,
     hardState,
     snapshot,
-    entries: reading.entriesFrom(snapshot.index + 1),
+    ...entriesOf(reading, snapshot.index + 1, Math.min(appliedIndex, lastIndex)),
   };
+}
+
+/** A real etcd takes snapshots by the number of entries alone, so gigabytes of applied ones may follow its last. */
+const appliedBytesMax = fitToMemory(64 * mebibyte);
+
+function entriesOf(
+  reading: WalReading,
+  firstIndex: number,
+  appliedIndex: number,
+): Pick<LogContents, "entries" | "omittedIndex"> {
+  const appliedBytes = reading.bytesFrom(firstIndex) - reading.bytesFrom(appliedIndex + 1);
+  if (appliedBytes <= appliedBytesMax) return { entries: reading.entriesFrom(firstIndex) };
+  const omitted: LogContents["entries"] = [];
+  for (let index = firstIndex; index <= appliedIndex; index++) {
+    const term = must(reading.termOf(index), "an entry of the log has no term");
+    omitted.push({ type: "EntryNormal", term, index, data: emptyBytes });
+  }
+  return { entries: omitted.concat(reading.entriesFrom(appliedIndex + 1)), omittedIndex: appliedIndex };
 }
 
 /**

@@ -28,6 +28,9 @@ export interface WalReading extends WalFacts {
   readonly segments: readonly Segment[];
   /** Returns all entries from `index` on, which must be at least `firstIndex`. Their data are copies. */
   entriesFrom(index: number): Entry[];
+  /** As in LogFold; neither reads a file. */
+  bytesFrom(index: number): number;
+  termOf(index: number): number | undefined;
   /** The end of the last valid record of the last segment. */
   readonly end: WalEnd;
 }
@@ -64,6 +67,8 @@ export function readWal(disk: Disk, directory: string): WalReading {
     metadata: raftCodecs.WalMetadata.decode(fold.metadata),
     segments,
     ...factsOf(fold),
+    bytesFrom: (index) => fold.bytesFrom(index),
+    termOf: (index) => fold.termOf(index),
     entriesFrom(index) {
       const entries = fold.entriesFrom(index, load);
       loader.free();

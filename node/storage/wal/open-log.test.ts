@@ -1,0 +1,32 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { nodeId } from "../../lib/ids.ts";
+import { mebibyte } from "../../lib/memory-limit.ts";
+import { scratchFolder } from "../../lib/testing/scratch.ts";
+import { nodeDisk, withoutSyncs } from "../disk.ts";
+import { createLog, openLog, walOptions } from "./open-log.ts";
+import { Wal } from "./wal.ts";
+
+test("of a long log, only the entries that the store lacks are read into memory", (t) => {
+  const location = { disk: withoutSyncs(nodeDisk), memberDir: scratchFolder(t), segmentBytes: 8 * mebibyte };
+  const { position } = createLog(location, { nodeId: nodeId(1), clusterId: 7n });
+  const wal = new Wal(walOptions(location), position);
+  for (let index = 1; index <= 80; index++) {
+    wal.appendEntry({ type: "EntryNormal", term: index, index, data: new Uint8Array(mebibyte).fill(index) });
+    wal.appendHardState({ term: index, vote: nodeId(1), commit: index });
+    wal.write();
+    wal.sync();
+  }
+  wal.close();
+  for (const [appliedIndex, omittedIndex] of [
+    [2, undefined],
+    [70, 70],
+  ]) {
+    const { contents } = openLog(location, appliedIndex);
+    assert.equal(contents.omittedIndex, omittedIndex);
+    assert.deepEqual(
+      contents.entries.map(({ index, term, data }) => [index, term, data.at(-1)]),
+      Array.from({ length: 80 }, (_, i) => [i + 1, i + 1, i < (omittedIndex ?? 0) ? undefined : i + 1]),
+    );
+  }
+});
