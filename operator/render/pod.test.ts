@@ -2,6 +2,7 @@
 // another one for the same spec would restart every member.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import type { ClusterStatus } from "../api/cluster-status.ts";
 import { observationOf, tlsOf } from "../clusters/decide/testing/situation.ts";
 import { podOf, templateHashOf } from "./pod.ts";
 
@@ -21,7 +22,11 @@ interface PodSpec {
   readonly subdomain: string;
   readonly automountServiceAccountToken: boolean;
   readonly volumes: readonly { readonly name: string; readonly secret?: { readonly secretName: string } }[];
-  readonly topologySpreadConstraints?: readonly { readonly whenUnsatisfiable: string }[];
+  readonly topologySpreadConstraints?: readonly {
+    readonly whenUnsatisfiable: string;
+    readonly labelSelector: object;
+  }[];
+  readonly affinity?: object;
 }
 
 function specOf(situation: Parameters<typeof observationOf>[0]): PodSpec {
@@ -202,4 +207,37 @@ test("members keep apart as spread says", () => {
   assert.deepEqual(rules("Preferred"), ["ScheduleAnyway", "ScheduleAnyway"]);
   assert.deepEqual(rules("Required"), ["DoNotSchedule", "DoNotSchedule"]);
   assert.equal(rules("None"), undefined);
+});
+
+test("a replacement does not keep away from the member that it replaces, and has the same hash afterwards", () => {
+  const spec = { spread: { mode: "Required", topologyKeys: ["a"] } };
+  const operation = { type: "Replace", member: "old", replacement: "c-0" } as NonNullable<
+    ClusterStatus["operation"]
+  >;
+  assert.deepEqual(specOf({ spec, status: { operation } }).topologySpreadConstraints?.[0]?.labelSelector, {
+    matchLabels: { "etcdlike.io/cluster": "c" },
+    matchExpressions: [{ key: "etcdlike.io/member", operator: "NotIn", values: ["old"] }],
+  });
+  assert.equal(
+    templateHashOf(observationOf({ spec, status: { operation } }), "c-0"),
+    templateHashOf(observationOf({ spec }), "c-0"),
+  );
+});
+
+test("members prefer to keep apart by each key alone, beside the affinity of the template", () => {
+  const own = { weight: 1, podAffinityTerm: { topologyKey: "own" } };
+  const affinityWith = (terms: readonly object[]) => ({
+    nodeAffinity: {},
+    podAntiAffinity: { preferredDuringSchedulingIgnoredDuringExecution: terms },
+  });
+  const spec = {
+    spread: { mode: "Preferred", topologyKeys: ["a", "b"] },
+    template: { affinity: affinityWith([own]) },
+  };
+  const labelSelector = { matchLabels: { "etcdlike.io/cluster": "c" } };
+  const added = ["a", "b"].map((topologyKey) => ({
+    weight: 100,
+    podAffinityTerm: { topologyKey, labelSelector },
+  }));
+  assert.deepEqual(specOf({ spec }).affinity, affinityWith([own, ...added]));
 });

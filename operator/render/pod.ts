@@ -24,6 +24,7 @@ import { imageOf } from "./image.ts";
 import { loginEnvOf } from "./login.ts";
 import { problemOfTemplate, withTemplate } from "./pod-template.ts";
 import { restrictedContainer, restrictedPodOf } from "./restricted.ts";
+import { spreadOf, withPlacement } from "./spread.ts";
 import { tlsFlagsOf, tlsMountsOf, tlsVolumesOf } from "./tls.ts";
 
 type JsonObject = { readonly [key: string]: Json };
@@ -72,7 +73,7 @@ export function podOf(
       ],
     },
     spec: withRestore(
-      withNamedKeys(withOperatorsSettings(podSpecOf(observation, member))),
+      withNamedKeys(withOperatorsSettings(withPlacement(podSpecOf(observation, member), cluster, name))),
       observation,
       member,
       initialClusterState,
@@ -251,7 +252,7 @@ function plainSpecOf({ cluster, settings }: Observation, member: Member): JsonOb
     ...(template.tolerations === undefined ? {} : { tolerations: template.tolerations }),
     ...(template.affinity === undefined ? {} : { affinity: template.affinity }),
     ...(template.priorityClassName === undefined ? {} : { priorityClassName: template.priorityClassName }),
-    ...spreadOf(cluster.metadata.name, spec.spread),
+    ...spreadOf(cluster),
     containers: [
       {
         name: memberContainer,
@@ -340,16 +341,4 @@ function argsOf(
     ["auth-token-ttl", cluster.spec.auth?.tokenTtlSeconds],
   ];
   return given.flatMap(([flag, value]) => (value === undefined ? [] : [`--${flag}=${value}`]));
-}
-
-function spreadOf(cluster: string, spread: Observation["cluster"]["spec"]["spread"]): JsonObject {
-  if (spread.mode === "None") return {};
-  return {
-    topologySpreadConstraints: spread.topologyKeys.map((topologyKey) => ({
-      maxSkew: 1,
-      topologyKey,
-      whenUnsatisfiable: spread.mode === "Required" ? "DoNotSchedule" : "ScheduleAnyway",
-      labelSelector: { matchLabels: { [labels.cluster]: cluster } },
-    })),
-  };
 }

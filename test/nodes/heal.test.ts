@@ -70,6 +70,7 @@ async function isReplaced(
   t: TestContext,
   what: string,
   fail: (victim: Pod) => Promise<unknown>,
+  nodesLeft = 3,
 ): Promise<Pod> {
   const before = await memberIds();
   const observer = new Observer();
@@ -83,6 +84,8 @@ async function isReplaced(
       observer.besideLearners.has(victim.metadata.name),
       "the new member came before the old one left",
     );
+    const others = (await pods()).filter(({ metadata }) => metadata.name !== victim.metadata.name);
+    assert.equal(new Set(others.map(({ spec }) => spec.nodeName)).size, nodesLeft, "members use all nodes");
     return victim;
   } finally {
     await observer.stop();
@@ -176,6 +179,8 @@ test("a member on a disk whose contents are gone is replaced, its volume kept as
 });
 
 test("a member with a damaged log is replaced, its volume kept aside", async (t) => {
+  // Many clusters have no zones, and members have to keep apart there, too.
+  await kubectl("label", "nodes", "--all", "topology.kubernetes.io/zone-");
   const victim = await isReplaced(t, "a damaged log", async (pod) => {
     await damageLog(await folderOf(`data-${pod.metadata.name}`));
     await killProcess(pod);
@@ -201,17 +206,22 @@ async function damageLog(folder: string): Promise<void> {
 }
 
 test("a node that is lost costs one member, which is replaced", async (t) => {
-  await isReplaced(t, "a lost node", async (victim) => {
-    const node = nodeOf(victim);
-    const operatorNode = await kubectl(
-      ...["get", "pods", "-n", "system", "-o", "jsonpath={.items[0].spec.nodeName}"],
-    );
-    await loseNode(node);
-    if (operatorNode === node.name) {
-      // Kubernetes itself waits five minutes before it gives the operator another node; the test does not.
-      await kubectl("delete", "pods", "-n", "system", "--all", "--force", "--grace-period=0");
-    }
-  });
+  await isReplaced(
+    t,
+    "a lost node",
+    async (victim) => {
+      const node = nodeOf(victim);
+      const operatorNode = await kubectl(
+        ...["get", "pods", "-n", "system", "-o", "jsonpath={.items[0].spec.nodeName}"],
+      );
+      await loseNode(node);
+      if (operatorNode === node.name) {
+        // Kubernetes itself waits five minutes before it gives the operator another node; the test does not.
+        await kubectl("delete", "pods", "-n", "system", "--all", "--force", "--grace-period=0");
+      }
+    },
+    2,
+  );
   assert.equal(await status("votingMembers"), "3");
 });
 
