@@ -99,7 +99,9 @@ class DiskWatch {
 /** Blocks that the files of a folder hold. Files may come and go meanwhile. */
 async function diskBytes(folder: string): Promise<number> {
   let bytes = 0;
-  for (const entry of await readdir(folder, { recursive: true, withFileTypes: true })) {
+  // The folder of the old store may go while it is listed. The next look counts then.
+  const entries = await readdir(folder, { recursive: true, withFileTypes: true }).catch(() => []);
+  for (const entry of entries) {
     if (!entry.isFile()) continue;
     const file = await stat(join(entry.parentPath, entry.name)).catch(() => undefined);
     bytes += (file?.blocks ?? 0) * 512;
