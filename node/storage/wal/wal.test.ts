@@ -76,7 +76,7 @@ test("a log grows over several segments, named by sequence and first index", () 
   assert.equal(log.contents.entries.length, 30);
 });
 
-test("no more than one segment is held besides the last, and none that only has entries before the snapshot", () => {
+test("one segment is held at a time, and none is read again that only has entries before the snapshot", () => {
   const read: string[] = [];
   class WatchedDisk extends SimDisk {
     override open(path: string, mode: "readOnly" | "readWrite"): DiskFile {
@@ -95,11 +95,15 @@ test("no more than one segment is held besides the last, and none that only has 
     entries,
     Array.from({ length: 25 }, (_, i) => entry(36 + i, 400)),
   );
-  // All are read once to be checked, and then those with entries behind the snapshot, but for the last, which is held.
+  // All are read once to be checked, and then those with entries behind the snapshot.
   const all = wal.segments.map((segment) => `${directory}/${segmentName(segment)}`);
   const first = wal.segments.findLastIndex(({ firstIndex }) => firstIndex <= 36);
   assert.ok(first > 2 && first < all.length - 2);
-  assert.deepEqual(read, [...all, ...all.slice(first, -1)]);
+  assert.deepEqual(read, [...all, ...all.slice(first)]);
+  // The last one is still held where no other is needed.
+  read.length = 0;
+  readWal(options.disk, directory).entriesFrom(wal.segments.at(-1)?.firstIndex ?? 0);
+  assert.deepEqual(read, all);
 });
 
 test("prepared zeros and prepared segments change nothing that is read", () => {
