@@ -117,6 +117,10 @@ test("where a policy asks for a label on everything, spec gives it", async () =>
   };
   await kubectl("create", "namespace", "strict");
   assert.equal((await apply(kubectl, policy, binding)).code, 0);
+  await eventually("the policy is in force", async () => {
+    const trial = kubectl("create", "secret", "generic", "trial", "-n", "strict", "--dry-run=server");
+    return (await trial.catch(String)).includes("ValidatingAdmissionPolicy");
+  });
   const declared = cluster("labelled", "strict");
   await apply(kubectl, declared);
   const progressing = ["-o", 'jsonpath={.status.conditions[?(@.type=="Progressing")].reason}'];
