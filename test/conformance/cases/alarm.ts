@@ -1,5 +1,5 @@
 // What is refused under each alarm, and how alarms are named. Every answer is held against etcd's.
-import type { InputMessage } from "../messages.ts";
+import type { InputMessage, Message } from "../messages.ts";
 import { type Case, CaseFailure, type CaseRun } from "./run.ts";
 
 const resourceExhausted = 8;
@@ -54,11 +54,28 @@ async function askAll(t: CaseRun, alarms: readonly string[]): Promise<void> {
   const stream = t.keepAlive();
   stream.send({ ID: 7_002 });
   await stream.next({ TTL: 5_000 });
-  for (const [method, request] of requests) await t.call(method, request);
+  for (const [method, request] of requests) {
+    if (alarms.length > 1 && (method === "Status" || method === "Alarm")) await holdListed(t, method, alarms);
+    else await t.call(method, request);
+  }
   // It covers the members with their ports, so its value differs.
   if (!(await t.quietly("Hash", {})).ok) throw new CaseFailure("Hash is answered whatever alarms are raised");
   for (const alarm of alarms) await t.ok("Alarm", { action: "DEACTIVATE", memberID: 5, alarm });
   await t.put("a", "3");
+}
+
+/** etcd lists several alarms in the order of a Go map, which differs from call to call. */
+async function holdListed(t: CaseRun, method: "Status" | "Alarm", alarms: readonly string[]): Promise<void> {
+  const answer = await t.quietly(method, {});
+  if (!answer.ok) throw new CaseFailure(`${method} failed: ${answer.text}`);
+  const textOf = ({ memberID, alarm }: Message) => `memberID:${memberID} alarm:${alarm} `;
+  const { errors = [], alarms: raised = [] } = answer.response;
+  const listed =
+    method === "Status" ? (errors as readonly string[]) : (raised as readonly Message[]).map(textOf);
+  const expected = alarms.map((alarm) => textOf({ memberID: 5n, alarm }));
+  if (listed.toSorted().join() !== expected.toSorted().join()) {
+    throw new CaseFailure(`${method} lists ${listed.join()}, expected ${expected.join()}`);
+  }
 }
 
 export const alarmCases: readonly Case[] = [
