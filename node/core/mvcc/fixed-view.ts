@@ -3,7 +3,7 @@
 
 import type { BackendReader } from "../../lib/backend.ts";
 import type { CountMemo } from "./count-memo.ts";
-import { endOf, RangeJob, type RangeOutcome, type RangeRequest, unlimited } from "./range.ts";
+import { endOf, RangeJob, type RangeOutcome, type RangeRequest, type RangeView, unlimited } from "./range.ts";
 import { RangeCheck } from "./range-check.ts";
 import type { Revision } from "./revision.ts";
 
@@ -12,6 +12,7 @@ export interface FixedViewParts {
   readonly currentRevision: Revision;
   readonly compactRevision: Revision;
   readonly memo: CountMemo;
+  readonly startCount: RangeView["startCount"];
   readonly release: () => void;
 }
 
@@ -43,9 +44,9 @@ export class FixedView {
 
   /** Starts to read a range in slices. The request's revision must be readable. */
   startRange(request: RangeRequest): RangeJob {
-    const { reader, currentRevision, memo } = this.#parts;
+    const { reader, currentRevision, memo, startCount } = this.#parts;
     const revision = request.revision > 0 ? request.revision : currentRevision;
-    return new RangeJob({ reader, revision, currentRevision, memo, release: undefined }, request);
+    return new RangeJob({ reader, revision, currentRevision, memo, startCount, release: undefined }, request);
   }
 
   /** Starts to check whether every key of a range passes a test. */

@@ -1,7 +1,7 @@
 // Counts the keys between two others at the current revision without visiting all of them. The key space is divided
 // into segments of about a thousand keys, and each segment knows its count. So a query only visits keys in the two
 // segments at its ends. The segments take a few bytes for a thousand keys and are not stored. They are built in slices,
-// once a request had to count very many keys.
+// as soon as a store has many keys.
 //
 // The changes of a transaction are added when its revision is published. While a transaction runs, nothing is counted
 // or split, so the count of every segment is exact.
@@ -11,7 +11,7 @@ import type { BackendReader } from "../../lib/backend.ts";
 import { emptyBytes } from "../../lib/bytes.ts";
 import { bytesOfSortKey, type SortKey, sortKeyOf } from "../../lib/sorted-map.ts";
 import type { Revision } from "./revision.ts";
-import { VersionWalk } from "./version-walk.ts";
+import { VersionWalk, type WalkRange } from "./version-walk.ts";
 
 interface Segment {
   /** The first key of the segment, which reaches to the start of the next one. */
@@ -22,9 +22,14 @@ interface Segment {
   isTouched: boolean;
 }
 
+/** A part of the key space with the number of its keys at one revision. */
+export interface CountedSpan extends WalkRange {
+  readonly count: number;
+}
+
 const segmentKeysDefault = 1024;
 /**
- * A segment with this many times the usual keys is split before it is used. A slice visits this many times as many
+ * A segment with this many times the usual keys is split. A slice visits this many times as many
  * index entries as a segment has keys.
  */
 const growth = 4;
@@ -38,6 +43,8 @@ export class KeyCounts {
   readonly #oversized = new Set<Segment>();
   /** The key at which counting goes on. Undefined when all keys are in segments, and before counting has started. */
   #next: SortKey | undefined;
+  /** The number of segments after nearly empty ones were last joined. */
+  #joinedLength = 0;
 
   constructor(reader: BackendReader, segmentKeys = segmentKeysDefault) {
     this.#reader = reader;
@@ -49,7 +56,11 @@ export class KeyCounts {
     return this.#next !== undefined || this.#oversized.size > 0;
   }
 
-  /** Starts building the segments, after a request had to count very many keys. */
+  get segmentCount(): number {
+    return this.#segments.length;
+  }
+
+  /** Starts building the segments, unless that has happened. */
   want(): void {
     if (this.#segments.length === 0) this.#next = "";
   }
@@ -60,6 +71,7 @@ export class KeyCounts {
     this.#touched = [];
     this.#oversized.clear();
     this.#next = undefined;
+    this.#joinedLength = 0;
   }
 
   /** Notes that a key was created or deleted. This runs for every such change. */
@@ -82,29 +94,29 @@ export class KeyCounts {
       assert(segment.count >= 0, "the count of keys fell below zero", { count: segment.count });
       segment.staged = 0;
       segment.isTouched = false;
+      if (segment.count > growth * this.#segmentKeys) this.#oversized.add(segment);
     }
     this.#touched = [];
   }
 
   /**
-   * Returns the number of keys in a range at the current revision. Returns undefined when the range is so short that
-   * the caller can count it, and when the counts are not known yet.
+   * Returns the whole segments inside a range, as far as they are built, or undefined when there are none. The revision of
+   * the range must be the current one.
    */
-  count(start: Uint8Array, end: Uint8Array | undefined, revision: Revision): number | undefined {
-    if (this.#segments.length === 0 || this.#next !== undefined) return undefined;
-    const first = this.#indexOf(sortKeyOf(start));
-    const last = end === undefined ? this.#segments.length - 1 : this.#indexOf(sortKeyOf(end));
-    if (last - first < 2) return undefined;
+  spanWithin({ start, end, revision }: WalkRange): CountedSpan | undefined {
+    const segments = this.#segments;
+    const first = this.#indexOf(sortKeyOf(start)) + 1;
+    const behind = end === undefined ? segments.length : this.#indexOf(sortKeyOf(end));
+    if (first >= behind) return undefined;
     let count = 0;
-    for (let i = first + 1; i < last; i++) count += (this.#segments[i] as Segment).count;
-    const behindFirst = bytesOfSortKey((this.#segments[first + 1] as Segment).start);
-    const head = this.#countPart(first, { start, end: behindFirst, revision });
-    const lastSegment = this.#segments[last] as Segment;
-    const tail =
-      end === undefined
-        ? lastSegment.count
-        : this.#countPart(last, { start: bytesOfSortKey(lastSegment.start), end, revision });
-    return head === undefined || tail === undefined ? undefined : count + head + tail;
+    for (let i = first; i < behind; i++) count += (segments[i] as Segment).count;
+    const spanEnd = segments[behind]?.start ?? this.#next;
+    return {
+      start: bytesOfSortKey((segments[first] as Segment).start),
+      end: spanEnd === undefined ? undefined : bytesOfSortKey(spanEnd),
+      revision,
+      count,
+    };
   }
 
   /** Does one slice of the work. It must not run while a transaction is under way. */
@@ -134,6 +146,22 @@ export class KeyCounts {
     segment.count = count;
     this.#segments.splice(at + 1, 0, rest);
     if (rest.count > growth * this.#segmentKeys) this.#oversized.add(rest);
+    if (this.#segments.length > 2 * this.#joinedLength) this.#joinSparse();
+  }
+
+  /** Joins neighbours that have lost most of their keys. Otherwise keys that come and go would add segments for ever. */
+  #joinSparse(): void {
+    const kept: Segment[] = [];
+    for (const segment of this.#segments) {
+      const before = kept.at(-1);
+      if (before === undefined || before.count + segment.count > this.#segmentKeys) kept.push(segment);
+      else {
+        before.count += segment.count;
+        this.#oversized.delete(segment);
+      }
+    }
+    this.#segments = kept;
+    this.#joinedLength = kept.length;
   }
 
   /**
@@ -149,25 +177,6 @@ export class KeyCounts {
     const next = sortKeyOf(walk.pause() ?? emptyBytes);
     walk.finish();
     return { count, next };
-  }
-
-  #countPart(
-    index: number,
-    range: { readonly start: Uint8Array; readonly end: Uint8Array; readonly revision: Revision },
-  ): number | undefined {
-    const segment = this.#segments[index] as Segment;
-    if (segment.count > growth * this.#segmentKeys) {
-      this.#oversized.add(segment);
-      return undefined;
-    }
-    const walk = new VersionWalk(this.#reader, range);
-    // The limit is needed because there may be many deleted keys, which stay in the index until a compaction.
-    walk.allow(2 * growth * this.#segmentKeys);
-    let count = 0;
-    while (walk.next()) count++;
-    const isWhole = walk.isDone;
-    walk.finish();
-    return isWhole ? count : undefined;
   }
 
   /** Returns the position of the segment that the key belongs to. */

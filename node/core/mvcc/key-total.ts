@@ -1,5 +1,5 @@
-// Counts the keys that exist, for the metric. The count follows every change, and each flush stores it with the revision
-// that it belongs to. A store without a count that fits its revision has it counted in slices, once somebody asks: it
+// Counts the keys that exist, for the metric and the key counts. The count follows every change, and each flush stores it with the revision
+// that it belongs to. A store without a count that fits its revision has it counted in slices: it
 // came from a snapshot, or was written by a version that stored no count.
 
 import type { Backend } from "../../lib/backend.ts";
@@ -18,7 +18,6 @@ export class KeyTotal {
   #count = 0;
   /** The first key that is not counted yet. Undefined when all are. */
   #next: SortKey | undefined = "";
-  #isWanted = false;
   #savedRevision: Revision | undefined;
 
   constructor(backend: Backend) {
@@ -34,9 +33,8 @@ export class KeyTotal {
     this.#savedRevision = isValid ? revision : undefined;
   }
 
-  /** The number of keys. Undefined while they are being counted, which this call starts. */
+  /** The number of keys. Undefined while they are being counted. */
   get count(): number | undefined {
-    this.#isWanted = true;
     return this.#next === undefined ? this.#count : undefined;
   }
 
@@ -57,7 +55,7 @@ export class KeyTotal {
 
   /** True when there is work for `step`. */
   get hasWork(): boolean {
-    return this.#isWanted && this.#next !== undefined;
+    return this.#next !== undefined;
   }
 
   /** Counts some more keys. This must not run while a transaction is under way. */

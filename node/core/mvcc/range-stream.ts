@@ -3,6 +3,7 @@
 import { assert } from "../../lib/assert.ts";
 import { withoutValue } from "../../wire/hot-kv.ts";
 import { endOf, passes, type RangeRequest, type RangeView, type SliceLimits } from "./range.ts";
+import type { RangeCount } from "./range-count.ts";
 import { recordAt } from "./records.ts";
 import type { Revision } from "./revision.ts";
 import { VersionWalk } from "./version-walk.ts";
@@ -32,6 +33,8 @@ export class RangeStreamJob {
   #kvsBytes = 0;
   #sent = 0;
   #count = 0;
+  /** Counts the keys behind the limit in place of the walk. */
+  #rest: RangeCount | undefined;
   #isDone = false;
 
   /** Chunks grow up to `chunkBytes`, but a single record may be larger. */
@@ -56,6 +59,8 @@ export class RangeStreamJob {
   step({ recordsMax, bytesMax }: SliceLimits): StreamProgress {
     assert(!this.#isDone, "a slice ran after the stream was finished");
     const walk = this.#walk;
+    if (this.#sent >= this.#limit) this.#rest ??= this.#startRest();
+    if (this.#rest !== undefined) return this.#countRest(this.#rest, recordsMax);
     walk.allow(recordsMax);
     let bytesLeft = bytesMax;
     while (bytesLeft > 0 && !this.#isChunkFull() && walk.next()) {
@@ -72,6 +77,20 @@ export class RangeStreamJob {
   close(): void {
     this.#walk.finish();
     this.#view.release?.();
+  }
+
+  #startRest(): RangeCount | undefined {
+    const start = this.#walk.pause();
+    if (start === undefined) return undefined;
+    const { key, rangeEnd } = this.#request;
+    return this.#view.startCount({ start, end: endOf(key, rangeEnd), revision: this.#view.revision });
+  }
+
+  #countRest(rest: RangeCount, recordsMax: number): StreamProgress {
+    const count = rest.step(recordsMax);
+    if (count === undefined) return { kind: "working" };
+    this.#count += count;
+    return { kind: "chunk", chunk: this.#lastChunk() };
   }
 
   #collect(walk: VersionWalk): number {

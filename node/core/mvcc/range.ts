@@ -10,10 +10,11 @@ import { compareBytes, successor } from "../../lib/bytes.ts";
 import { GoSort } from "../../lib/go-sort.ts";
 import { decodeKeyValue, withoutValue } from "../../wire/hot-kv.ts";
 import type { CountMemo } from "./count-memo.ts";
+import type { RangeCount } from "./range-count.ts";
 import { recordAt } from "./records.ts";
 import type { Revision } from "./revision.ts";
 import type { Version } from "./version.ts";
-import { VersionWalk } from "./version-walk.ts";
+import { VersionWalk, type WalkRange } from "./version-walk.ts";
 
 /** The numbers of etcdserverpb.RangeRequest on the wire. */
 export const sortOrders = { none: 0, ascend: 1, descend: 2 } as const;
@@ -79,8 +80,8 @@ export interface RangeView {
   readonly currentRevision: Revision;
   /** Undefined for a revision that is still being written. */
   readonly memo: CountMemo | undefined;
-  /** Called when very many keys were visited only to be counted. */
-  readonly onLongCount?: () => void;
+  /** Returns a quick way to count the keys of a range, or undefined when they have to be visited one by one. */
+  readonly startCount: (range: WalkRange) => RangeCount | undefined;
   /** Called when the range reads nothing more, possibly more than once. Undefined for a range that is read at once. */
   readonly release: (() => void) | undefined;
 }
@@ -89,9 +90,6 @@ export interface RangeView {
 const recordOverheadBytes = 128;
 /** The memory of a key that is to be sorted, besides its value. */
 const candidateBytes = 192;
-
-/** When a range visits more keys than this only to count them, it takes too long, so `onLongCount` is called. */
-const longCount = 10_000;
 
 /** The cost of reading one record, in comparisons of two numbers or of two values. */
 const comparisonsPerRecord = { numbers: 50, values: 10 } as const;
@@ -133,6 +131,8 @@ export class RangeJob {
   #bytesLeft = 0;
   /** The place from which the walk only counted. The count of the keys after it is remembered for the next page. */
   #cut: { readonly next: Uint8Array; readonly count: number } | undefined;
+  /** Counts the keys behind the response in place of the walk. */
+  #rest: RangeCount | undefined;
   #isSorted = false;
   #isDone = false;
 
@@ -149,11 +149,9 @@ export class RangeJob {
     this.#isFull = request.countOnly;
     this.#candidates = request.countOnly || !isSorted(request) ? undefined : [];
     const { key, rangeEnd } = request;
-    this.#walk = new VersionWalk(view.reader, {
-      start: key,
-      end: endOf(key, rangeEnd),
-      revision: view.revision,
-    });
+    const range = { start: key, end: endOf(key, rangeEnd), revision: view.revision };
+    this.#walk = new VersionWalk(view.reader, range);
+    if (request.countOnly) this.#rest = view.startCount(range);
   }
 
   get isDone(): boolean {
@@ -203,7 +201,8 @@ export class RangeJob {
   step({ recordsMax, bytesMax }: SliceLimits): boolean {
     assert(!this.#isDone, "a slice ran after the range was finished");
     this.#bytesLeft = bytesMax;
-    if (this.#isSorted) this.#fetchSorted(recordsMax);
+    if (this.#rest !== undefined) this.#countRest(this.#rest, recordsMax);
+    else if (this.#isSorted) this.#fetchSorted(recordsMax);
     else if (this.#sort !== undefined)
       this.#isSorted = this.#sort.step(recordsMax * this.#comparisonsPerRecord);
     else this.#walkSlice(recordsMax);
@@ -223,7 +222,6 @@ export class RangeJob {
 
   #walkSlice(recordsMax: number): void {
     const walk = this.#walk;
-    if (this.#request.countOnly && this.#count === 0 && this.#isTotalKnown()) return;
     walk.allow(recordsMax);
     while (this.#bytesLeft > 0 && walk.next()) {
       this.#count++;
@@ -238,8 +236,10 @@ export class RangeJob {
       walk.pause();
       return;
     }
-    if (this.#candidates === undefined && this.#count - this.#taken - this.#kvs.length > longCount)
-      this.#view.onLongCount?.();
+    if (this.#rest !== undefined) {
+      this.#countRest(this.#rest, walk.entriesLeft);
+      return;
+    }
     if (this.#cut !== undefined) this.#rememberCount(this.#cut);
     if (this.#candidates === undefined) this.#isDone = true;
     else if (this.#isReversed) {
@@ -249,16 +249,13 @@ export class RangeJob {
     } else this.#sort = new GoSort(this.#candidates, orderOf(this.#request));
   }
 
-  /** Answers a request that only counts, if the keys were counted before. Returns whether it could. */
-  #isTotalKnown(): boolean {
-    const { memo, revision } = this.#view;
-    const { key, rangeEnd } = this.#request;
-    const total = memo?.get({ revision, start: key, end: rangeEnd });
-    if (total === undefined) return false;
-    this.#count = total;
-    this.#walk.finish();
+  #countRest(rest: RangeCount, recordsMax: number): void {
+    const count = rest.step(recordsMax);
+    if (count === undefined) return;
+    this.#count += count;
+    this.#matches += count;
+    if (this.#cut !== undefined) this.#rememberCount(this.#cut);
     this.#isDone = true;
-    return true;
   }
 
   #match(walk: VersionWalk): boolean {
@@ -323,7 +320,7 @@ export class RangeJob {
   }
 
   /**
-   * Called when the page is full. Returns true when the count of the remaining keys is known, so that the walk can end.
+   * Called when the page is full. Returns true when the remaining keys can be counted without the walk.
    */
   #reachCut(): boolean {
     const { memo, revision } = this.#view;
@@ -336,9 +333,13 @@ export class RangeJob {
       total === undefined
         ? memo.get({ revision, start: this.#cut.next, end: rangeEnd })
         : total - this.#count;
-    if (rest === undefined) return false;
-    this.#count += rest;
-    this.#matches += rest;
+    if (rest === undefined) {
+      this.#rest = this.#view.startCount({ start: this.#cut.next, end: endOf(key, rangeEnd), revision });
+      if (this.#rest === undefined) return false;
+    } else {
+      this.#count += rest;
+      this.#matches += rest;
+    }
     this.#walk.finish();
     return true;
   }

@@ -29,10 +29,12 @@ import {
   unlimited,
 } from "./range.ts";
 import { RangeCheck } from "./range-check.ts";
+import { RangeCount } from "./range-count.ts";
 import { rangeOne } from "./range-one.ts";
 import { RangeStreamJob } from "./range-stream.ts";
 import { assertRecordKey, mainOf, type Revision, recordKey, subOf } from "./revision.ts";
 import { readUnfinished } from "./unfinished.ts";
+import type { WalkRange } from "./version-walk.ts";
 import { type LeaseAttachments, type TxnCounts, type TxnHost, type TxnStart, WriteTxn } from "./write-txn.ts";
 
 export interface StoreOptions {
@@ -53,6 +55,8 @@ export interface StoreCounters {
 
 /** The revision of a store that was never written to. */
 const firstRevision: Revision = 1;
+/** So many keys are counted one by one within a few milliseconds. A store with more keeps counts. */
+const visitedKeysMax = 10_000;
 
 export class Store {
   readonly #backend: Backend;
@@ -165,7 +169,6 @@ export class Store {
   startRange(request: RangeRequest): { readonly ok: true; readonly job: RangeJob } | RevisionFailure {
     const view = this.#pinnedView(request);
     if (!view.ok) return view;
-    this.#rememberTotal(request, view.view.revision);
     return { ok: true, job: new RangeJob(view.view, request) };
   }
 
@@ -187,8 +190,9 @@ export class Store {
    */
   stepCounts(): boolean {
     if (this.#isWriting || this.#isCutShort) return false;
-    const job = [this.#counts, this.#total].find(({ hasWork }) => hasWork);
+    const job = [this.#total, this.#counts].find(({ hasWork }) => hasWork);
     job?.step(this.#currentRevision);
+    if ((this.#total.count ?? 0) > visitedKeysMax) this.#counts.want();
     return this.#counts.hasWork || this.#total.hasWork;
   }
 
@@ -213,6 +217,7 @@ export class Store {
       currentRevision: this.#currentRevision,
       compactRevision: this.compactRevision,
       memo: this.#memo,
+      startCount: this.#startCount,
       release: this.holdRemovals(),
     });
   }
@@ -313,17 +318,11 @@ export class Store {
     return job.answer();
   }
 
-  /**
-   * Puts the number of keys in the range into the memo, if it is known without visiting them. A response must state
-   * this number even if it does not hold all keys.
-   */
-  #rememberTotal({ key, rangeEnd, limit, countOnly }: RangeRequest, revision: Revision): void {
-    if (revision !== this.#currentRevision || (limit <= 0 && !countOnly)) return;
-    const range = { revision, start: key, end: rangeEnd };
-    if (this.#memo.get(range) !== undefined) return;
-    const total = this.#counts.count(key, endOf(key, rangeEnd), revision);
-    if (total !== undefined) this.#memo.set(range, total);
-  }
+  readonly #startCount = (range: WalkRange): RangeCount | undefined => {
+    if (range.revision > this.#currentRevision) return undefined;
+    const span = this.#counts.spanWithin({ ...range, revision: this.#currentRevision });
+    return span === undefined ? undefined : new RangeCount(this.#backend, range, span);
+  };
 
   #pinnedView(request: RangeRequest): { readonly ok: true; readonly view: RangeView } | RevisionFailure {
     const failure = this.#failureOf(request, this.#currentRevision);
@@ -341,7 +340,7 @@ export class Store {
       revision,
       currentRevision: newest,
       memo: isPublished ? this.#memo : undefined,
-      onLongCount: () => this.#counts.want(),
+      startCount: this.#startCount,
       release,
     };
   }

@@ -1,5 +1,4 @@
 // Many keys: loading them, a page and a count of them, and one request that deletes all.
-import { setTimeout as delay } from "node:timers/promises";
 import type { TestClient } from "../../conformance/client.ts";
 import { succeed } from "../../e2e/support/kv.ts";
 import { deleteAll, fill } from "../bulk.ts";
@@ -18,15 +17,14 @@ export const keys: Row = {
     await scene.measure("load", subject, () =>
       fill(member, { prefix: "k", count: scene.size, valueBytes: 256 }),
     );
-    const counted = await countOf(client);
-    hold(counted === scene.size, `${scene.size} keys are counted, not ${counted}`);
-    // The first count is what begins to keep counts.
-    await delay(1_000);
     await scene.measure(`first 1,000 of all, ${reads} times`, subject, async () => {
       for (let i = 0; i < reads; i++) await succeed(client, "Range", { ...all, limit: 1_000 });
     });
     await scene.measure(`count all, ${reads} times`, subject, async () => {
-      for (let i = 0; i < reads; i++) await countOf(client);
+      for (let i = 0; i < reads; i++) {
+        const counted = await countOf(client);
+        hold(counted === scene.size, `${scene.size} keys are counted, not ${counted}`);
+      }
     });
     await scene.measure("delete all in one request", subject, () => deleteAll(client, all));
   },
