@@ -1,5 +1,5 @@
-// Every method that a member serves, asked by every kind of client: made from the routes, so that a method without a row,
-// or without a check, fails here.
+// Every method that a member serves, asked by every kind of client over gRPC and JSON. The methods come from the .proto files,
+// so that one without a row, or without a check, fails here.
 
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
@@ -21,10 +21,11 @@ import { type MemberServices, memberRoutes } from "../network/grpc/member-routes
 import type { Route } from "../network/grpc/routes.ts";
 import { codecs } from "../wire/codecs.ts";
 import { AlarmAction, type InternalRaftRequest, PermissionType, type RequestOp } from "../wire/rpc.ts";
-import { services } from "../wire/services.ts";
+import { type Method, services } from "../wire/services.ts";
 import { SimpleLogin } from "./login/simple-login.ts";
 import { callerParts } from "./testing/caller-parts.ts";
 import { type OneMember, startOneMember } from "./testing/one-member.ts";
+import { type ServedRoutes, serveRoutes } from "./testing/served-routes.ts";
 
 /** A refusal that has to do with who asks, or that there is none. */
 type Verdict = "served" | "no user" | "bad token" | "denied" | "silence";
@@ -35,17 +36,22 @@ const verdicts: ReadonlyMap<string, Verdict> = new Map([
   ["etcdserver: permission denied", "denied"],
 ]);
 
-const simpleTokens = new SimpleTokens({ ttlMs: 60_000, nowMs: () => 0 });
+const ttlMs = 60_000;
+let nowMs = 0;
+const simpleTokens = new SimpleTokens({ ttlMs, nowMs: () => nowMs });
+let server: ServedRoutes;
 let member: OneMember;
 let routes: ReadonlyMap<string, Route>;
 
-/** Answers whatever it is asked: what stands behind it is not what is tested. */
-const anything = new Proxy({}, { get: () => async () => ({ header: undefined }) });
-const anyStream = {
-  async *snapshot() {
-    yield {};
+/** Stands for the services that check nothing themselves. A call that gets here was let through. */
+const anything = new Proxy(
+  {},
+  {
+    get: () => () => {
+      throw new ApiError("Aborted", "let through");
+    },
   },
-};
+);
 
 before(async () => {
   const tokens = new SimpleLogin(simpleTokens);
@@ -63,10 +69,11 @@ before(async () => {
     maintenance: anything,
     downgrade: anything,
     cluster: anything,
-    snapshot: anyStream,
+    snapshot: anything,
   } as unknown as MemberServices;
   const served = [...memberRoutes(all), ...new HealthService(silentLogger).routes()];
   routes = new Map(refusedToStrangers(served, api).map((route) => [route.path, route]));
+  server = await serveRoutes([...routes.values()]);
   await change(
     ...[
       ...["root", "reader", "writer"].map((name) => ({
@@ -82,15 +89,22 @@ before(async () => {
       { authUserGrantRole: { user: role as string, role: role as string } },
       grantOf(role as string, permType as number),
     ]),
-    ...Object.entries(leases).flatMap(([name, id]): Partial<InternalRaftRequest>[] => [
-      { leaseGrant: { ID: leaseId(id), TTL: 600 } },
-      { put: codecs.PutRequest.create({ key: utf8(name), lease: leaseId(id) }) },
-    ]),
+    ...Object.entries(leases).flatMap(([name, id]) => leasedKey(name, id)),
     { authEnable: {} },
   );
 });
 
-after(() => member.stop());
+after(async () => {
+  await server.close();
+  await member.stop();
+});
+
+function leasedKey(name: string, id: bigint): Partial<InternalRaftRequest>[] {
+  return [
+    { leaseGrant: { ID: leaseId(id), TTL: 600 } },
+    { put: codecs.PutRequest.create({ key: utf8(name), lease: leaseId(id) }) },
+  ];
+}
 
 /** Both have the keys from a to c. */
 function grantOf(name: string, permType: number): Partial<InternalRaftRequest> {
@@ -132,32 +146,38 @@ async function firstOf(answers: AsyncIterable<unknown>): Promise<unknown> {
   return undefined;
 }
 
-async function verdictOf(path: string, request: object, call: Call): Promise<Verdict> {
+/** Like `Ask`, for a client whose certificate has this name. The TLS tests hold how a call comes by it. */
+async function askWithCertificate(path: string, request: object, name: string): Promise<string> {
   try {
-    const answer = (await ask(path, request, call)) as { readonly cancelReason?: string } | undefined;
-    if (answer === undefined) return "silence";
-    // A watch that is refused is answered so, in the words of a Go client.
-    const reason = answer.cancelReason?.replace(/^rpc error: code = \w+ desc = /, "") ?? "";
-    return verdicts.get(reason) ?? "served";
+    const answer = await ask(path, request, certified(name));
+    return answer === undefined ? "" : show(answer as object);
   } catch (error) {
     if (!(error instanceof ApiError)) throw error;
-    return verdicts.get(error.message) ?? "served";
+    return error.message;
   }
 }
 
-function callWith(token: string | undefined, commonName?: string): Call {
-  const call = Object.assign(new FakeCall(), { commonName });
-  if (token !== undefined) call.metadata.set("token", token);
-  return call;
+function verdictOf(answer: string): Verdict {
+  if (answer === "") return "silence";
+  return [...verdicts].find(([text]) => answer.includes(text))?.[1] ?? "served";
+}
+
+function certified(commonName: string): Call {
+  return Object.assign(new FakeCall(), { commonName });
 }
 
 let logins = 0;
 /** By the key that hangs on each, which no other row touches. */
 const leases = { b: 5n, x: 6n, y: 7n } as const;
-function signedIn(name: string): Call {
+function signedIn(name: string): string {
   const token = `${name}${++logins}.1`;
   simpleTokens.assign(token, name);
-  return callWith(token);
+  return token;
+}
+
+function expired(token: string): string {
+  nowMs += ttlMs + 1;
+  return token;
 }
 
 interface Row {
@@ -309,43 +329,60 @@ const table: ReadonlyMap<string, readonly Row[]> = new Map<string, readonly Row[
   [election.observe.path, [{ ...reading({ name: utf8("b") }), isSilent: true }]],
   [election.resign.path, [neither({ leader: candidate })]],
   ...Object.values(health).map(({ path }): [string, readonly Row[]] => [path, everybody({ service: "" })]),
-  // Ends what the others stand on, so it is asked by nobody who may.
-  [auth.authDisable.path, []],
+  [auth.authDisable.path, rootOnly()],
 ]);
 
-test("every method that is served has a row", () => {
-  assert.deepEqual([...routes.keys()].sort(), [...table.keys()].sort());
+const methods = Object.values(services).flatMap((service): Method[] => Object.values(service));
+
+test("every method of the .proto files is served and has a row", () => {
+  const paths = methods.map(({ path }) => path).sort();
+  assert.deepEqual([...routes.keys()].sort(), paths);
+  assert.deepEqual([...table.keys()].sort(), paths);
 });
 
-test("every call is served to those whose it is, and to nobody else", async () => {
+test("every call is served to those whose it is, and to nobody else", async (t) => {
   let asked = 0;
-  for (const [path, rows] of table) {
-    for (const { request, reader, writer, stranger = "no user", isSilent } of rows) {
-      const isOpen = stranger === "served";
-      const expected: readonly (readonly [string, Call, Verdict])[] = [
-        ["nobody", callWith(undefined), stranger],
-        ["a token that is none", callWith("a.1"), isOpen ? "served" : "bad token"],
-        ["a token of tomorrow", callWith("a.99999999"), isOpen ? "served" : "bad token"],
-        ["the reader", signedIn("reader"), reader],
-        ["the writer", signedIn("writer"), writer],
-        ["the reader's certificate", callWith(undefined, "reader"), reader],
-        ["root", signedIn("root"), "served"],
-      ];
-      for (const [name, call, verdict] of expected) {
+  for (const method of methods) {
+    const { path } = method;
+    for (const { request, reader, writer, stranger = "no user", isSilent } of table.get(path) ?? []) {
+      const check = async (who: string, verdict: Verdict, answer: Promise<string>) => {
         const told = isSilent === true && verdict !== "served" ? "silence" : verdict;
-        assert.equal(await verdictOf(path, request, call), told, `${path} by ${name}: ${show(request)}`);
+        assert.equal(verdictOf(await answer), told, `${path} by ${who}: ${show(request)}`);
         asked++;
+        if (verdict === "served") await undo(method);
+      };
+      const invalid = stranger === "served" ? "served" : "bad token";
+      const users = Object.entries({ reader, writer, root: "served" } as const);
+      for (const [way, send] of server.waysTo(method)) {
+        await check(`nobody at ${way}`, stranger, send(request, undefined));
+        await check(`an unknown token at ${way}`, invalid, send(request, "a.1"));
+        await check(`a token of tomorrow at ${way}`, invalid, send(request, "a.99999999"));
+        await check(`an expired token at ${way}`, invalid, send(request, expired(signedIn(root))));
+        for (const [name, verdict] of users)
+          await check(`${name} at ${way}`, verdict, send(request, signedIn(name)));
+      }
+      for (const [name, verdict] of users) {
+        await check(`the certificate of ${name}`, verdict, askWithCertificate(path, request, name));
       }
     }
   }
-  assert.ok(asked > 1500, `${asked} calls`);
+  t.diagnostic(`${methods.length} methods, ${[...table.values()].flat().length} requests, ${asked} calls`);
 });
+
+/** Brings back what the rows rely on, after a call that took it away. */
+async function undo(method: Method): Promise<void> {
+  if (method === auth.authDisable) await change({ authEnable: {} });
+  if (method === lock.lock) {
+    await change({ deleteRange: { key: utf8("aa/"), rangeEnd: utf8("aa0"), prevKv: false } });
+  }
+  if (method === lease.leaseRevoke) await change(...leasedKey("y", leases.y));
+}
 
 test("a method that no rule names is nobody's", async () => {
   const route: Route = { ...(routes.get(maintenance.status.path) as Route), path: "/etcdserverpb.KV/New" };
   const [gated] = refusedToStrangers([route], member.api);
   assert.ok(gated?.kind === "unary");
-  assert.throws(() => gated.handler({}, signedIn("root")), /permission denied/);
+  assert.throws(() => gated.handler({}, certified("root")), /permission denied/);
 });
 
 function show(request: object): string {
