@@ -92,7 +92,7 @@ class KeyWalk {
 }
 
 function keyOf({ page, node }: TreeWalk): Uint8Array {
-  return page.bytes.subarray(page.keyStart(node), page.keyEnd(node));
+  return page.key(node);
 }
 
 /** Yields all answers. After each one the main thread sends a request with the next view. */

@@ -8,6 +8,7 @@
 
 import { assert, must } from "../../lib/assert.ts";
 import { compareBytes, utf8 } from "../../lib/bytes.ts";
+import { Slab } from "../../lib/slab.ts";
 import {
   bucketFlag,
   bucketHeaderBytes,
@@ -78,6 +79,7 @@ export class BoltWriter {
   readonly #emit: (pages: Uint8Array) => void;
   /** The names and root pages of the finished buckets. */
   readonly #buckets: { readonly name: Uint8Array; readonly root: number }[] = [];
+  readonly #slab = new Slab(32 * defaultPageBytes);
   #nextPage = metaPages;
   #name: Uint8Array | undefined;
   /** The open pages of the current bucket, leaves first. */
@@ -172,8 +174,8 @@ export class BoltWriter {
     const number = this.#nextPage;
     const count = Math.ceil(bytes / defaultPageBytes);
     this.#nextPage += count;
-    const target = new Uint8Array(count * defaultPageBytes);
-    const view = new DataView(target.buffer);
+    const target = this.#slab.take(count * defaultPageBytes);
+    const view = new DataView(target.buffer, target.byteOffset, target.length);
     view.setBigUint64(0, BigInt(number), true);
     view.setUint16(8, isLeaf ? pageFlags.leaf : pageFlags.branch, true);
     view.setUint16(10, keys.length, true);

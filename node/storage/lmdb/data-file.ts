@@ -24,6 +24,7 @@ const noPage = 0xffff_ffff_ffff_ffffn;
 const pagesMax = 2 ** 40;
 /** The positions in a meta page of the roots of the free pages and of the main database. */
 const rootPositions = [88, 136] as const;
+const lastPagePosition = 144;
 
 export interface Meta {
   /** The number of the meta page, 0 or 1. */
@@ -90,10 +91,14 @@ function readMeta(disk: Disk, file: DiskFile, { path, fileBytes, page }: MetaPla
   expect(24, "magic", view.getUint32(24, true), magic);
   expect(28, "data version", view.getUint32(28, true), dataVersion);
   expect(48, "page size", view.getUint32(48, true), pageBytes);
-  const lastPage = view.getBigUint64(144, true);
+  const lastPage = view.getBigUint64(lastPagePosition, true);
   const transactionId = view.getBigUint64(152, true);
   if (lastPage < 1n || lastPage > BigInt(pagesMax)) {
-    throw damage(path, start + 144, `meta page ${page} has the impossible last page ${lastPage}`);
+    throw damage(
+      path,
+      start + lastPagePosition,
+      `meta page ${page} has the impossible last page ${lastPage}`,
+    );
   }
   const isOther = transactionId !== 0n && transactionId % 2n !== BigInt(page);
   if (isOther || transactionId > BigInt(Number.MAX_SAFE_INTEGER)) {
@@ -112,6 +117,13 @@ function checkRoots(path: string, { page, freeListRoot, mainRoot }: Meta, lastPa
     const offset = page * pageBytes + (rootPositions[i] as number);
     throw damage(path, offset, `meta page ${page} has root page ${root}, but the last page is ${lastPage}`);
   }
+}
+
+/** Enters pages that were appended to a closed store into its meta page. */
+export function writeLastPage(disk: Disk, file: DiskFile, { page }: Meta, lastPage: number): void {
+  const bytes = Buffer.alloc(8);
+  bytes.writeBigUInt64LE(BigInt(lastPage));
+  disk.pwrite(file, bytes, page * pageBytes + lastPagePosition);
 }
 
 /** Extends the file to its last page. From then on its size alone shows whether it was truncated. */

@@ -10,10 +10,10 @@ import { FatalError } from "../../lib/fatal.ts";
 import { GarbageLimit } from "../../lib/garbage.ts";
 import { fitToMemory, mebibyte } from "../../lib/memory-limit.ts";
 import { nodeDisk } from "../disk.ts";
-import { extendDataFile, readDataFile } from "./data-file.ts";
+import { extendDataFile, type Meta, readDataFile } from "./data-file.ts";
 import { dataFileName, Environment } from "./environment.ts";
 import { availableBytesAt } from "./errors.ts";
-import { RecordCopy } from "./record-copy.ts";
+import { copyRecords } from "./record-copy.ts";
 import { RecordedFlushes, reserveBytes } from "./recorded-flushes.ts";
 import { sealGeneration } from "./store-folder.ts";
 import { readFormat } from "./store-format.ts";
@@ -23,6 +23,9 @@ import { StoreWriter } from "./writer.ts";
 export interface DefragmentWorkerData {
   /** The folder of the live generation, which this process has open. */
   readonly source: string;
+  /** The state of it that is copied. Its pages stay in place until the copy is made. */
+  readonly meta: Meta;
+  readonly sizeInUseBytes: number;
   /** The folder of the new generation, which is empty. */
   readonly target: string;
   /** The file with the recorded flushes. It is inside the target folder. */
@@ -46,14 +49,11 @@ export type FromDefragmentWorker =
   /** Also a last message. `isDamaged` means that the live store has a damaged record. */
   | { readonly kind: "failed"; readonly text: string; readonly isDamaged: boolean };
 
-/**
- * The size of one transaction of the copy. It is large enough to fill pages and to save syncs, and small enough
- * that a transaction does not take long.
- */
-const batchBytesMax = fitToMemory(8 * mebibyte);
+/** The copy is synced in pieces of this size, so that a sync of the log waits for little of it. */
+const batchBytes = fitToMemory(8 * mebibyte);
 
 const port = must(parentPort ?? undefined, "this file must run as a worker thread");
-const { source, target, recordPath, turnMemory } = workerData as DefragmentWorkerData;
+const { source, meta, sizeInUseBytes, target, recordPath, turnMemory } = workerData as DefragmentWorkerData;
 const turn = new Turn(turnMemory);
 const garbage = new GarbageLimit();
 const inbox: ToDefragmentWorker[] = [];
@@ -81,15 +81,13 @@ run().then(answer, (error: unknown) => {
 async function run(): Promise<FromDefragmentWorker> {
   turn.giveBack();
   failAt("defragOpenFileError");
-  const environment = inTurn(() => new Environment(target));
-  try {
-    failpoints.active?.reach("defragBeforeCopy");
-    await copy(environment);
-    failAt("defragdbFail");
-    if (!isCancelled) answer({ kind: "copied" });
-    await replay(environment);
-  } finally {
-    await new Promise<void>((done) => environment.close(done));
+  await withTarget(async () => {});
+  failpoints.active?.reach("defragBeforeCopy");
+  await copy();
+  failAt("defragdbFail");
+  if (!isCancelled) {
+    answer({ kind: "copied" });
+    await withTarget(replay);
   }
   if (isCancelled) return { kind: "ended", isWhole: false };
   if (nodeDisk.stat(recordPath) !== undefined) nodeDisk.unlink(recordPath);
@@ -107,18 +105,23 @@ function failAt(name: "defragOpenFileError" | "defragdbFail"): void {
   if (text !== undefined) throw new Error(String(text));
 }
 
-/** Copies the records of one read transaction on the old store, however long it takes. */
-async function copy(environment: Environment): Promise<void> {
-  const old = new Environment(source);
-  const records = new RecordCopy(old, environment, `${source}/${dataFileName}`);
+/** Has LMDB open the new store for some work. The first time it makes an empty one. */
+async function withTarget(work: (environment: Environment) => Promise<void>): Promise<void> {
+  const environment = inTurn(() => new Environment(target));
   try {
-    while (!records.isDone && !isCancelled) {
-      write(Math.min(batchBytesMax, records.bytesLeft), () => records.copyBatch(batchBytesMax));
-      await turnOfEventLoop();
-    }
+    await work(environment);
   } finally {
-    records.close();
-    await new Promise<void>((done) => old.close(done));
+    await new Promise<void>((done) => environment.close(done));
+  }
+}
+
+async function copy(): Promise<void> {
+  const files = { source: `${source}/${dataFileName}`, target: `${target}/${dataFileName}` };
+  for (const copiedBytes of copyRecords({ disk: nodeDisk, ...files, meta, batchBytes })) {
+    checkRoom(Math.min(batchBytes, Math.max(0, sizeInUseBytes - copiedBytes)));
+    garbage.check();
+    await turnOfEventLoop();
+    if (isCancelled) return;
   }
 }
 
@@ -132,7 +135,9 @@ async function replay(environment: Environment): Promise<void> {
     else if (message.kind === "replay") {
       while (flushes.position < message.end && !isCancelled) {
         const arena = flushes.next();
-        write(arena.length, () => writer.write(arena));
+        checkRoom(arena.length);
+        inTurn(() => writer.write(arena));
+        garbage.check();
         await turnOfEventLoop();
       }
       answer({ kind: "replayed", end: message.end });
@@ -140,16 +145,14 @@ async function replay(environment: Environment): Promise<void> {
   }
 }
 
-/** Runs a transaction of about so many bytes, if the disk has room for it. */
-function write(bytes: number, transaction: () => void): void {
+/** Throws unless the disk has room for so many bytes. */
+function checkRoom(bytes: number): void {
   const available = availableBytesAt(target);
   if (available < reserveBytes + bytes) {
     throw new Error(
       `the next ${bytes} bytes do not fit: ${available} bytes are free on the disk, and ${reserveBytes} must stay free`,
     );
   }
-  inTurn(transaction);
-  garbage.check();
 }
 
 /** Runs a transaction, unless the process is exiting. */

@@ -6,6 +6,7 @@
 import { Worker } from "node:worker_threads";
 import { siblingModule } from "../../lib/sibling-module.ts";
 import type { DefragmentWorkerData, FromDefragmentWorker, ToDefragmentWorker } from "./defragment-worker.ts";
+import type { HeldPages } from "./reader.ts";
 import { Turn } from "./turn.ts";
 
 /** So few bytes are applied so fast that nobody notices the waiting flush. */
@@ -24,6 +25,9 @@ export type DefragmentationEnd =
 
 export interface DefragmentationOptions {
   readonly source: string;
+  /** The state of the last flush. It is released when it has been copied. */
+  readonly held: HeldPages;
+  readonly sizeInUseBytes: number;
   readonly target: string;
   /** Called when a flush that was held back may go on, into whichever store is live then. */
   readonly onReleased: () => void;
@@ -38,6 +42,7 @@ export class Defragmentation {
   readonly #options: DefragmentationOptions;
   readonly #worker: Worker;
   readonly #onExit: () => void;
+  #held: HeldPages | undefined;
   #recordedBytes = 0;
   #rounds = 0;
   #replayedBytes = 0;
@@ -54,8 +59,16 @@ export class Defragmentation {
     this.recordPath = `${options.target}/flushes`;
     const turn = new Turn();
     this.#onExit = () => turn.end(exitWaitMs);
-    const { source, target } = options;
-    this.#worker = startWorker({ source, target, recordPath: this.recordPath, turnMemory: turn.memory });
+    const { source, held, sizeInUseBytes, target } = options;
+    this.#held = held;
+    this.#worker = startWorker({
+      source,
+      meta: held.meta,
+      sizeInUseBytes,
+      target,
+      recordPath: this.recordPath,
+      turnMemory: turn.memory,
+    });
     process.on("exit", this.#onExit);
     this.#worker.on("message", (message: FromDefragmentWorker) => this.#onMessage(message));
     // Only a bug leads here, since failures of LMDB and the disk arrive as messages.
@@ -94,6 +107,9 @@ export class Defragmentation {
   }
 
   #onMessage(message: FromDefragmentWorker): void {
+    // The thread says nothing while it reads the old store.
+    this.#held?.release();
+    this.#held = undefined;
     switch (message.kind) {
       case "copied":
         this.#isWorkerBusy = false;

@@ -23,14 +23,13 @@ import { FatalError } from "../../lib/fatal.ts";
 import { siblingModule } from "../../lib/sibling-module.ts";
 import { withoutSyncs } from "../disk.ts";
 import { SlowCalls } from "../slow-calls.ts";
-import { extendDataFile, readDataFile } from "./data-file.ts";
+import { readDataFile } from "./data-file.ts";
 import { Defragmentation, type DefragmentationEnd } from "./defragmentation.ts";
-import { dataFileName, Environment, lockFileName } from "./environment.ts";
+import { dataFileName, Environment } from "./environment.ts";
 import { availableBytesAt, fatalOfFailedWrite } from "./errors.ts";
-import { faultOfFreeList } from "./free-list.ts";
+import { LmdbGeneration, liveGeneration } from "./generation.ts";
 import { OverflowRoom } from "./overflow-room.ts";
 import { pageBytes } from "./page-size.ts";
-import { probeStore } from "./probe.ts";
 import { type HeldPages, StoreReader } from "./reader.ts";
 import { reserveBytes } from "./recorded-flushes.ts";
 import { runningDisk } from "./running-disk.ts";
@@ -263,6 +262,8 @@ export class LmdbEngine implements Engine {
     this.#defragmentation = new Defragmentation({
       source: this.#open.folder,
       target: this.#folder().begin(),
+      held: this.#open.reader.hold(),
+      sizeInUseBytes: this.#size.sizeInUseBytes,
       onReleased: () => {
         const flush = this.#held;
         this.#held = undefined;
@@ -426,59 +427,8 @@ interface OpenStore {
   onClosed?: () => void;
 }
 
-class LmdbGeneration implements StoreGeneration {
-  readonly path: string;
-  readonly #storeFolder: StoreFolder;
-
-  constructor(storeFolder: StoreFolder, path: string) {
-    this.#storeFolder = storeFolder;
-    this.path = path;
-  }
-
-  announce(index: number): void {
-    this.#storeFolder.announce(this.path, index);
-  }
-
-  discard(): void {
-    this.#storeFolder.discard(this.path);
-  }
-}
-
 function removeExitListener({ onExit }: OpenStore): void {
   if (onExit !== undefined) process.off("exit", onExit);
-}
-
-/** Returns the path of the live generation after checking that it is safe to open. No environment on it may be open. */
-function liveGeneration(storeFolder: StoreFolder, disk: StoreDisk, syncs: boolean): string {
-  const live = storeFolder.livePath ?? createGeneration(storeFolder, syncs);
-  const file = `${live}/${dataFileName}`;
-  if (disk.stat(file) === undefined) {
-    throw new FatalError("STORE_DAMAGED", `${file} is missing`, { file });
-  }
-  const dataFile = readDataFile(disk, file);
-  if (dataFile.isShort) {
-    const fault = faultOfFreeList(disk, file, dataFile) ?? probeStore(live);
-    if (fault !== undefined) {
-      const text = `${file} ends at byte ${dataFile.fileBytes}, before its last page: ${fault}`;
-      throw new FatalError("STORE_DAMAGED", text, { file, offset: dataFile.fileBytes });
-    }
-    extendDataFile(disk, file, dataFile);
-  }
-  // The lock file holds reader slots and lock states, also of dead processes. LMDB recognizes those by their process
-  // id, but in a container every process has the same one. A slot that is left behind would keep free pages from being
-  // used again.
-  const lockFile = `${live}/${lockFileName}`;
-  if (disk.stat(lockFile) !== undefined) disk.unlink(lockFile);
-  return live;
-}
-
-/** Creates a store with all buckets and without records. */
-function createGeneration(storeFolder: StoreFolder, syncs: boolean): string {
-  const path = storeFolder.begin();
-  const environment = new Environment(path, { syncs });
-  storeFolder.publish(path);
-  environment.close(() => {});
-  return path;
 }
 
 /** Turns an error into a FatalError. Opening a store also writes a little, so the disk may turn out to be full here. */

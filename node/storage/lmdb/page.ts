@@ -2,7 +2,8 @@
 // and a position outside the page counts as damage.
 //
 // A page begins with a header of 24 bytes: its number (8 bytes), the transaction that wrote it (8), padding (2), flags
-// (2), and twice the number of its nodes (2). Then follow two bytes per node, with the node's offset after the header.
+// (2), twice the number of its nodes (2), and the lowest of their offsets (2). For a large value, the last 4 bytes are the
+// number of its pages. Then follow two bytes per node, with the node's offset after the header.
 // A node consists of the lower 32 bits of a size or page number, 16 bits with flags or the upper part of the page
 // number, the size of the key (2), the key, and the data. It begins at an even offset. For a value that is too large
 // for the page, the data are the number of the first of its own pages, and the value begins after the header of that
@@ -11,12 +12,12 @@
 import { pageBytes } from "./page-size.ts";
 
 export const headerBytes = 24;
-const nodeHeadBytes = 8;
-const branchFlag = 0x01;
-const leafFlag = 0x02;
-const bigFlag = 0x04;
+export const nodeHeadBytes = 8;
+export const branchFlag = 0x01;
+export const leafFlag = 0x02;
+export const bigFlag = 0x04;
 const kindFlags = branchFlag | leafFlag | bigFlag;
-const bigValue = 0x01;
+export const bigValue = 0x01;
 const namedDatabase = 0x02;
 const two16 = 0x1_0000;
 const two32 = 0x1_0000_0000;
@@ -88,6 +89,11 @@ export class Page {
 
   keyEnd(node: number): number {
     return node + nodeHeadBytes + this.#word(node + 6);
+  }
+
+  /** Returns the key as a view of the page. */
+  key(node: number): Uint8Array {
+    return this.bytes.subarray(this.keyStart(node), this.keyEnd(node));
   }
 
   /** Returns the number of the page below node `i` of a branch page. */

@@ -175,7 +175,7 @@ export class StoreReader implements BackendReader {
       node,
     );
     if (typeof value !== "string") return value;
-    throw this.#damage(bucket, page.bytes.subarray(page.keyStart(node), page.keyEnd(node)), value);
+    throw this.#damage(bucket, page.key(node), value);
   }
 
   #open(): ReadTransaction {
@@ -280,7 +280,7 @@ class TreeCursor implements Cursor {
       if (!walk.next()) return false;
       const { page, node } = walk;
       this.#value = this.#checks.valueAt(page, node);
-      this.#key = page.bytes.subarray(page.keyStart(node), page.keyEnd(node));
+      this.#key = page.key(node);
       return true;
     } catch (error) {
       throw this.#checks.fail(error);

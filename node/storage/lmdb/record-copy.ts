@@ -1,100 +1,110 @@
-// Copies all records of one state of a store into an empty one, in key order. Each record is checked once and keeps its
-// trailer. All pass through one buffer, so a copy of any size leaves no buffers behind. It is tested with the
-// defragmentation.
+// Copies all records of one state of a store into an empty one, page by page and without the `lmdb` package. Each record is
+// checked once and keeps its trailer. LMDB has made the empty store, so its meta pages and the names of its databases are its
+// own; the copy adds the trees, and enters their roots. It is tested with the defragmentation.
 
 import { assert } from "../../lib/assert.ts";
 import { type Bucket, buckets } from "../../lib/backend.ts";
 import { emptyBytes } from "../../lib/bytes.ts";
-import { faultOfRecord, seedOf } from "./envelope.ts";
-import type { DatabaseIterator, Environment, ReadTransaction } from "./environment.ts";
-import { fatalOfRecord, fatalOfStoreError } from "./errors.ts";
+import type { Disk, DiskFile } from "../disk.ts";
+import { type Meta, readDataFile, writeLastPage } from "./data-file.ts";
+import { faultOf, faultOfRecord, seedOf } from "./envelope.ts";
+import { fatalOfPage, fatalOfRecord } from "./errors.ts";
+import { type Page, PageFault } from "./page.ts";
 import { pageBytes } from "./page-size.ts";
+import { BucketTree, databaseBytes, TreeFile } from "./tree.ts";
+import { PageAppender, TreeWriter } from "./tree-writer.ts";
 
-const { copy } = Buffer.prototype;
-const append = { append: true };
-/** With more, a transaction of short records would take long. */
-const batchRecordsMax = 50_000;
+export interface CopyOptions {
+  readonly disk: Disk;
+  /** The path of the file to copy. */
+  readonly source: string;
+  /** The state to copy, which a read transaction must keep in place. */
+  readonly meta: Meta;
+  /** The path of the file of an empty store that nobody has open. It is a store again only after the last step. */
+  readonly target: string;
+  readonly batchBytes: number;
+}
 
-export class RecordCopy {
-  readonly #source: Environment;
-  readonly #target: Environment;
-  readonly #file: string;
-  readonly #transaction: ReadTransaction;
-  /** The buckets that are not copied to their end, and the walk through the first of them. */
-  readonly #buckets: Bucket[] = [...buckets];
-  #records: DatabaseIterator | undefined;
-  #buffer = new Uint8Array(64 * 1024);
-  #bytesLeft: number;
-
-  /** Begins a read transaction on `source`, which `close` ends. `file` is its path, for error messages. */
-  constructor(source: Environment, target: Environment, file: string) {
-    this.#source = source;
-    this.#target = target;
-    this.#file = file;
-    this.#transaction = source.beginRead();
-    this.#bytesLeft = source.pageUse().pages * pageBytes;
+/**
+ * Yields the bytes that it has written after every batch, which is synced: one large sync at the end would hold up those of
+ * the log. Throws STORE_DAMAGED when the source is damaged, and the system's error when a file cannot be read or written.
+ */
+export function* copyRecords(options: CopyOptions): Generator<number, void> {
+  const { disk, source, meta, target } = options;
+  const old = new TreeFile(disk, disk.open(source, "readOnly"), meta);
+  let file: DiskFile | undefined;
+  try {
+    file = disk.open(target, "readWrite");
+    yield* copyBuckets(old, file, options);
+  } catch (error) {
+    throw error instanceof PageFault ? fatalOfPage(error, source) : error;
+  } finally {
+    old.close();
+    if (file !== undefined) disk.close(file);
   }
+}
 
-  get isDone(): boolean {
-    return this.#buckets.length === 0;
-  }
-
-  /** The records that are still to be copied take at most this much. */
-  get bytesLeft(): number {
-    return this.#bytesLeft;
-  }
-
-  /**
-   * Copies about `bytesMax` bytes in one durable transaction. Throws a FatalError when the source is damaged or cannot be
-   * read, and the package's error when the target cannot be written.
-   */
-  copyBatch(bytesMax: number): void {
-    const bytesLeftAtEnd = this.#bytesLeft - bytesMax;
-    this.#target.write(() => {
-      for (let count = 0; count < batchRecordsMax && this.#bytesLeft > bytesLeftAtEnd; count++) {
-        const bucket = this.#buckets[0];
-        if (bucket === undefined) return;
-        this.#copyNext(bucket);
-      }
-    });
-  }
-
-  close(): void {
-    this.#records?.return();
-    this.#transaction.done();
-  }
-
-  #copyNext(bucket: Bucket): void {
-    const step = this.#read(bucket);
-    if (step.done === true) {
-      this.#records = undefined;
-      this.#buckets.shift();
-      return;
+function* copyBuckets(old: TreeFile, file: DiskFile, options: CopyOptions): Generator<number, void> {
+  const { disk, source, target, batchBytes } = options;
+  const empty = new TreeFile(disk, file, readDataFile(disk, target).newest);
+  const pages = new PageAppender(disk, file, empty.meta);
+  let syncedPage = pages.lastPage;
+  for (const bucket of buckets) {
+    assert(empty.root(bucket) === undefined, "the target of a copy is not empty", { bucket });
+    const copy = { old, source, bucket, seed: seedOf(bucket), tree: new TreeWriter(pages) };
+    const walk = new BucketTree(old, bucket).walk(emptyBytes, undefined);
+    let leaf: Page | undefined;
+    while (walk.next()) {
+      if (walk.page !== leaf) checkOrder(leaf, walk.page);
+      leaf = walk.page;
+      copyRecord(copy, leaf, walk.node);
+      if ((pages.lastPage - syncedPage) * pageBytes < batchBytes) continue;
+      disk.fdatasync(file);
+      syncedPage = pages.lastPage;
+      yield syncedPage * pageBytes;
     }
-    const { key, value } = step.value;
-    const place = { keyStart: 0, valueStart: key.length, valueEnd: key.length + value.length };
-    if (place.valueEnd > this.#buffer.length) this.#buffer = new Uint8Array(place.valueEnd);
-    const buffer = this.#buffer;
-    buffer.set(key);
-    copy.call(value.bytes, buffer, place.valueStart, 0, value.length);
-    const fault = faultOfRecord(buffer, place, seedOf(bucket));
-    if (fault !== undefined) throw fatalOfRecord(this.#file, bucket, key, fault);
-    const stored = buffer.subarray(place.valueStart, place.valueEnd);
-    assert(this.#target.database(bucket).putSync(key, stored, append), "LMDB refused to store a record", {
-      bucket,
-    });
-    this.#bytesLeft -= place.valueEnd;
+    const { page, start } = empty.findDatabase(bucket);
+    const database = Buffer.from(page.bytes.subarray(start, start + databaseBytes));
+    copy.tree.finish(database);
+    disk.pwrite(file, database, page.number * pageBytes + start);
   }
+  pages.flush();
+  writeLastPage(disk, file, empty.meta, pages.lastPage);
+  disk.fdatasync(file);
+}
 
-  #read(bucket: Bucket): ReturnType<DatabaseIterator["next"]> {
-    try {
-      this.#records ??= this.#source
-        .database(bucket)
-        .getRange({ transaction: this.#transaction, start: emptyBytes })
-        [Symbol.iterator]();
-      return this.#records.next();
-    } catch (error) {
-      throw fatalOfStoreError(error, this.#file);
-    }
+interface BucketCopy {
+  readonly old: TreeFile;
+  readonly source: string;
+  readonly bucket: Bucket;
+  readonly seed: number;
+  readonly tree: TreeWriter;
+}
+
+function copyRecord({ old, source, bucket, seed, tree }: BucketCopy, page: Page, node: number): void {
+  const first = page.bigValueOf(node);
+  let fault: string | undefined;
+  if (first === undefined) {
+    const place = {
+      keyStart: page.keyStart(node),
+      valueStart: page.keyEnd(node),
+      valueEnd: page.valueEnd(node),
+    };
+    fault = faultOfRecord(page.bytes, place, seed);
+    if (fault === undefined) tree.addNode(page.bytes.subarray(node, place.valueEnd));
+  } else {
+    const value = old.bigValue(first, page.valueBytes(node));
+    fault = faultOf(page.key(node), value, value.length, seed);
+    if (fault === undefined) tree.addBig(page.key(node), value);
+  }
+  if (fault !== undefined) throw fatalOfRecord(source, bucket, page.key(node), fault);
+}
+
+/** A damaged branch or offset may lead to sound records in the wrong place, which no checksum shows. */
+function checkOrder(before: Page | undefined, leaf: Page): void {
+  let last = before?.key(before.node(before.count - 1)) ?? emptyBytes;
+  for (let i = 0; i < leaf.count; i++) {
+    if (leaf.compare(i, last) <= 0) throw new PageFault(leaf.number, `has key ${i} out of order`);
+    last = leaf.key(leaf.node(i));
   }
 }

@@ -27,12 +27,17 @@ const passesMax = 63;
 /** The positions of the depth and the root in the record of a named database. */
 const databaseDepth = 6;
 const databaseRoot = 40;
-const databaseBytes = 48;
+export const databaseBytes = 48;
 
 export interface Root {
   readonly page: number;
   /** The number of levels of the tree, leaves included. */
   readonly depth: number;
+}
+
+export interface DatabasePlace {
+  readonly page: Page;
+  readonly start: number;
 }
 
 interface View {
@@ -87,7 +92,7 @@ export class TreeFile {
     const { roots } = this.#view;
     const known = roots.get(bucket);
     if (known !== undefined || roots.has(bucket)) return known;
-    const root = this.#findRoot(bucket);
+    const root = rootIn(this.findDatabase(bucket));
     roots.set(bucket, root);
     return root;
   }
@@ -144,7 +149,8 @@ export class TreeFile {
     return bytes.subarray(headerBytes, headerBytes + valueBytes);
   }
 
-  #findRoot(bucket: Bucket): Root | undefined {
+  /** Returns the place of the record that describes the tree of a bucket. */
+  findDatabase(bucket: Bucket): DatabasePlace {
     const { mainRoot } = this.#view.meta;
     if (mainRoot === undefined) throw new PageFault(0, "names no main database");
     // The package appends a zero byte to the names of databases.
@@ -160,7 +166,11 @@ export class TreeFile {
       const i = page.lowerBound(name);
       if (page.kind !== "leaf" || i === page.count || page.compare(i, name) !== 0)
         throw new PageFault(number, `does not name the database of bucket ${bucket}`);
-      return rootIn(page, page.node(i));
+      const node = page.node(i);
+      const start = page.keyEnd(node);
+      if (!page.isNamedDatabase(node) || page.valueEnd(node) - start !== databaseBytes)
+        throw new PageFault(page.number, `has no database at ${node}`);
+      return { page, start };
     }
     throw new PageFault(number, `is more than ${depthMax} levels below the root`);
   }
@@ -170,10 +180,7 @@ function viewOf(meta: Meta): View {
   return { meta, roots: new Map(), branches: new Map() };
 }
 
-function rootIn(page: Page, node: number): Root | undefined {
-  const start = page.keyEnd(node);
-  if (!page.isNamedDatabase(node) || page.valueEnd(node) - start !== databaseBytes)
-    throw new PageFault(page.number, `has no database at ${node}`);
+function rootIn({ page, start }: DatabasePlace): Root | undefined {
   const view = new DataView(page.bytes.buffer, page.bytes.byteOffset + start, databaseBytes);
   const depth = view.getUint16(databaseDepth, true);
   if (depth === 0) return undefined;
