@@ -9,7 +9,7 @@ import { ApiClient } from "./api-client.ts";
 import type { Contender } from "./contenders.ts";
 import { quantile } from "./load.ts";
 import { cpuSecondsOf, memoryOf } from "./process.ts";
-import type { Figure } from "./table.ts";
+import { type Figure, figuresOf } from "./table.ts";
 
 const inFlight = 40;
 const objectCount = 8_000;
@@ -165,12 +165,12 @@ async function measure(
   const seconds = (performance.now() - startedMs) / 1_000;
   const [cpuAfter] = await cpuSecondsOf(String(member.pid));
   const { residentMib, anonymousMib } = await memoryOf(member);
-  return Object.entries({
+  return figuresOf(`kube-apiserver: ${what}`, {
     "calls/s": load.count / seconds,
     "p50 ms": quantile(durationsMs, 0.5),
     "p99 ms": quantile(durationsMs, 0.99),
     "CPU us/call": ((cpuAfter - cpuBefore) * 1e6) / load.count,
     "resident MiB": residentMib,
     "private MiB": anonymousMib,
-  }).map(([measure, value]) => ({ workload: `kube-apiserver: ${what}`, measure, value }));
+  });
 }

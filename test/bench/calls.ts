@@ -3,12 +3,9 @@
 // answer that it has a message, which a failed call has not.
 import { connect, type Socket } from "node:net";
 import { must } from "../../node/lib/assert.ts";
+import { flags, frame, frameType, headBytes, noBytes, preface, text, uint32 } from "./frames.ts";
 
-const preface = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
-const frameType = { data: 0, headers: 1, reset: 3, settings: 4, ping: 6, goaway: 7, windowUpdate: 8 };
-const flags = { ack: 1, endStream: 1, endHeaders: 4 };
 const noError = 0;
-const headBytes = 9;
 const frameBytesMax = 16_384;
 const windowBytes = 2 ** 31 - 1;
 const firstWindowBytes = 65_535;
@@ -187,27 +184,4 @@ export class CallClient {
     this.#socket.write(frame(frameType.windowUpdate, 0, 0, uint32(this.#unacknowledged)));
     this.#unacknowledged = 0;
   }
-}
-
-const noBytes = Buffer.alloc(0);
-
-function frame(type: number, flag: number, id: number, payload: Uint8Array): Buffer {
-  const bytes = Buffer.allocUnsafe(headBytes + payload.length);
-  bytes.writeUIntBE(payload.length, 0, 3);
-  bytes[3] = type;
-  bytes[4] = flag;
-  bytes.writeUInt32BE(id, 5);
-  bytes.set(payload, headBytes);
-  return bytes;
-}
-
-function uint32(value: number): Buffer {
-  const bytes = Buffer.alloc(4);
-  bytes.writeUInt32BE(value);
-  return bytes;
-}
-
-/** A string of HPACK, shorter than 127 bytes and without Huffman's code. */
-function text(value: string): Buffer {
-  return Buffer.concat([Buffer.from([value.length]), Buffer.from(value, "latin1")]);
 }

@@ -12,11 +12,12 @@ import {
   h2loadLatencies,
   type Latencies,
   type LoadResult,
+  quantile,
   timedDivisor,
   warmUpDivisor,
 } from "./load.ts";
 import { usageOf } from "./process.ts";
-import type { Figure } from "./table.ts";
+import { type Figure, figuresOf } from "./table.ts";
 
 const memberCount = 3;
 const valueBytes = 256;
@@ -115,10 +116,7 @@ export async function measureCluster(
 }
 
 /** From SIGKILL of the leader until a write sent after it is acknowledged, once a kill. */
-export async function measureFailover(
-  { kind, program }: Contender,
-  kills: number,
-): Promise<readonly number[]> {
+export async function measureFailover({ kind, program }: Contender, kills: number): Promise<Figure[]> {
   const cluster = await Cluster.start({
     kinds: Array.from({ length: memberCount }, () => kind),
     program,
@@ -136,7 +134,11 @@ export async function measureFailover(
       tookMs.push((await firstWriteAt(survivors)) - killedAt);
       await cluster.run(dead, "new");
     }
-    return tookMs;
+    tookMs.sort((a, b) => a - b);
+    return figuresOf(`3 members, first write after kill -9 of the leader, ${kills} kills`, {
+      "p50 ms": quantile(tookMs, 0.5),
+      "p99 ms": quantile(tookMs, 0.99),
+    });
   } finally {
     await cluster.stop();
   }

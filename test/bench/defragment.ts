@@ -7,8 +7,9 @@ import { TestClient } from "../conformance/client.ts";
 import type { Message } from "../conformance/messages.ts";
 import { type Member, start } from "../tools/member.ts";
 import type { Contender } from "./contenders.ts";
-import { type PutFigures, Puts } from "./puts.ts";
-import { load, revisionOf } from "./workloads.ts";
+import { Puts } from "./puts.ts";
+import { type Figure, figuresOf } from "./table.ts";
+import { load, revisionOf, roomyQuota } from "./workloads.ts";
 
 const valueBytes = 1_000;
 const prefix = "bulk/";
@@ -16,21 +17,13 @@ const prefix = "bulk/";
 const patienceMs = 600_000;
 const lookMs = 20;
 const settleMs = 1_000;
-const flags = ["--quota-backend-bytes", String(8 * 1024 * 1024 * 1024), "--max-txn-ops", "1000"];
+const flags = [...roomyQuota, "--max-txn-ops", "1000"];
 
-export interface Defragmented extends PutFigures {
-  readonly tookMs: number;
-  /** Most space that files took beyond what they took before, over the size of the store. */
-  readonly spaceNeeded: number;
-  /** Size of the store over what is in use of it, afterwards. */
-  readonly sizeOverInUse: number;
-}
-
-/** Figures by what was defragmented. Throws where a hash changed. */
+/** Throws where a hash changed. */
 export async function measureDefragmentation(
   { kind, program }: Contender,
   storeBytes: number,
-): Promise<Readonly<{ compactMs: number; full: Defragmented; trimmed: Defragmented }>> {
+): Promise<Figure[]> {
   const keys = Math.ceil(storeBytes / (valueBytes + 100));
   const member = await start({ kind, program, flags });
   const client = new TestClient(member.endpoint, patienceMs);
@@ -43,14 +36,19 @@ export async function measureDefragmentation(
     const startedMs = performance.now();
     await call(client, "Compact", { revision, physical: true });
     const compactMs = performance.now() - startedMs;
-    return { compactMs, full, trimmed: await defragment(member, client) };
+    const size = `${storeBytes / 1024 ** 2} MiB`;
+    return [
+      ...figuresOf(`Defragment of ${size} under puts, full`, full),
+      ...figuresOf(`Compact of ${size} of which nine tenths were deleted`, { "took ms": compactMs }),
+      ...figuresOf(`Defragment of ${size} under puts, nine tenths deleted`, await defragment(member, client)),
+    ];
   } finally {
     client.close();
     await member.stop();
   }
 }
 
-async function defragment(member: Member, client: TestClient): Promise<Defragmented> {
+async function defragment(member: Member, client: TestClient): Promise<Record<string, number>> {
   await call(client, "Put", { key: "behind", value: "x" });
   const revision = await revisionOf(client);
   const hash = await hashAt(client, revision);
@@ -69,7 +67,12 @@ async function defragment(member: Member, client: TestClient): Promise<Defragmen
   const status = await call(client, "Status", {});
   if ((await hashAt(client, revision)) !== hash) throw new Error("the defragmentation changed the hash");
   const sizeOverInUse = Number(status["dbSize"]) / Number(status["dbSizeInUse"]);
-  return { tookMs, ...written, spaceNeeded, sizeOverInUse };
+  return {
+    "took ms": tookMs,
+    ...written,
+    "space needed / size": spaceNeeded,
+    "size / in use after": sizeOverInUse,
+  };
 }
 
 /** The most that a folder's files take, looked at again and again. */

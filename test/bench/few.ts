@@ -23,6 +23,7 @@ import { contendersOf } from "./contenders.ts";
 import { quantile, warmUpDivisor } from "./load.ts";
 import { memoryOf, type ThreadTimes, threadTimesOf } from "./process.ts";
 import { median } from "./table.ts";
+import { roomyQuota } from "./workloads.ts";
 
 const { values: args } = parseArgs({
   options: {
@@ -46,7 +47,6 @@ const placeholder = "00000000";
 const warmUpCalls = 20_000;
 const warmUpInFlight = 64;
 const warmUpValueBytes = 1_024;
-const quota = ["--quota-backend-bytes", String(8 * 1024 ** 3)];
 
 interface Work {
   readonly path: string;
@@ -247,7 +247,7 @@ const contenders = contendersOf(args.members);
 const clusters: Cluster[] = [];
 for (const { kind, program } of contenders) {
   const kinds = Array.from({ length: memberCount }, () => kind);
-  const cluster = await Cluster.start({ kinds, program, hosts, flags: quota, isVerified: false });
+  const cluster = await Cluster.start({ kinds, program, hosts, flags: roomyQuota, isVerified: false });
   await warmUp(await leaderOf(cluster));
   clusters.push(cluster);
 }

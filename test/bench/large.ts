@@ -3,16 +3,8 @@ import { TestClient } from "../conformance/client.ts";
 import { type Member, start } from "../tools/member.ts";
 import type { Contender } from "./contenders.ts";
 import { memoryOf } from "./process.ts";
+import { type Figure, figuresOf } from "./table.ts";
 import { load } from "./workloads.ts";
-
-export interface LargeResult {
-  /** Right after the load. */
-  readonly loadedMib: number;
-  /** Values by what was measured, one a round. */
-  readonly startMs: readonly number[];
-  readonly startAfterKillMs: readonly number[];
-  readonly residentMib: readonly number[];
-}
 
 const valueBytes = 256;
 
@@ -21,7 +13,7 @@ export async function measureLarge(
   { kind, program }: Contender,
   keys: number,
   rounds: number,
-): Promise<LargeResult> {
+): Promise<Figure[]> {
   const first = await start({ kind, program });
   try {
     const client = new TestClient(first.endpoint);
@@ -31,18 +23,19 @@ export async function measureLarge(
     await first.kill();
     const again = () =>
       start({ kind, program, dataDir: first.dataDir, ports: first.ports, readyTimeoutMs: 300_000 });
-    const [startMs, startAfterKillMs, memory]: [number[], number[], number[]] = [[], [], []];
+    const name = `${keys.toLocaleString("en")} keys of ${valueBytes} bytes`;
+    const figures = figuresOf(name, { "resident MiB, loaded": loadedMib });
     await (await again()).stop();
     for (let round = 0; round < rounds; round++) {
       const afterStop = await again();
-      startMs.push(afterStop.readyMs);
-      memory.push(await memoryAfterCount(afterStop, keys));
+      const residentMib = await memoryAfterCount(afterStop, keys);
       await afterStop.kill();
       const afterKill = await again();
-      startAfterKillMs.push(afterKill.readyMs);
+      const times = { "start ms": afterStop.readyMs, "start ms after kill -9": afterKill.readyMs };
+      figures.push(...figuresOf(name, { ...times, "resident MiB": residentMib }));
       await afterKill.stop();
     }
-    return { loadedMib, startMs, startAfterKillMs, residentMib: memory };
+    return figures;
   } finally {
     await first.stop();
   }

@@ -31,13 +31,15 @@ export const warmUpDivisor = 2;
 /** Of the calls, so many are timed one by one, after the others. */
 export const timedDivisor = 4;
 
-const loadTimeoutMs = 300_000;
+const loadTimeoutMs = 900_000;
 const grpcPrefixBytes = 5;
 
 export interface GrpcCall {
   readonly path: string;
   readonly type: string;
   readonly request: InputMessage;
+  /** The token of a user who has signed in. */
+  readonly token?: string;
 }
 
 export async function h2load(
@@ -95,6 +97,7 @@ async function runH2load({
     const output = await run(await debianTool("h2load"), [
       ...["-n", String(calls), "-c", String(connections), "-m", String(streams), "-d", bodyFile],
       ...["-H", "content-type: application/grpc", "-H", "te: trailers"],
+      ...(call.token === undefined ? [] : ["-H", `token: ${call.token}`]),
       ...(isTimed ? [`--log-file=${log}`] : []),
       `${url}${call.path}`,
     ]);

@@ -6,7 +6,8 @@ import { start } from "../tools/member.ts";
 import type { Contender } from "./contenders.ts";
 import { h2loadLatencies } from "./load.ts";
 import { memoryOf } from "./process.ts";
-import { type PutFigures, Puts } from "./puts.ts";
+import { Puts } from "./puts.ts";
+import { type Figure, figuresOf } from "./table.ts";
 import { load } from "./workloads.ts";
 
 const prefix = "long/";
@@ -14,18 +15,7 @@ const valueBytes = 1_024;
 const settleMs = 2_000;
 const quietMs = 3_000;
 
-export interface LongRange extends PutFigures {
-  readonly tookMs: number;
-  /** What the member's memory grew by at most, over the bytes of the values. */
-  readonly memoryOverAnswer: number;
-  /** The same puts with no range beside them. */
-  readonly quietPutP99Ms: number;
-}
-
-export async function measureLongRange(
-  { kind, program }: Contender,
-  answerBytes: number,
-): Promise<LongRange> {
+export async function measureLongRange({ kind, program }: Contender, answerBytes: number): Promise<Figure[]> {
   const member = await start({ kind, program });
   try {
     const client = new TestClient(member.endpoint);
@@ -34,7 +24,7 @@ export async function measureLongRange(
     await delay(settleMs);
     const quietPuts = new Puts(member);
     await delay(quietMs);
-    const { putP99Ms: quietPutP99Ms } = await quietPuts.stop();
+    const quiet = await quietPuts.stop();
     const puts = new Puts(member);
     await delay(settleMs);
     // The peak begins anew.
@@ -45,7 +35,12 @@ export async function measureLongRange(
     const { meanMs: tookMs } = await h2loadLatencies(member, call, 1, { connections: 1, streams: 1 });
     const { peakMib } = await memoryOf(member);
     const memoryOverAnswer = ((peakMib - before.residentMib) * 1024 * 1024) / answerBytes;
-    return { tookMs, memoryOverAnswer, quietPutP99Ms, ...(await puts.stop()) };
+    return figuresOf(`range of ${answerBytes / 1024 ** 2} MiB under puts`, {
+      "took ms": tookMs,
+      "memory / answer": memoryOverAnswer,
+      "put p99 ms, no range": quiet["put p99 ms"],
+      ...(await puts.stop()),
+    });
   } finally {
     await member.stop();
   }

@@ -2,7 +2,7 @@
 //
 //   npm run bench -- [--quick] [--rounds N] [--only NAME] [--kinds etcd,etcdlike]
 //
-// `--only` takes a part of a workload's name, or "large", "long", "defragment", "cluster", "apiserver", "failover" or "crash";
+// `--only` takes a part of the name of a workload (workloads.ts) or of a scenario (below), or "crash";
 // several with "+" between them. `--kinds` takes the names of contenders.ts. Load generator and member share the
 // processors, so figures compare members with each other and not with other machines.
 import { execFileSync } from "node:child_process";
@@ -13,16 +13,18 @@ import { TestClient } from "../conformance/client.ts";
 import { type Member, start } from "../tools/member.ts";
 import { secureListener } from "../tools/secure.ts";
 import { measureBehindApiServer } from "./api-server.ts";
+import { measureAuth, measureLogins } from "./auth.ts";
 import { measureCluster, measureFailover } from "./cluster.ts";
 import { type Contender, contendersOf } from "./contenders.ts";
 import { killUnderLoad } from "./crash.ts";
 import { measureDefragmentation } from "./defragment.ts";
+import { measureIdle, measureSteady } from "./footprint.ts";
 import { measureLarge } from "./large.ts";
-import { quantile, timedDivisor, warmUpDivisor } from "./load.ts";
+import { timedDivisor, warmUpDivisor } from "./load.ts";
 import { measureLongRange } from "./long-range.ts";
 import { cpuSecondsOfEnded, usageOf } from "./process.ts";
-import { Table } from "./table.ts";
-import { revisionOf, type Workload, workloads } from "./workloads.ts";
+import { type Figure, Table } from "./table.ts";
+import { revisionOf, roomyQuota, type Workload, workloads } from "./workloads.ts";
 
 const { values: args } = parseArgs({
   options: {
@@ -35,15 +37,34 @@ const { values: args } = parseArgs({
 
 const rounds = Number(args.rounds ?? (args.quick ? 1 : 3));
 const contenders = contendersOf(args.kinds);
-const quickDivisor = 10;
-const largeKeys = args.quick ? 100_000 : 1_000_000;
-const smallKeys = 1_000;
-const defragmentBytes = (args.quick ? 1 / 8 : 1) * 1024 ** 3;
-const longRangeBytes = (args.quick ? 20 : 200) * 1024 ** 2;
-const failoverKills = args.quick ? 5 : 50;
+const divisor = args.quick ? 10 : 1;
 const crashLoadMs = args.quick ? 1_000 : 3_000;
-/** A million keys need more than the two GiB that are etcd's default while they are loaded. */
-const quota = ["--quota-backend-bytes", String(8 * 1024 * 1024 * 1024)];
+
+/** A measurement that starts members of its own. */
+interface Scenario {
+  readonly name: string;
+  /** It takes long, or makes its rounds itself. */
+  readonly isOnce?: true;
+  readonly run: (contender: Contender) => Promise<readonly Figure[]>;
+}
+
+const scenarios: readonly Scenario[] = [
+  { name: "idle", run: measureIdle },
+  { name: "large", isOnce: true, run: (one) => measureLarge(one, 1_000, rounds) },
+  { name: "large", isOnce: true, run: (one) => measureLarge(one, 1_000_000 / divisor, rounds) },
+  { name: "long", run: (one) => measureLongRange(one, (200 * 1024 ** 2) / divisor) },
+  {
+    name: "defragment",
+    isOnce: true,
+    run: (one) => measureDefragmentation(one, 1024 ** 3 / (args.quick ? 8 : 1)),
+  },
+  { name: "steady", isOnce: true, run: (one) => measureSteady(one, 300 / divisor) },
+  { name: "auth", isOnce: true, run: (one) => measureAuth(one, divisor) },
+  { name: "logins", run: measureLogins },
+  { name: "cluster", run: (one) => measureCluster(one, divisor) },
+  { name: "apiserver", run: (one) => measureBehindApiServer(one, divisor) },
+  { name: "failover", isOnce: true, run: (one) => measureFailover(one, 50 / divisor) },
+];
 
 const table = new Table(contenders.map(({ name }) => name));
 let failures = 0;
@@ -63,7 +84,7 @@ async function measure(
   workload: Workload,
   secureUrl: string,
 ): Promise<void> {
-  const calls = args.quick ? Math.ceil(workload.calls / quickDivisor) : workload.calls;
+  const calls = Math.ceil(workload.calls / divisor);
   const client = new TestClient(member.endpoint);
   try {
     await workload.prepare?.(client);
@@ -109,107 +130,26 @@ for (let round = 1; round <= rounds && chosen.length > 0; round++)
   for (const contender of contenders) {
     console.log(`round ${round}, ${contender.name}`);
     const secure = await secureListener();
-    const member = await start({ ...contender, ports: secure.ports, flags: [...quota, ...secure.flags] });
+    const member = await start({
+      ...contender,
+      ports: secure.ports,
+      flags: [...roomyQuota, ...secure.flags],
+    });
     for (const workload of chosen) await measure(contender, member, workload, secure.url);
     await member.stop();
     await secure.remove();
   }
 
-if (isChosen("large"))
-  for (const contender of contenders)
-    for (const keys of [smallKeys, largeKeys]) {
-      console.log(`${keys} keys, ${contender.name}`);
-      const name = `${keys.toLocaleString("en")} keys of 256 bytes`;
-      const result = await measureLarge(contender, keys, rounds).catch((error: Error) =>
-        fail(`${contender.name}, ${name}: ${error.message}`),
-      );
-      if (result === undefined) continue;
-      const { loadedMib, startMs, startAfterKillMs, residentMib } = result;
-      table.add(name, "resident MiB, loaded", contender.name, loadedMib);
-      for (const value of startMs) table.add(name, "start ms", contender.name, value);
-      for (const value of startAfterKillMs) table.add(name, "start ms after kill -9", contender.name, value);
-      for (const value of residentMib) table.add(name, "resident MiB", contender.name, value);
-    }
-
-if (isChosen("long"))
-  for (let round = 1; round <= rounds; round++)
+for (const scenario of scenarios.filter(({ name }) => isChosen(name)))
+  for (let round = 1; round <= (scenario.isOnce ? 1 : rounds); round++)
     for (const contender of contenders) {
-      console.log(`round ${round}, a range of ${longRangeBytes / 1024 ** 2} MiB, ${contender.name}`);
-      const result = await measureLongRange(contender, longRangeBytes).catch((error: Error) =>
-        fail(`long range of ${contender.name}: ${error.message}`),
-      );
-      if (result === undefined) continue;
-      const name = `range of ${longRangeBytes / 1024 ** 2} MiB under puts`;
-      table.add(name, "took ms", contender.name, result.tookMs);
-      table.add(name, "memory / answer", contender.name, result.memoryOverAnswer);
-      table.add(name, "no put answered, ms", contender.name, result.stallMs);
-      table.add(name, "put p99 ms", contender.name, result.putP99Ms);
-      table.add(name, "put p99 ms, no range", contender.name, result.quietPutP99Ms);
-      table.add(name, "puts refused", contender.name, result.refused);
-    }
-
-if (isChosen("defragment"))
-  for (const contender of contenders) {
-    console.log(`defragmentation of ${defragmentBytes / 1024 ** 2} MiB, ${contender.name}`);
-    const results = await measureDefragmentation(contender, defragmentBytes).catch((error: Error) =>
-      fail(`defragmentation of ${contender.name}: ${error.message}`),
-    );
-    if (results === undefined) continue;
-    const size = `${defragmentBytes / 1024 ** 2} MiB`;
-    table.add(
-      `Compact of ${size} of which nine tenths were deleted`,
-      "took ms",
-      contender.name,
-      results.compactMs,
-    );
-    for (const [what, result] of [
-      ["full", results.full],
-      ["nine tenths deleted", results.trimmed],
-    ] as const) {
-      const name = `Defragment of ${size} under puts, ${what}`;
-      table.add(name, "took ms", contender.name, result.tookMs);
-      table.add(name, "no put answered, ms", contender.name, result.stallMs);
-      table.add(name, "put p99 ms", contender.name, result.putP99Ms);
-      table.add(name, "puts refused", contender.name, result.refused);
-      table.add(name, "space needed / size", contender.name, result.spaceNeeded);
-      table.add(name, "size / in use after", contender.name, result.sizeOverInUse);
-    }
-  }
-
-if (isChosen("cluster"))
-  for (let round = 1; round <= rounds; round++)
-    for (const contender of contenders) {
-      console.log(`round ${round}, 3 members of ${contender.name}`);
-      const figures = await measureCluster(contender, args.quick ? quickDivisor : 1).catch((error: Error) =>
-        fail(`3 members of ${contender.name}: ${error.message}`),
-      );
+      console.log(`round ${round}, ${scenario.name}, ${contender.name}`);
+      const figures = await scenario
+        .run(contender)
+        .catch((error: Error) => fail(`${scenario.name}, ${contender.name}: ${error.message}`));
       for (const { workload, measure, value } of figures ?? [])
         table.add(workload, measure, contender.name, value);
     }
-
-if (isChosen("apiserver"))
-  for (let round = 1; round <= rounds; round++)
-    for (const contender of contenders) {
-      console.log(`round ${round}, kube-apiserver on ${contender.name}`);
-      const figures = await measureBehindApiServer(contender, args.quick ? quickDivisor : 1).catch(
-        (error: Error) => fail(`kube-apiserver on ${contender.name}: ${error.message}`),
-      );
-      for (const { workload, measure, value } of figures ?? [])
-        table.add(workload, measure, contender.name, value);
-    }
-
-if (isChosen("failover"))
-  for (const contender of contenders) {
-    console.log(`${failoverKills} kills of the leader, 3 members of ${contender.name}`);
-    const tookMs = await measureFailover(contender, failoverKills).catch((error: Error) =>
-      fail(`failover of ${contender.name}: ${error.message}`),
-    );
-    if (tookMs === undefined) continue;
-    const sorted = [...tookMs].sort((a, b) => a - b);
-    const name = `3 members, first write after kill -9 of the leader, ${failoverKills} kills`;
-    table.add(name, "p50 ms", contender.name, quantile(sorted, 0.5));
-    table.add(name, "p99 ms", contender.name, quantile(sorted, 0.99));
-  }
 
 table.print();
 

@@ -14,9 +14,19 @@ export interface Usage {
 
 export async function usageOf(member: Member): Promise<Usage> {
   const [cpuSeconds] = await cpuSecondsOf(String(member.pid));
-  const metrics = await (await fetch(`${member.clientUrl}/metrics`)).text();
-  const line = metrics.split("\n").find((one) => one.startsWith(fsyncCountMetric));
-  return { cpuSeconds, fdatasyncs: Number(line?.split(" ")[1] ?? Number.NaN) };
+  return { cpuSeconds, fdatasyncs: await metricOf(member, fsyncCountMetric) };
+}
+
+/** Returns the sum of the series whose name and labels match the regular expression, or NaN when there is none. */
+export async function metricOf({ clientUrl }: Member, series: string): Promise<number> {
+  const metrics = await (await fetch(`${clientUrl}/metrics`)).text();
+  const lines = [...metrics.matchAll(new RegExp(`^${series} (\\S+)$`, "gm"))];
+  return lines.length === 0 ? Number.NaN : lines.reduce((sum, [, value]) => sum + Number(value), 0);
+}
+
+/** CPU seconds of the threads that a process has now, finer than clock ticks. */
+export async function preciseCpuSecondsOf(pid: number): Promise<number> {
+  return [...(await threadTimesOf(pid)).values()].reduce((sum, { seconds }) => sum + seconds, 0);
 }
 
 /** CPU seconds of this process's children that have ended, as a load generator does after its load. */

@@ -5,13 +5,12 @@ import { quantile } from "./load.ts";
 
 const writers = 4;
 
-export interface PutFigures {
+export type PutFigures = {
   /** The longest time in which no put was acknowledged. */
-  readonly stallMs: number;
-  readonly putP99Ms: number;
-  /** Puts that were not acknowledged. */
-  readonly refused: number;
-}
+  readonly "no put answered, ms": number;
+  readonly "put p99 ms": number;
+  readonly "puts refused": number;
+};
 
 /** Writers that put one key after the other until they are stopped. */
 export class Puts {
@@ -48,6 +47,10 @@ export class Puts {
     await Promise.all(this.#lanes);
     for (const client of this.#clients) client.close();
     this.#tookMs.sort((a, b) => a - b);
-    return { stallMs: this.#stallMs, putP99Ms: quantile(this.#tookMs, 0.99), refused: this.#refused };
+    return {
+      "no put answered, ms": this.#stallMs,
+      "put p99 ms": quantile(this.#tookMs, 0.99),
+      "puts refused": this.#refused,
+    };
   }
 }

@@ -6,6 +6,10 @@ export interface Figure {
   readonly value: number;
 }
 
+export function figuresOf(workload: string, values: Readonly<Record<string, number>>): Figure[] {
+  return Object.entries(values).map(([measure, value]) => ({ workload, measure, value }));
+}
+
 export class Table {
   readonly #names: readonly string[];
   readonly #values = new Map<string, Map<string, Map<string, number[]>>>();

@@ -30,6 +30,9 @@ export interface Workload {
   readonly revisions?: (calls: number) => number;
 }
 
+/** A million keys need more than the two GiB that are etcd's default while they are loaded. */
+export const roomyQuota = ["--quota-backend-bytes", String(8 * 1024 ** 3)];
+
 const valueBytes = 256;
 const value = "v".repeat(valueBytes);
 const many = { connections: 10, streams: 100 };
@@ -57,7 +60,7 @@ const txnCall = {
   },
 };
 
-const putCall = { path: "/etcdserverpb.KV/Put", type: "PutRequest", request: { key: "bench", value } };
+export const putCall = { path: "/etcdserverpb.KV/Put", type: "PutRequest", request: { key: "bench", value } };
 
 const renewedLease = 42;
 const keepAliveCall = {
