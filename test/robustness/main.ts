@@ -2,12 +2,13 @@
 // and delays, held against linearizability and what watches promise.
 //
 //   npm run test:robustness -- [--runs N] [--failpoint NAME] [--minimal-qps N] [--request-timeout T]
-//     [--keep FOLDER] [PART...]
+//     [--built] [--keep FOLDER] [PART...]
 //
 // Runs every exploratory case whose name contains one of the parts (all without any). The suite draws a failpoint for
 // each run; --failpoint names one instead, as the suite writes them (raftBeforeSave=panic, Kill). On a busy
 // machine, --minimal-qps lowers the traffic that a run must reach, and --request-timeout raises the 200 ms after which
-// clients give up. The report of a failed run, with its history, stays in FOLDER.
+// clients give up. The report of a failed run, with its history, stays in FOLDER. --built runs the bundle that images
+// hold in place of the sources.
 //
 // It takes root, for a network of its own, since the suite's ports are fixed. The cases on LazyFS are left out: they need
 // a file system in user space, and test/power cuts the power instead.
@@ -17,6 +18,7 @@ import { tmpdir } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { endProcess } from "../../node/lib/end-process.ts";
+import { contendersOf } from "../bench/contenders.ts";
 import { buildEtcdSuite, layOutPrograms, patientWithSilence } from "../tools/etcd-tests.ts";
 import { isOutside, runInside } from "../tools/network.ts";
 
@@ -37,6 +39,7 @@ const { values, positionals } = parseArgs({
     failpoint: { type: "string", default: "" },
     "minimal-qps": { type: "string", default: "" },
     "request-timeout": { type: "string", default: "" },
+    built: { type: "boolean", default: false },
     keep: { type: "string", default: join(tmpdir(), "etcdlike-robustness") },
   },
 });
@@ -56,7 +59,7 @@ const drawsMax = 20;
 const scratch = mkdtempSync(join(tmpdir(), "robustness-"));
 const bin = join(scratch, "bin");
 mkdirSync(bin);
-await layOutPrograms(bin);
+await layOutPrograms(bin, values.built ? contendersOf("built")[0]?.program : undefined);
 
 let passed = 0;
 const failures: string[] = [];
@@ -101,7 +104,9 @@ function runCase(name: string, folder: string): CaseOutcome {
   }
   writeFileSync(join(folder, "log"), output);
   const errors =
-    output.match(/^.*(?:Error:|panic:|--- SKIP|\tERROR\t).*(?:\n\s{8,}.*)?$/gm)?.slice(0, 5) ?? [];
+    output
+      .match(/^.*(?:Error:|Requiring minimal|panic:|--- SKIP|\tERROR\t).*(?:\n\s{8,}.*)?$/gm)
+      ?.slice(0, 5) ?? [];
   return { failpoint, problem: [...errors.map((line) => line.trim()), `see ${folder}`].join("\n     ") };
 }
 

@@ -138,9 +138,9 @@ function go(cwd: string, args: readonly string[]): string {
 
 /**
  * Fills a folder with the programs that the suites start: etcd's clients, and our member as `etcd`. The gateway and the
- * proxy, which are no members, are those of etcd.
+ * proxy, which are no members, are those of etcd. `program` is as in MemberOptions.
  */
-export async function layOutPrograms(folder: string): Promise<void> {
+export async function layOutPrograms(folder: string, program?: string): Promise<void> {
   cpSync(await toolPath("etcdutl"), join(folder, "etcdutl"));
   // Where a test names no limit of its own, a request may take longer than the 5 s of etcdctl.
   const limit = `--command-timeout=${patience * 5}s`;
@@ -149,9 +149,12 @@ export async function layOutPrograms(folder: string): Promise<void> {
     `exec "${await toolPath("etcdctl")}" ${limit} "$@"`,
   ]);
   const checkout = join(import.meta.dirname, "..", "..");
-  const member = `"${join(checkout, "node_modules", ".bin", "node")}" "${join(checkout, "node", "bin.mjs")}"`;
+  const member = `"${join(checkout, "node_modules", ".bin", "node")}" "${program ?? join(checkout, "node", "bin.mjs")}"`;
+  // The robustness suite asks for the version some twenty times before each case.
+  writeFileSync(join(folder, "version"), execFileSync("sh", ["-c", `${member} --version`]));
   writeProgram(join(folder, "etcd"), [
     `case "$1" in gateway | grpc-proxy) exec "${await toolPath("etcd")}" "$@" ;; esac`,
+    `[ "$*" = --version ] && exec cat "${join(folder, "version")}"`,
     `exec ${member} "$@"`,
   ]);
 }
