@@ -37,7 +37,7 @@ export interface GrpcHead {
    * with.
    */
   readonly answerFields: readonly string[] | undefined;
-  /** The first value of each text field by its lower-case name. */
+  /** The first value of each text field by its lower-case name, without the timeout. */
   readonly metadata: ReadonlyMap<string, string>;
 }
 
@@ -50,7 +50,23 @@ export type Head = GrpcHead | HttpHead;
 
 const grpcType = "application/grpc";
 
-export function readHead(request: RequestHead, targets: ReadonlyMap<string, Target>): Head {
+/** Reads a head, unless an equal one was read before, or one with only another timeout. */
+export function headOf(request: RequestHead, targets: ReadonlyMap<string, Target>): Head {
+  request.extension ??= readVariant(request, targets) ?? readHead(request, targets);
+  return request.extension as Head;
+}
+
+function readVariant({ variant }: RequestHead, targets: ReadonlyMap<string, Target>): Head | undefined {
+  if (variant === undefined) return undefined;
+  const known = headOf(variant.of, targets);
+  const timeoutMs = readTimeout(variant.timeout);
+  if (known.kind !== "grpc" || known.target.kind !== "target" || typeof timeoutMs !== "number")
+    return undefined;
+  const { kind, target, encoding, contentType, answerFields, metadata } = known;
+  return { kind, target, timeoutMs, encoding, contentType, answerFields, metadata };
+}
+
+function readHead(request: RequestHead, targets: ReadonlyMap<string, Target>): Head {
   const metadata = new Map<string, string>();
   let malformedBinary: string | undefined;
   for (let i = 0; i < request.fields.length; i += 2) {
@@ -66,6 +82,7 @@ export function readHead(request: RequestHead, targets: ReadonlyMap<string, Targ
   if (contentType === undefined) return { kind: "http" };
   const encoding = metadata.get("grpc-encoding") ?? "identity";
   const timeout = readTimeout(metadata.get("grpc-timeout"));
+  metadata.delete("grpc-timeout");
   const target = refusalOf(request, { timeout, malformedBinary }) ?? targets.get(request.path);
   return {
     kind: "grpc",
@@ -128,15 +145,13 @@ function isBase64(value: string): boolean {
 /** Returns the timeout in milliseconds, or the error message of a Go server when the field is malformed. */
 function readTimeout(text: string | undefined): number | string | undefined {
   if (text === undefined) return undefined;
+  const unit = timeoutUnitMs[text.slice(-1)];
+  const digits = text.slice(0, -1);
+  if (unit !== undefined && /^\d{1,8}$/.test(digits)) return Number(digits) * unit;
   const quoted = JSON.stringify(textOf(text));
   if (text.length < 2) return `malformed grpc-timeout: transport: timeout string is too short: ${quoted}`;
   if (text.length > 9) return `malformed grpc-timeout: transport: timeout string is too long: ${quoted}`;
-  const unit = timeoutUnitMs[text.slice(-1)];
   if (unit === undefined)
     return `malformed grpc-timeout: transport: timeout unit is not recognized: ${quoted}`;
-  const digits = text.slice(0, -1);
-  if (!/^\d+$/.test(digits)) {
-    return `malformed grpc-timeout: strconv.ParseUint: parsing ${JSON.stringify(textOf(digits))}: invalid syntax`;
-  }
-  return Number(digits) * unit;
+  return `malformed grpc-timeout: strconv.ParseUint: parsing ${JSON.stringify(textOf(digits))}: invalid syntax`;
 }

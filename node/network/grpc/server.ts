@@ -7,7 +7,7 @@ import type { LocalCalls } from "../../api/local-calls.ts";
 import type { Logger } from "../../lib/log.ts";
 import { trailersOnly } from "./answers.ts";
 import { Deadlines } from "./deadlines.ts";
-import { type GrpcHead, type Head, readHead, type Target } from "./head.ts";
+import { type GrpcHead, type Head, headOf, type Target } from "./head.ts";
 import { HttpExchange, type ServeHttp } from "./http-bridge.ts";
 import { Connection, type ConnectionHost } from "./http2/connection.ts";
 import { FlushQueue } from "./http2/flush-queue.ts";
@@ -138,7 +138,7 @@ export class GrpcServer implements ConnectionHost, StreamHost {
     start: number,
     end: number,
   ): void {
-    const head = this.#headOf(request);
+    const head = headOf(request, this.#targets);
     if (
       head.kind === "grpc" &&
       head.target.kind === "target" &&
@@ -156,7 +156,7 @@ export class GrpcServer implements ConnectionHost, StreamHost {
   }
 
   onRequest(connection: Connection, streamId: number, request: RequestHead, isRemoteOpen: boolean): void {
-    const owner = this.#open(connection, streamId, request, this.#headOf(request), isRemoteOpen);
+    const owner = this.#open(connection, streamId, request, headOf(request, this.#targets), isRemoteOpen);
     if (!isRemoteOpen) owner?.onEnd();
   }
 
@@ -190,14 +190,6 @@ export class GrpcServer implements ConnectionHost, StreamHost {
     const { log, logsEveryCall } = this.#options;
     if (logsEveryCall) log.debug("request stats", requestStats(call));
     else log.warn("request stats", requestStats(call));
-  }
-
-  #headOf(request: RequestHead): Head {
-    const known = request.extension as Head | undefined;
-    if (known !== undefined) return known;
-    const head = readHead(request, this.#targets);
-    request.extension = head;
-    return head;
   }
 
   /**

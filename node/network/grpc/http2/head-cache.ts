@@ -1,9 +1,12 @@
 // Keeps decoded header blocks, because clients send the same block again and again. While the dynamic table stays the
 // same, equal bytes mean equal fields, so a block that did not change the table is decoded once. Every request asks
 // here first.
+//
+// A call with a deadline tells the time that is left, so each of its blocks is another one. These are decoded, and then
+// compared with earlier heads, which saves checking and reading all other fields again.
 
 import type { HpackDecoder } from "./hpack-decoder.ts";
-import { type RequestHead, requestHead } from "./request-head.ts";
+import { type RequestHead, requestHead, variantOf } from "./request-head.ts";
 
 /** A few entries suffice, because the calls of a connection differ little: a few methods, with and without a token. */
 const entriesMax = 8;
@@ -16,9 +19,20 @@ interface Entry {
   readonly head: RequestHead;
 }
 
+const varyingName = "grpc-timeout";
+
+/** A head with the varying field, and the decoded list that it was made of. */
+interface Pattern {
+  readonly fields: readonly string[];
+  /** The position of the varying value in the list. */
+  readonly valueAt: number;
+  readonly head: RequestHead;
+}
+
 export class HeadCache {
   readonly #decoder: HpackDecoder;
   readonly #entries: Entry[] = [];
+  readonly #patterns: Pattern[] = [];
   #next = 0;
   #last: Entry | undefined;
 
@@ -40,10 +54,22 @@ export class HeadCache {
     }
     const { generation } = this.#decoder;
     const { fields, isTooLarge } = this.#decoder.decode(bytes, start, end);
-    const head = requestHead(fields, isTooLarge);
-    if (this.#decoder.generation === generation && end - start <= blockBytesMax && !isTooLarge) {
+    if (isTooLarge || end - start > blockBytesMax) return requestHead(fields, isTooLarge);
+    const head = this.#headOf(fields);
+    if (this.#decoder.generation === generation) {
       this.#keep({ block: bytes.slice(start, end), generation, head });
     }
+    return head;
+  }
+
+  #headOf(fields: readonly string[]): RequestHead {
+    for (const pattern of this.#patterns) {
+      if (fits(pattern, fields)) return variantOf(pattern.head, fields, pattern.valueAt);
+    }
+    const head = requestHead(fields, false);
+    const nameAt = fields.findIndex((text, i) => i % 2 === 0 && text === varyingName);
+    if (nameAt >= 0 && this.#patterns.unshift({ fields, valueAt: nameAt + 1, head }) > entriesMax)
+      this.#patterns.pop();
     return head;
   }
 
@@ -59,4 +85,10 @@ export class HeadCache {
     for (let i = 0; i < length; i++) if (block[i] !== bytes[start + i]) return false;
     return true;
   }
+}
+
+function fits({ fields: known, valueAt }: Pattern, fields: readonly string[]): boolean {
+  if (fields.length !== known.length) return false;
+  for (let i = 0; i < known.length; i++) if (fields[i] !== known[i] && i !== valueAt) return false;
+  return true;
 }

@@ -14,6 +14,8 @@ export interface RequestHead {
   readonly contentLength: number | undefined;
   /** True when the fields went over the size limit. Only the first ones are here then. */
   readonly isTooLarge: boolean;
+  /** Set when an earlier head differs from this one only in the value of `grpc-timeout`. */
+  readonly variant: { readonly of: RequestHead; readonly timeout: string } | undefined;
   /** The server above keeps here what it has derived from this head. Equal requests may share a head. */
   extension: unknown;
 }
@@ -52,7 +54,7 @@ export function requestHead(fields: readonly string[], isTooLarge: boolean): Req
       scheme: scheme ?? "",
       authority: authority ?? "",
     };
-    return { ...known, fields: regular, contentLength, isTooLarge, extension: undefined };
+    return { ...known, fields: regular, contentLength, isTooLarge, variant: undefined, extension: undefined };
   }
   if (method === undefined || scheme === undefined || path === undefined) {
     throw malformed("a request without one of :method, :scheme, :path");
@@ -66,6 +68,23 @@ export function requestHead(fields: readonly string[], isTooLarge: boolean): Req
     fields: regular,
     contentLength,
     isTooLarge,
+    variant: undefined,
+    extension: undefined,
+  };
+}
+
+/** Does the same for fields that are those of an earlier head, but for the timeout at `valueAt`. */
+export function variantOf(of: RequestHead, fields: readonly string[], valueAt: number): RequestHead {
+  const timeout = checkedValue(fields[valueAt - 1] as string, fields[valueAt] as string);
+  return {
+    method: of.method,
+    path: of.path,
+    scheme: of.scheme,
+    authority: of.authority,
+    fields: fields.slice(fields.length - of.fields.length),
+    contentLength: of.contentLength,
+    isTooLarge: false,
+    variant: { of, timeout },
     extension: undefined,
   };
 }
