@@ -20,6 +20,8 @@ export class SimpleTokens {
    * order of their last use, so a login finds the expired ones without looking at the others.
    */
   readonly #holders = new Map<string, Holder>();
+  /** The last one in that order. Calls of one client come in a row, and moving a token costs a tenth of a read. */
+  #newest: Holder | undefined;
 
   constructor(options: SimpleTokensOptions) {
     this.#options = options;
@@ -33,8 +35,7 @@ export class SimpleTokens {
     const { ttlMs, nowMs } = this.#options;
     const now = nowMs();
     this.#dropExpired(now);
-    this.#holders.delete(token);
-    this.#holders.set(token, { username, deadlineMs: now + ttlMs });
+    this.#makeNewest(token, { username, deadlineMs: now + ttlMs });
   }
 
   /**
@@ -50,8 +51,7 @@ export class SimpleTokens {
       return undefined;
     }
     holder.deadlineMs = now + this.#options.ttlMs;
-    this.#holders.delete(token);
-    this.#holders.set(token, holder);
+    if (holder !== this.#newest) this.#makeNewest(token, holder);
     return holder.username;
   }
 
@@ -63,6 +63,12 @@ export class SimpleTokens {
 
   clear(): void {
     this.#holders.clear();
+  }
+
+  #makeNewest(token: string, holder: Holder): void {
+    this.#holders.delete(token);
+    this.#holders.set(token, holder);
+    this.#newest = holder;
   }
 
   #dropExpired(now: number): void {

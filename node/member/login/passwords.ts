@@ -2,7 +2,6 @@
 // heartbeats must leave on time meanwhile.
 
 import { availableParallelism } from "node:os";
-import { hash, verify } from "@node-rs/bcrypt";
 import type { Call } from "../../api/call.ts";
 import { ApiError, apiError } from "../../api/errors.ts";
 import type { Passwords } from "../../api/tokens.ts";
@@ -46,17 +45,17 @@ export class BcryptPasswords implements Passwords {
     if (Buffer.byteLength(password) > passwordBytesMax) {
       throw new ApiError("Unknown", `bcrypt: password length exceeds ${passwordBytesMax} bytes`);
     }
-    const text = await this.#run(() => hash(password, this.#cost));
+    const text = await this.#run(({ hash }) => hash(password, this.#cost));
     // This kind of hash has several prefixes, and etcd writes this one.
     return text.replace(/^\$2[by]\$/, "$2a$");
   }
 
   async matches(password: string, known: Uint8Array | undefined, client: Client): Promise<boolean> {
-    if (known !== undefined) return this.#run(() => verify(password, known), client);
+    if (known !== undefined) return this.#run(({ verify }) => verify(password, known), client);
     // An unknown user takes as long as a known one, so that the time does not tell whether a name exists.
     this.#strange ??= this.hash("");
     const strange = await this.#strange;
-    await this.#run(() => verify(password, strange), client);
+    await this.#run(({ verify }) => verify(password, strange), client);
     return false;
   }
 
@@ -64,14 +63,15 @@ export class BcryptPasswords implements Passwords {
    * Does the work when it is its turn, unless the client has gone by then. Clients that give up and try again would
    * otherwise keep a busy member at logins that nobody waits for.
    */
-  async #run<T>(work: () => Promise<T>, client?: Client): Promise<T> {
+  async #run<T>(work: (bcrypt: typeof import("@node-rs/bcrypt")) => Promise<T>, client?: Client): Promise<T> {
     if (this.#running >= runningMax) {
       if (this.#waiting.length >= waitingMax) throw apiError("tooManyRequests");
       await new Promise<void>((resolve) => this.#waiting.push(resolve));
     } else this.#running++;
     try {
       if (client?.isCancelled === true) throw apiError("canceled");
-      return await work();
+      // Most members never see a password.
+      return await work(await import("@node-rs/bcrypt"));
     } finally {
       // The place goes to the request that has waited longest.
       const next = this.#waiting.shift();

@@ -10,6 +10,8 @@ const prefixLength = 16;
 
 export class SimpleLogin implements Tokens {
   readonly #tokens: SimpleTokens;
+  /** The token that was parsed last, which is mostly that of the next call, too. */
+  #last = { token: "", index: 0 };
 
   constructor(tokens: SimpleTokens) {
     this.#tokens = tokens;
@@ -29,7 +31,10 @@ export class SimpleLogin implements Tokens {
   }
 
   indexOf(token: string): number {
-    const text = token.slice(token.lastIndexOf(".") + 1);
-    return /^\d{1,15}$/.test(text) ? Number(text) : 0;
+    if (token !== this.#last.token) {
+      const text = token.slice(token.lastIndexOf(".") + 1);
+      this.#last = { token, index: /^\d{1,15}$/.test(text) ? Number(text) : 0 };
+    }
+    return this.#last.index;
   }
 }
