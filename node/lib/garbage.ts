@@ -14,8 +14,16 @@ interface Collection {
 /** With more than this in use, a full collection takes so long that heartbeats would be late. */
 export const quickHeapBytesMax = 64 * mebibyte;
 
+/**
+ * The `resourceLimits` of a thread whose objects die at once. V8 would let its young generation grow to 50 MB and more,
+ * which saves no time, since collecting costs only what is alive.
+ */
+export const smallYoungGeneration = { maxYoungGenerationSizeMb: 3 } as const;
+
+const smallHeapBytes = 32 * mebibyte;
 const exposeAttempts = 8;
 
+let growingPercent = 0;
 let collector: ((options: Collection) => void) | undefined;
 
 /**
@@ -65,13 +73,26 @@ export class GarbageLimit {
   }
 }
 
+/**
+ * Lets a small old generation grow to three times its size until the next full collection, or leaves that to V8 again. V8
+ * allows it 8 MiB, and counts new buffers against them, also young ones. So a thread that drops buffers fast begins the next
+ * full collection as soon as one has ended.
+ */
+export function spaceFullCollections(isWanted: boolean): void {
+  const isSmall = () => getHeapStatistics().used_heap_size - youngGeneration().usedBytes < smallHeapBytes;
+  const percent = isWanted && isSmall() ? 200 : 0;
+  if (percent !== growingPercent) setFlagsFromString(`--heap-growing-percent=${percent}`);
+  growingPercent = percent;
+}
+
 /** Returns the memory of the young generation, and how much of it holds objects, alive or not. */
 export function youngGeneration(): { readonly residentBytes: number; readonly usedBytes: number } {
   const space = getHeapSpaceStatistics().find(({ space_name }) => space_name === "new_space");
   return { residentBytes: space?.physical_space_size ?? 0, usedBytes: space?.space_used_size ?? 0 };
 }
 
-function bufferBytes(): number {
+/** Returns the memory of buffers outside the heap, used or not. */
+export function bufferBytes(): number {
   return getHeapStatistics().external_memory;
 }
 

@@ -5,7 +5,7 @@
 import { performance } from "node:perf_hooks";
 import { getHeapStatistics } from "node:v8";
 import type { Clock, Timer } from "../lib/clock.ts";
-import { collectAllGarbage, quickHeapBytesMax, youngGeneration } from "../lib/garbage.ts";
+import { bufferBytes, collectAllGarbage, quickHeapBytesMax, youngGeneration } from "../lib/garbage.ts";
 import { returnFreedMemory } from "./allocator.ts";
 
 /** The shrinker's access to the heap; tests replace it. */
@@ -86,7 +86,7 @@ function ownHeap(): Heap {
   return {
     busyShare: busyShareMeter(),
     youngBytes: () => youngGeneration().residentBytes,
-    bufferBytes: () => getHeapStatistics().external_memory,
+    bufferBytes,
     usedBytes: () => getHeapStatistics().used_heap_size,
     shrink() {
       collectAllGarbage();

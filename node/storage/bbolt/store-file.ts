@@ -6,6 +6,7 @@ import { Worker } from "node:worker_threads";
 import type { SnapshotFile, SnapshotFiles } from "../../api/snapshot-port.ts";
 import { must } from "../../lib/assert.ts";
 import { FatalError } from "../../lib/fatal.ts";
+import { smallYoungGeneration } from "../../lib/garbage.ts";
 import { siblingModule } from "../../lib/sibling-module.ts";
 import { type DiskFile, nodeDisk } from "../disk.ts";
 import type { StorePages } from "../lmdb/engine.ts";
@@ -143,5 +144,9 @@ class StoreFileThread {
 }
 
 function startWorker(workerData: StoreFileWorkerData): Worker {
-  return new Worker(siblingModule(import.meta.url, "store-file-worker"), { name: "snapshot", workerData });
+  return new Worker(siblingModule(import.meta.url, "store-file-worker"), {
+    name: "snapshot",
+    resourceLimits: smallYoungGeneration,
+    workerData,
+  });
 }

@@ -4,6 +4,7 @@
 // live.
 
 import { Worker } from "node:worker_threads";
+import { smallYoungGeneration } from "../../lib/garbage.ts";
 import { siblingModule } from "../../lib/sibling-module.ts";
 import type { DefragmentWorkerData, FromDefragmentWorker, ToDefragmentWorker } from "./defragment-worker.ts";
 import type { HeldPages } from "./reader.ts";
@@ -164,5 +165,5 @@ export class Defragmentation {
 
 function startWorker(workerData: DefragmentWorkerData): Worker {
   const module = siblingModule(import.meta.url, "defragment-worker");
-  return new Worker(module, { name: "defragment", workerData });
+  return new Worker(module, { name: "defragment", resourceLimits: smallYoungGeneration, workerData });
 }

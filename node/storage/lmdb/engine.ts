@@ -20,6 +20,7 @@ import {
 } from "../../lib/backend.ts";
 import { failpoints } from "../../lib/failpoints.ts";
 import { FatalError } from "../../lib/fatal.ts";
+import { smallYoungGeneration } from "../../lib/garbage.ts";
 import { siblingModule } from "../../lib/sibling-module.ts";
 import { withoutSyncs } from "../disk.ts";
 import { SlowCalls } from "../slow-calls.ts";
@@ -441,7 +442,11 @@ function orFatal<T>(path: string, work: () => T): T {
 }
 
 function startWorker(workerData: StoreWorkerData): Worker {
-  return new Worker(siblingModule(import.meta.url, "store-worker"), { name: "store", workerData });
+  return new Worker(siblingModule(import.meta.url, "store-worker"), {
+    name: "store",
+    resourceLimits: smallYoungGeneration,
+    workerData,
+  });
 }
 
 function sizeOf(disk: StoreDisk, { file, environment }: OpenStore): EngineSize {

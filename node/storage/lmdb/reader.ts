@@ -45,7 +45,8 @@ export class StoreReader implements BackendReader {
   readonly #environment: Environment;
   readonly #file: string;
   readonly #onFatal: (error: FatalError) => void;
-  readonly #values = new Slab();
+  /** Its blocks take values of up to 8 KiB, as most objects of Kubernetes are. */
+  readonly #values = new Slab(64 * 1024);
   readonly #disk: Disk | undefined;
   readonly #treeFile: TreeFile | undefined;
   readonly #trees = new Map<Bucket, BucketTree>();

@@ -12,6 +12,7 @@ import type { LogAppend, LogSnapshot, LogStore } from "../../core/replica/log-st
 import { assert } from "../../lib/assert.ts";
 import { failpoints } from "../../lib/failpoints.ts";
 import { FatalError } from "../../lib/fatal.ts";
+import { smallYoungGeneration } from "../../lib/garbage.ts";
 import { siblingModule } from "../../lib/sibling-module.ts";
 import type { HardState } from "../../wire/raft.ts";
 import { raftCodecs, type SizedCodec } from "../../wire/raft-codec.ts";
@@ -307,6 +308,7 @@ export class WorkerLogStore implements LogStore {
     const worker = new Worker(this.#options.worker ?? workerModule, {
       workerData: this.#workerData,
       name: "log",
+      resourceLimits: smallYoungGeneration,
     });
     worker.on("online", () => {
       this.#isWorkerUp = true;
