@@ -32,6 +32,8 @@ const bucketNumbers: ReadonlyMap<Bucket, number> = new Map(buckets.map((bucket, 
 export class Arena {
   readonly #bucketNumber: number;
   readonly #chunks: Uint8Array[] = [];
+  /** The buffers of the chunks. Asking an array for its buffer leaves compiled code, and costs more than the view. */
+  readonly #buffers: ArrayBuffer[] = [];
   /** How many bytes of each chunk are used, without the last chunk. */
   readonly #usedBytes: number[] = [];
   #chunk: Uint8Array = noBytes;
@@ -70,14 +72,14 @@ export class Arena {
   keyAt(position: number): Uint8Array {
     const chunk = this.#chunkOf(position);
     const start = offsetOf(position) + headerBytes;
-    return new Uint8Array(chunk.buffer, start, keyLengthOf(chunk, offsetOf(position)));
+    return new Uint8Array(this.#bufferOf(position), start, keyLengthOf(chunk, offsetOf(position)));
   }
 
   valueAt(position: number): Uint8Array {
     const chunk = this.#chunkOf(position);
     const offset = offsetOf(position);
     const start = offset + headerBytes + keyLengthOf(chunk, offset);
-    return new Uint8Array(chunk.buffer, start, valueLengthOf(chunk, offset));
+    return new Uint8Array(this.#bufferOf(position), start, valueLengthOf(chunk, offset));
   }
 
   /** Compares the key at a position with `key`: the result is negative, zero or positive. */
@@ -170,9 +172,15 @@ export class Arena {
   #addChunk(length: number): void {
     if (this.#chunks.length > 0) this.#usedBytes.push(this.#used);
     const wanted = this.#chunks.length === 0 ? firstChunkBytes : chunkBytes;
-    this.#chunk = new Uint8Array(new ArrayBuffer(Math.max(wanted, length)));
+    const buffer = new ArrayBuffer(Math.max(wanted, length));
+    this.#buffers.push(buffer);
+    this.#chunk = new Uint8Array(buffer);
     this.#chunks.push(this.#chunk);
     this.#used = 0;
+  }
+
+  #bufferOf(position: number): ArrayBuffer {
+    return this.#buffers[Math.floor(position / chunkBytes)] as ArrayBuffer;
   }
 
   #chunkOf(position: number): Uint8Array {

@@ -31,6 +31,9 @@ function advanced(table: CrcTables, low: number, high: number): number {
   );
 }
 
+/** From this length on, reading whole words through a view saves more than making the view costs. */
+const viewBytesMin = 768;
+
 function wordAt(bytes: Uint8Array, i: number): number {
   return (
     (bytes[i] as number) |
@@ -50,6 +53,12 @@ export function updateCrc(
 ): number {
   let c = ~crc;
   let i = start;
+  if (end - start >= viewBytesMin) {
+    const view = new DataView(bytes.buffer, bytes.byteOffset, end);
+    for (const wordsEnd = end - 7; i < wordsEnd; i += 8) {
+      c = advanced(table, c ^ view.getInt32(i, true), view.getInt32(i + 4, true));
+    }
+  }
   for (const wordsEnd = end - 7; i < wordsEnd; i += 8) {
     c = advanced(table, c ^ wordAt(bytes, i), wordAt(bytes, i + 4));
   }

@@ -244,7 +244,7 @@ export function writeHeaderField(target: Uint8Array, offset: number, header: Hea
   if (header instanceof Uint8Array) return writeBytesField(target, offset, 1, header);
   const at = writeFieldStart(target, offset, 1, headerSize(header));
   const ids = idsOf(header);
-  target.set(ids, at);
+  if (ids.length > 0) target.set(ids, at);
   const afterRevision = writeNumberFieldUnlessZero(target, at + ids.length, 3, header.revision);
   return writeNumberFieldUnlessZero(target, afterRevision, 4, header.raftTerm);
 }

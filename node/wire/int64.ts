@@ -7,6 +7,7 @@
 
 import { assert } from "../lib/assert.ts";
 
+const smallBits = 0x7fff_ffff;
 const two32 = 0x1_0000_0000;
 /** The upper half of MAX_SAFE_INTEGER + 1. */
 const unsafeHigh = 0x20_0000;
@@ -63,6 +64,8 @@ export function varintSize(low: number, high: number): number {
 
 /** Returns how many bytes the varint of a safe integer takes; a negative one takes 10. */
 export function numberSize(value: number): number {
+  // Most numbers are small, and need no division. This runs some twenty times for a put.
+  if ((value & smallBits) === value) return varintSize(value & smallBits, 0);
   return varintSize(lowHalf(value), highHalf(value));
 }
 
@@ -96,6 +99,7 @@ export function writeNumber(target: Uint8Array, offset: number, value: number): 
     target[offset] = value;
     return offset + 1;
   }
+  if ((value & smallBits) === value) return writeVarint(target, offset, value & smallBits, 0);
   assert(Number.isSafeInteger(value), "a wire integer is a safe integer", { value });
   return writeVarint(target, offset, lowHalf(value), highHalf(value));
 }

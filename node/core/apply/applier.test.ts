@@ -333,3 +333,21 @@ test("requests that read large values give way after a few of them", () => {
     assert.ok(turns >= 4, `${turns} turns`);
   }
 });
+
+test("only a compare by value reads the value of its key", (t) => {
+  const { apply, backend } = bed();
+  apply({ put: putOf("a", "1") });
+  const get = t.mock.method(backend, "get");
+  const valuesRead = (fields: Partial<Compare>): number => {
+    const outcome = apply({
+      txn: { compare: [compare("a", fields)], success: [putOp("b", "1")], failure: [] },
+    });
+    assert.ok(outcome.ok && outcome.revision > 2, "the compare holds");
+    return get.mock.calls.filter(({ arguments: [bucket] }) => bucket === "key").length;
+  };
+  assert.equal(valuesRead({ target: CompareTarget.MOD, targetUnion: { case: "modRevision", value: 2 } }), 0);
+  assert.equal(
+    valuesRead({ target: CompareTarget.VALUE, targetUnion: { case: "value", value: utf8("1") } }),
+    1,
+  );
+});

@@ -110,6 +110,7 @@ export class Applier {
         return store.compactRevision;
       },
       range: (request) => store.range(request),
+      versionOf: (key) => store.versionOf(key),
       hasLease: (id) => lessor.has(id),
     };
     this.#long = new LongRequests({

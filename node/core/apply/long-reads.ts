@@ -67,6 +67,7 @@ export function* readLongTxn(
     currentRevision,
     compactRevision,
     range: (range) => view.range(range),
+    versionOf: (key) => view.versionOf(key),
     hasLease: () => false,
     compared,
   };

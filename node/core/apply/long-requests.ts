@@ -135,6 +135,7 @@ export class LongRequests {
       currentRevision: view.currentRevision,
       compactRevision: view.compactRevision,
       range: view.range,
+      versionOf: view.versionOf,
       hasLease: view.hasLease,
       compared,
     };

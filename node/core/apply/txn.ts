@@ -4,7 +4,7 @@
 
 import { must, never } from "../../lib/assert.ts";
 import { compareBytes, emptyBytes } from "../../lib/bytes.ts";
-import { type LeaseId, noLease } from "../../lib/ids.ts";
+import { type LeaseId, noLease, noNode } from "../../lib/ids.ts";
 import { KeyCover } from "../../lib/key-cover.ts";
 import { sortKeyOf } from "../../lib/sorted-map.ts";
 import { codecs } from "../../wire/codecs.ts";
@@ -26,6 +26,7 @@ import {
   type TxnRequest,
 } from "../../wire/rpc.ts";
 import { endOf, type RangeAnswer, type RangeOutcome, type RangeRequest } from "../mvcc/range.ts";
+import type { Version } from "../mvcc/version.ts";
 import type { WriteTxn } from "../mvcc/write-txn.ts";
 
 /** The state that is checked before a transaction runs. */
@@ -33,6 +34,8 @@ export interface TxnView {
   readonly currentRevision: number;
   readonly compactRevision: number;
   range(request: RangeRequest): RangeOutcome;
+  /** Returns what the index says of a key, or undefined when it does not exist. */
+  versionOf(key: Uint8Array): Version | undefined;
   hasLease(id: LeaseId): boolean;
   /** The results of compares that were computed before, in slices. */
   readonly compared?: ReadonlyMap<Compare, boolean>;
@@ -141,7 +144,7 @@ export function runReadOnlyTxn(request: TxnRequest, path: TxnPath, view: TxnView
 
 /** Returns the header of a response inside a transaction, which holds only the revision. */
 export function innerHeader(revision: number): ResponseHeader {
-  return codecs.ResponseHeader.create({ revision });
+  return { clusterId: 0n, memberId: noNode, revision, raftTerm: 0 };
 }
 
 export function putResponse(revision: number, previous: Uint8Array | undefined): OutgoingPutResponse {
@@ -170,7 +173,7 @@ function run(
     if (op.request?.case !== "requestTxn") return runOp(op);
     return { response: { case: "responseTxn", value: run(op.request.value, walk, runOp) } };
   });
-  return { header: codecs.ResponseHeader.create(), succeeded, responses };
+  return { header: innerHeader(0), succeeded, responses };
 }
 
 export function writeOrRead({ request: op }: RequestOp, target: WriteTxn): OutgoingResponseOp {
@@ -252,10 +255,7 @@ export function refusalOfPut(
   view: TxnView,
   isDeleted = false,
 ): TxnRefusal | undefined {
-  if (ignoreValue || ignoreLease) {
-    const answer = view.range(currentRange(key, emptyBytes));
-    if (isDeleted || !answer.ok || answer.count === 0) return "keyNotFound";
-  }
+  if ((ignoreValue || ignoreLease) && (isDeleted || view.versionOf(key) === undefined)) return "keyNotFound";
   return lease !== noLease && !view.hasLease(lease) ? "leaseNotFound" : undefined;
 }
 
@@ -275,7 +275,15 @@ const absent: KeyValue = {
 export function holds(compare: Compare, view: TxnView): boolean {
   const known = view.compared?.get(compare);
   if (known !== undefined) return known;
-  const answer = view.range(currentRange(compare.key, compare.rangeEnd));
+  const { key, rangeEnd, target } = compare;
+  // kube-apiserver compares a revision with every write, and that needs no value.
+  if (rangeEnd.length === 0 && target !== CompareTarget.VALUE) {
+    const found = view.versionOf(key);
+    if (found === undefined) return holdsForAbsent(compare);
+    const { createRevision, main: modRevision, version, lease } = found;
+    return fits(compare, { key, createRevision, modRevision, version, value: emptyBytes, lease });
+  }
+  const answer = view.range({ ...wholeAnswer, key, rangeEnd });
   if (!answer.ok) return false;
   if (answer.kvs.length === 0) return holdsForAbsent(compare);
   return answer.kvs.every((kv) => fits(compare, decodeKeyValue(kv)));
@@ -320,10 +328,6 @@ function orderOf(target: number, operand: Compare["targetUnion"], kv: KeyValue):
     default:
       return 0;
   }
-}
-
-function currentRange(key: Uint8Array, rangeEnd: Uint8Array): RangeRequest {
-  return { ...wholeAnswer, key, rangeEnd };
 }
 
 const wholeAnswer: RangeRequest = codecs.RangeRequest.create();

@@ -3,9 +3,11 @@
 
 import type { BackendReader } from "../../lib/backend.ts";
 import type { CountMemo } from "./count-memo.ts";
+import { liveVersionAt } from "./key-index.ts";
 import { endOf, RangeJob, type RangeOutcome, type RangeRequest, type RangeView, unlimited } from "./range.ts";
 import { RangeCheck } from "./range-check.ts";
 import type { Revision } from "./revision.ts";
+import type { Version } from "./version.ts";
 
 export interface FixedViewParts {
   readonly reader: BackendReader;
@@ -40,6 +42,11 @@ export class FixedView {
     const job = this.startRange(request);
     while (!job.step(unlimited));
     return job.answer();
+  }
+
+  /** Returns what the index says of a key, or undefined when it does not exist. */
+  versionOf(key: Uint8Array): Version | undefined {
+    return liveVersionAt(this.#parts.reader, key, this.#parts.currentRevision);
   }
 
   /** Starts to read a range in slices. The request's revision must be readable. */

@@ -9,7 +9,7 @@
 
 import { assert, must } from "../../lib/assert.ts";
 import type { BackendReader } from "../../lib/backend.ts";
-import { emptyBytes, utf8 } from "../../lib/bytes.ts";
+import { emptyBytes, successor, utf8 } from "../../lib/bytes.ts";
 import { updateCrc32c } from "../../lib/crc32c.ts";
 import { findPlace, versionAt } from "./key-index.ts";
 import type { SliceLimits } from "./range.ts";
@@ -114,8 +114,8 @@ export class HashKvJob {
       recordsLeft--;
       bytesLeft -= key.length + value.length;
       if (this.#counts(key, value)) this.#crc = updateCrc32c(updateCrc32c(this.#crc, key), value);
-      this.#next = recordKey(mainOf(key), subOf(key) + 1, false);
     }
+    if (!this.#isDone) this.#next = successor(cursor.key);
     cursor.close();
   }
 

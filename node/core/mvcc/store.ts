@@ -16,7 +16,7 @@ import { HashAllJob } from "./hash-all.ts";
 import { bucketCrc, type HashKv, HashKvJob } from "./hash-kv.ts";
 import { StoreHistory } from "./history.ts";
 import { KeyCounts } from "./key-counts.ts";
-import { KeyIndex } from "./key-index.ts";
+import { KeyIndex, liveVersionAt } from "./key-index.ts";
 import { KeyTotal } from "./key-total.ts";
 import { Pins } from "./pins.ts";
 import {
@@ -34,6 +34,7 @@ import { rangeOne } from "./range-one.ts";
 import { RangeStreamJob } from "./range-stream.ts";
 import { assertRecordKey, mainOf, type Revision, recordKey, subOf } from "./revision.ts";
 import { readUnfinished } from "./unfinished.ts";
+import type { Version } from "./version.ts";
 import type { WalkRange } from "./version-walk.ts";
 import { type LeaseAttachments, type TxnCounts, type TxnHost, type TxnStart, WriteTxn } from "./write-txn.ts";
 
@@ -163,6 +164,11 @@ export class Store {
   /** Reads a whole range at once. This is for single keys, small ranges, and reads while an entry is applied. */
   range(request: RangeRequest): RangeOutcome {
     return this.#rangeAt(request, this.#currentRevision);
+  }
+
+  /** Returns what the index says of a key, or undefined when it does not exist. */
+  versionOf(key: Uint8Array): Version | undefined {
+    return liveVersionAt(this.#backend, key, this.#currentRevision);
   }
 
   /** Starts to read a range in slices. Its revision stays readable until the job is done or closed. */

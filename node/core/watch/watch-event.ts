@@ -81,19 +81,22 @@ export class SharedEvent {
 
   /** Returns the encoded event, with the key's value before this revision if `hasPrevKv` is true. */
   encoded(hasPrevKv: boolean): EventChain {
+    if (hasPrevKv) {
+      this.#withPrevious ??= this.#encodeWithPrevious() ?? this.encoded(false);
+      return this.#withPrevious;
+    }
     this.#plain ??= new EventChain(encodeEvent(this.source, undefined));
-    if (!hasPrevKv) return this.#plain;
-    this.#withPrevious ??= this.#encodeWithPrevious(this.#plain);
-    return this.#withPrevious;
+    return this.#plain;
   }
 
-  #encodeWithPrevious(plain: EventChain): EventChain {
+  /** Returns undefined when the key had no value before. */
+  #encodeWithPrevious(): EventChain | undefined {
     const { type, key, kv, modRevision } = this.source;
-    if (type === "put" && createRevisionOf(kv) === modRevision) return plain;
+    if (type === "put" && createRevisionOf(kv) === modRevision) return undefined;
     // A transaction may change a key twice. The previous value is the one at the revision before, not the one before
     // this change.
     const previous = this.#history.keyValueAt(key, modRevision - 1);
-    return previous === undefined ? plain : new EventChain(encodeEvent(this.source, previous));
+    return previous === undefined ? undefined : new EventChain(encodeEvent(this.source, previous));
   }
 }
 

@@ -15,12 +15,11 @@ export function valueOfNode(file: TreeFile, bucket: Bucket, page: Page, node: nu
   const first = page.bigValueOf(node);
   if (first !== undefined) {
     const value = file.bigValue(first, page.valueBytes(node));
-    const fault = faultOf(page.bytes.subarray(keyStart, valueStart), value, value.length, seedOf(bucket));
+    const fault = faultOf(page.view(keyStart, valueStart), value, value.length, seedOf(bucket));
     return fault ?? value.subarray(0, value.length - trailerBytes);
   }
   const place: RecordPlace = { keyStart, valueStart, valueEnd: page.valueEnd(node) };
   return (
-    faultOfRecord(page.bytes, place, seedOf(bucket)) ??
-    page.bytes.subarray(valueStart, place.valueEnd - trailerBytes)
+    faultOfRecord(page.bytes, place, seedOf(bucket)) ?? page.view(valueStart, place.valueEnd - trailerBytes)
   );
 }

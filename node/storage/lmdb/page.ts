@@ -56,12 +56,16 @@ export class Page {
   readonly count: number;
   readonly transactionId: number;
   readonly #words: Uint16Array;
+  readonly #buffer: ArrayBufferLike;
+  readonly #offset: number;
 
   /** The page begins at `start` in `block`, which must be even. Throws a PageFault when it is not page `number`. */
   constructor(number: number, block: Uint8Array, start: number) {
     this.number = number;
-    this.bytes = new Uint8Array(block.buffer, block.byteOffset + start, pageBytes);
-    this.#words = new Uint16Array(block.buffer, block.byteOffset + start, pageBytes / 2);
+    this.#buffer = block.buffer;
+    this.#offset = block.byteOffset + start;
+    this.bytes = this.view(0, pageBytes);
+    this.#words = new Uint16Array(this.#buffer, this.#offset, pageBytes / 2);
     const ownNumber = this.#uint64(0);
     if (ownNumber !== number) throw new PageFault(number, `has the number ${ownNumber}`);
     this.transactionId = this.#uint64(8);
@@ -91,9 +95,14 @@ export class Page {
     return node + nodeHeadBytes + this.#word(node + 6);
   }
 
+  /** Does what `bytes.subarray` does, without its call for the buffer. The positions must have been checked. */
+  view(start: number, end: number): Uint8Array {
+    return new Uint8Array(this.#buffer, this.#offset + start, end - start);
+  }
+
   /** Returns the key as a view of the page. */
   key(node: number): Uint8Array {
-    return this.bytes.subarray(this.keyStart(node), this.keyEnd(node));
+    return this.view(this.keyStart(node), this.keyEnd(node));
   }
 
   /** Returns the number of the page below node `i` of a branch page. */

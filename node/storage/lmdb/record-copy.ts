@@ -64,7 +64,7 @@ function* copyBuckets(old: TreeFile, file: DiskFile, options: CopyOptions): Gene
       yield syncedPage * pageBytes;
     }
     const { page, start } = empty.findDatabase(bucket);
-    const database = Buffer.from(page.bytes.subarray(start, start + databaseBytes));
+    const database = Buffer.from(page.view(start, start + databaseBytes));
     copy.tree.finish(database);
     disk.pwrite(file, database, page.number * pageBytes + start);
   }
@@ -91,7 +91,7 @@ function copyRecord({ old, source, bucket, seed, tree }: BucketCopy, page: Page,
       valueEnd: page.valueEnd(node),
     };
     fault = faultOfRecord(page.bytes, place, seed);
-    if (fault === undefined) tree.addNode(page.bytes.subarray(node, place.valueEnd));
+    if (fault === undefined) tree.addNode(page.view(node, place.valueEnd));
   } else {
     const value = old.bigValue(first, page.valueBytes(node));
     fault = faultOf(page.key(node), value, value.length, seed);

@@ -62,6 +62,7 @@ export class StoreWriter {
   }
 
   #apply(reader: ArenaReader): void {
+    const { buffer, byteOffset } = reader.bytes;
     let bucketNumber = -1;
     let seed = 0;
     let database: Database | undefined;
@@ -74,7 +75,7 @@ export class StoreWriter {
         seed = seedOf(bucket);
       }
       assert(database !== undefined, "a record came before its bucket");
-      const key = reader.bytes.subarray(reader.keyStart, reader.keyEnd);
+      const key = new Uint8Array(buffer, byteOffset + reader.keyStart, reader.keyEnd - reader.keyStart);
       assert(key.length <= keyBytesMax, "the key is too long for a page", { length: key.length });
       if (reader.isDelete) {
         // The result is false for a key that was put and deleted within one flush, because it was never stored.
@@ -82,7 +83,11 @@ export class StoreWriter {
         continue;
       }
       seal(reader.bytes, reader.keyStart, reader.valueEnd, seed);
-      const value = reader.bytes.subarray(reader.keyEnd, reader.valueEnd + trailerBytes);
+      const value = new Uint8Array(
+        buffer,
+        byteOffset + reader.keyEnd,
+        reader.valueEnd + trailerBytes - reader.keyEnd,
+      );
       const isStored = this.#mayAppend(bucketNumber, key)
         ? database.putSync(key, value, append)
         : database.putSync(key, value);
