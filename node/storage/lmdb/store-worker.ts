@@ -104,6 +104,8 @@ function guarded(flushBytes: number, work: () => void): void {
   } catch (error) {
     const space = { flushBytes, availableBytes: availableBytesAt(folder) };
     const { reason, message, details } = fatalOfFailedWrite(error, file, space);
+    // On a full disk the log may have failed first, and then the exit waits for the turn already.
+    turn.giveBack();
     answer({ kind: "failed", reason, message, details });
     // LMDB has written the text of this error beyond the end of its memory. The process ends now, and until then this thread
     // must not free any memory, which could end it earlier and without its reason.
