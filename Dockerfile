@@ -33,6 +33,10 @@ RUN ln -s /opt/etcdlike/node/bin.mjs /usr/local/bin/etcdlike \
 COPY --chmod=644 package.json LICENSE /opt/etcdlike/
 COPY --from=build /opt/etcdlike/node_modules /opt/etcdlike/node_modules
 COPY --from=build /opt/etcdlike/dist/node /opt/etcdlike/node
+# A first run leaves V8's code cache, in a folder whose name ends with the user. On another kind of processor, or as another
+# user, the member compiles its code at every start.
+RUN etcdlike --version && cd /opt/etcdlike/node_modules/.cache/etcdlike \
+  && for folder in *-0; do mv "$folder" "${folder%-0}-65532"; done && chmod -R a+rX ..
 USER 65532:65532
 # The data directory's default is NAME.etcd in the working directory. ETCD_DATA_DIR stays unset, because a
 # variable and a flag for the same setting are refused.
