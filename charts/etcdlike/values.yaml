@@ -96,9 +96,13 @@ firstCluster:
   name: first
   # -- Its namespace; the first of scope.namespaces, or the release's, when empty.
   namespace: ""
-  # -- Its spec.
+  # -- Its spec. A member of a small cluster fits 128Mi, also as a limit. None is set, since it bounds the largest answer, too.
   spec:
     replicas: 3
+    template:
+      resources:
+        requests:
+          memory: 128Mi
 
 # These need the custom resources of the Prometheus operator in the cluster.
 monitoring:

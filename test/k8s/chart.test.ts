@@ -395,6 +395,16 @@ test("a first cluster on request is made once, and is no part of the release", a
   const replicas = () => kubectl("get", "elc", "mine", "-n", "apps", "-o", "jsonpath={.spec.replicas}");
   await helm(...install, ...wish);
   assert.equal(await replicas(), "3");
+  const resources = await kubectl(
+    "get",
+    "elc",
+    "mine",
+    "-n",
+    "apps",
+    "-o",
+    "jsonpath={.spec.template.resources}",
+  );
+  assert.deepEqual(JSON.parse(resources), { requests: { memory: "128Mi" } });
   await kubectl("scale", "elc", "mine", "-n", "apps", "--replicas=5");
   await helm("upgrade", "one", chart, "--namespace", "system", "--reuse-values", ...wish);
   assert.equal(await replicas(), "5");
