@@ -1,8 +1,8 @@
 // What the operator itself costs: memory, processor time and requests with no cluster and with many at rest. A real
-// API server; the members answer from a stub process, and Pods are said to run by this one.
+// API server; the members answer from a stub process, and Pods are said to run by this one. It takes root.
 //
 //   npm run bench:operator -- [--clusters 50] [--seconds 60]
-import { fork } from "node:child_process";
+import { execFileSync, fork } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -45,7 +45,7 @@ try {
   const crds = join(import.meta.dirname, "..", "..", "crds");
   await kubectl("create", "-f", crds);
   await kubectl("wait", "--for=condition=Established", "--timeout=60s", "-f", crds);
-  const operator = await startOperator(bed);
+  const operator = await startOperator(bed, [], commandOfPod());
   console.log(`clusters  memory MiB  processor ms/s  requests/s  passes/s  (over ${seconds} s)`);
   await measure(0, operator);
 
@@ -79,6 +79,21 @@ try {
 } finally {
   stub.disconnect();
   await bed.stop();
+}
+
+/** Runs the bundle of the image, with a service account where a Pod has it. A kubeconfig would load a large package. */
+function commandOfPod(): [string, ...string[]] {
+  const checkout = join(import.meta.dirname, "..", "..");
+  execFileSync(process.execPath, [join(checkout, "node", "build.mjs")]);
+  const folder = "/var/run/secrets/kubernetes.io/serviceaccount";
+  const script = `mount -t tmpfs tmpfs /var/run && mkdir -p ${folder} && cd ${folder} &&
+    echo "$0" >token && echo "$1" >ca.crt && shift && exec env -i "$@"`;
+  return [
+    "unshare",
+    ...["--mount", "sh", "-c", script, bed.adminToken, bed.ca],
+    ...[`HOME=${folder}`, "KUBERNETES_SERVICE_HOST=127.0.0.1", `KUBERNETES_SERVICE_PORT=${bed.port}`],
+    ...[process.execPath, join(checkout, "dist", "operator", "main.js")],
+  ];
 }
 
 async function measure(clusters: number, { pid, url }: { readonly pid: number; readonly url: string }) {

@@ -10,15 +10,17 @@ export interface RunningOperator extends Background {
   readonly url: string;
 }
 
-/** Started, and with a copy of everything it watches. */
+const main = join(import.meta.dirname, "..", "..", "..", "operator", "main.ts");
+
+/** Started, and with a copy of everything it watches. Without a command it runs from its sources. */
 export async function startOperator(
   bed: ControlPlane,
   flags: readonly string[] = [],
+  [program, ...args]: readonly [string, ...string[]] = [process.execPath, main],
 ): Promise<RunningOperator> {
   const port = await freePort();
   const url = `http://127.0.0.1:${port}`;
-  const main = join(import.meta.dirname, "..", "..", "..", "operator", "main.ts");
-  const started = startInBackground(process.execPath, [main, `--listen=127.0.0.1:${port}`, ...flags], {
+  const started = startInBackground(program, [...args, `--listen=127.0.0.1:${port}`, ...flags], {
     logFile: join(bed.folder, "operator.log"),
     env: { KUBECONFIG: bed.adminKubeconfig },
   });
