@@ -41,8 +41,8 @@ test("buffers that stay in use are no reason to collect again", () => {
   assert.ok(run({ kept: 8 }).collections <= 10);
 });
 
-test("objects alone are collected early only while there is time to spare", () => {
-  assert.equal(run({ objects: 20 }).collections, 0);
+test("objects are collected early only while there is time to spare", () => {
+  assert.equal(run({ objects: 20, dropped: 10 }).collections, 0);
   assert.equal(run({ objects: 20, isBusy: false }).collections, 40);
 });
 

@@ -56,8 +56,10 @@ export class YoungCollector {
     const grownBytes = bytes - this.#lastBytes;
     this.#lastBytes = bytes;
     this.#leastBytes = Math.min(this.#leastBytes, bytes);
-    const isForBuffers = bytes - this.#leastBytes > newBufferBytesMax;
-    if (isForBuffers || (!isBusy() && youngBytes() > youngBytesMax)) {
+    const objectBytes = youngBytes();
+    // Where objects come faster than buffers, V8 collects soon enough, and more of them are dead by then.
+    const isForBuffers = bytes - this.#leastBytes > Math.max(newBufferBytesMax, objectBytes);
+    if (isForBuffers || (!isBusy() && objectBytes > youngBytesMax)) {
       collect(isForBuffers);
       this.#lastBytes = this.#leastBytes = bufferBytes();
     }
