@@ -18,7 +18,11 @@ export function sortKeyOf(key: Uint8Array): SortKey {
 }
 
 export function bytesOfSortKey(sortKey: SortKey): Uint8Array {
-  const bytes = new Uint8Array(sortKey.length);
+  return copySortKey(sortKey, new Uint8Array(sortKey.length));
+}
+
+/** Fills and returns `bytes`, which must have the length of the key. */
+export function copySortKey(sortKey: SortKey, bytes: Uint8Array): Uint8Array {
   for (let i = 0; i < bytes.length; i++) bytes[i] = sortKey.charCodeAt(i);
   return bytes;
 }

@@ -14,9 +14,13 @@ import {
 } from "../../lib/backend.ts";
 import { emptyBytes } from "../../lib/bytes.ts";
 import { type SortedCursor, SortedMap, type SortKey, sortKeyOf } from "../../lib/sorted-map.ts";
+import { KeyFilter } from "./key-filter.ts";
 
 /** The memory that a change takes besides its bytes, roughly: header, spare room, sort key and array slots. */
 const changeOverheadBytes = 64;
+/** From so many sorted keys on, a filter is worth its 32 KiB. It is of use for up to some ten thousand. */
+const filteredKeysMin = 256;
+const filterBitsPower = 17;
 
 export class Layer implements FlushBatch {
   // This is an object and not a Map because a property is found faster, and each write looks it up four times.
@@ -120,7 +124,9 @@ export class Changes {
   /** Counts the changes, so that a cursor notices a write while it is open. */
   count = 0;
   #lastReadKey: Uint8Array | undefined;
-  #lastReadSortKey: SortKey = "";
+  #lastReadSortKey: SortKey | undefined;
+  /** Most keys that are looked up have no change here. Once it is made, it has all keys. */
+  #filter: KeyFilter | undefined;
 
   constructor(bucket: Bucket) {
     this.arena = new Arena(bucket);
@@ -143,13 +149,23 @@ export class Changes {
     }
     this.#settle();
     this.#lastReadKey = key;
+    this.#lastReadSortKey = undefined;
+    if (this.#sorted.size >= filteredKeysMin) this.#filter ??= this.#newFilter();
+    if (this.#filter?.mayHave(key) === false) return -1;
     this.#lastReadSortKey = sortKeyOf(key);
     return this.#sorted.get(this.#lastReadSortKey) ?? -1;
+  }
+
+  #newFilter(): KeyFilter {
+    const filter = new KeyFilter(filterBitsPower);
+    for (const position of this.#sorted.values()) filter.add(this.arena.keyAt(position));
+    return filter;
   }
 
   /** Records the position of a change that was added to the arena. This runs for every write. */
   note(key: Uint8Array, position: number): void {
     this.count++;
+    this.#filter?.add(key);
     const ascending = this.#ascending;
     if (ascending !== undefined) {
       const at = this.#placeOf(ascending, key);
@@ -167,7 +183,7 @@ export class Changes {
     }
     // A key that was just looked up is often written next, with the same key object.
     if (key === this.#lastReadKey) {
-      this.#sorted.set(this.#lastReadSortKey, position);
+      this.#sorted.set(this.#lastReadSortKey ?? sortKeyOf(key), position);
       return;
     }
     this.#unsorted.push(position);

@@ -328,3 +328,15 @@ test("buckets do not see each other's keys", () => {
   for (const bucket of buckets) overlay.put(bucket, utf8("k"), utf8(bucket));
   for (const bucket of buckets) assert.deepEqual(overlay.get(bucket, utf8("k")), utf8(bucket));
 });
+
+test("a layer with very many keys in no order finds each one, whether it was read before it was written or not", () => {
+  const overlay = new Overlay(new MemoryEngine());
+  const keyOf = (i: number) => utf8(String((i * 7_919) % 3_000));
+  for (let i = 0; i < 3_000; i++) {
+    const key = keyOf(i);
+    if (i % 3 > 0) assert.equal(overlay.get("index", key), undefined);
+    overlay.put("index", key, key);
+    if (i === 1_500) overlay.cut();
+  }
+  for (let i = 0; i < 3_000; i++) assert.deepEqual(overlay.get("index", keyOf(i)), keyOf(i));
+});

@@ -24,8 +24,10 @@
 import { ArenaReader } from "../../lib/arena.ts";
 import { must } from "../../lib/assert.ts";
 import type { BackendReader, KeyRange } from "../../lib/backend.ts";
+import { Scratch } from "../../lib/slab.ts";
 import {
   bytesOfSortKey,
+  copySortKey,
   type SortedCursor,
   SortedMap,
   type SortKey,
@@ -320,11 +322,17 @@ export class PostponedIndex {
   }
 }
 
+const movedKeys = new Scratch();
+const movedValues = new Scratch();
+
 /** Makes a change part of those that a flush writes to their places. */
 function noteMoved(moved: Changes, sortKey: SortKey, value: SortKey | null): void {
-  const key = bytesOfSortKey(sortKey);
+  const key = copySortKey(sortKey, movedKeys.take(sortKey.length));
   const { arena } = moved;
-  moved.note(key, value === null ? arena.delete(key) : arena.put(key, bytesOfSortKey(value)));
+  moved.note(
+    key,
+    value === null ? arena.delete(key) : arena.put(key, copySortKey(value, movedValues.take(value.length))),
+  );
 }
 
 /** Visits the postponed changes of a range. It must not be used after the next flush has begun. */
