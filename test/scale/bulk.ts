@@ -9,7 +9,6 @@ import type { Member } from "../tools/member.ts";
 const requestBytesMax = 1024 * 1024;
 const keysPerTxnMax = 1_000;
 const digits = 9;
-const lanes = 4;
 const betweenLooksMs = 20;
 const txnPath = "/etcdserverpb.KV/Txn";
 
@@ -20,14 +19,18 @@ export interface Bulk {
   readonly valueBytes: number;
   /** As many as a request of 1 MB holds, at most 1,000, where it is left out. */
   readonly keysPerTxn?: number;
+  /** Transactions at a time; 4 where it is left out. */
+  readonly lanes?: number;
+  /** Returns the number of the key that is put as the ith; they ascend from 0 where it is left out. */
+  readonly numberAt?: (i: number) => number;
 }
 
 export function keyOf(prefix: string, i: number): string {
   return `${prefix}${String(i).padStart(digits, "0")}`;
 }
 
-/** Puts keys 0 to `count` of a prefix, many to a transaction, in ascending order. */
-export async function fill({ endpoint }: Member, bulk: Bulk): Promise<void> {
+/** Puts `count` keys of a prefix, many to a transaction, and adds the time of each transaction to `requestsMs`. */
+export async function fill({ endpoint }: Member, bulk: Bulk, requestsMs: number[] = []): Promise<void> {
   const Generic = makeGenericClientConstructor({}, "generic");
   const client = new Generic(endpoint, credentials.createInsecure(), {
     "grpc.use_local_subchannel_pool": 1,
@@ -42,11 +45,13 @@ export async function fill({ endpoint }: Member, bulk: Bulk): Promise<void> {
       next += perTxn;
       const count = Math.min(perTxn, bulk.count - first);
       if (count !== template.count) template = new Template(bulk, count);
+      const startedMs = performance.now();
       await send(client, template.from(first));
+      requestsMs.push(performance.now() - startedMs);
     }
   };
   try {
-    await Promise.all(Array.from({ length: lanes }, lane));
+    await Promise.all(Array.from({ length: bulk.lanes ?? 4 }, lane));
   } finally {
     client.close();
   }
@@ -65,14 +70,16 @@ export async function deleteAll(
   }
 }
 
-/** A transaction of puts of consecutive keys. */
+/** A transaction of puts. */
 class Template {
   readonly count: number;
+  readonly #numberAt: (i: number) => number;
   readonly #bytes: Buffer;
   /** Where the digits of each key begin. */
   readonly #places: readonly number[];
 
-  constructor({ prefix, valueBytes }: Bulk, count: number) {
+  constructor({ prefix, valueBytes, numberAt = (i) => i }: Bulk, count: number) {
+    this.#numberAt = numberAt;
     this.count = count;
     const value = "x".repeat(valueBytes);
     const success = Array.from({ length: count }, (_, i) => ({
@@ -88,7 +95,7 @@ class Template {
 
   from(first: number): Buffer {
     for (const [i, at] of this.#places.entries())
-      this.#bytes.write(String(first + i).padStart(digits, "0"), at, "latin1");
+      this.#bytes.write(String(this.#numberAt(first + i)).padStart(digits, "0"), at, "latin1");
     return this.#bytes;
   }
 }

@@ -9,6 +9,7 @@ import { parseArgs } from "node:util";
 import { endProcess } from "../../node/lib/end-process.ts";
 import type { MemberKind } from "../tools/member.ts";
 import { clock } from "./rows/clock.ts";
+import { cluster } from "./rows/cluster.ts";
 import { connections } from "./rows/connections.ts";
 import { deletion } from "./rows/deletion.ts";
 import { disk } from "./rows/disk.ts";
@@ -28,6 +29,7 @@ import { type Run, tableOf } from "./table.ts";
 const rows: readonly Row[] = [
   keys,
   growth,
+  cluster,
   values,
   versions,
   maintenance,

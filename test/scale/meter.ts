@@ -1,7 +1,7 @@
 // What work costs a running member: time, processor time, private memory, and how long a small read waited meanwhile.
 import { Worker } from "node:worker_threads";
 import { cpuSecondsOf } from "../bench/process.ts";
-import { mebibyte } from "../e2e/support/memory.ts";
+import { mebibyte, memoryOf } from "../e2e/support/memory.ts";
 import type { Member } from "../tools/member.ts";
 import { fields, nowMs, type ProbeOptions } from "./probe.ts";
 
@@ -34,7 +34,8 @@ export class Meter {
     this.#thread ??= new Worker(new URL("./probe.ts", import.meta.url), { workerData: this.#options });
     const pid = String(this.#options.pid);
     while (state[fields.lastAnswerMs] === 0) await new Promise((resolve) => setTimeout(resolve, 5));
-    state[fields.peakBytes] = 0;
+    // Short work may end before the thread looks again.
+    state[fields.peakBytes] = (await memoryOf(this.#options.pid)).anonymous;
     state[fields.longestGapMs] = 0;
     const [cpuBefore] = await cpuSecondsOf(pid);
     const startedMs = nowMs();
