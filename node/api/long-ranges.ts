@@ -22,6 +22,10 @@ export interface LongRangeUser {
 
 const keptMs = 1000;
 const smallSlice: SliceLimits = { recordsMax: 100, bytesMax: 64 * 1024 };
+/** A write takes two or three turns of the event loop, and waits for a slice in each. */
+const sliceBesideWrites: SliceLimits = { recordsMax: 400, bytesMax: 384 * 1024 };
+/** After so many slices without a write, they have their full size again. */
+const quietSlicesMin = 16;
 
 interface Kept {
   readonly range: LongRange;
@@ -175,8 +179,12 @@ export class LongRange {
   /** Reads the slices after the first one, as long as there is memory for them and somebody waits. */
   async #read(): Promise<void> {
     const { job } = this.#parts;
+    let revision = this.#api.currentRevision;
+    let quietSlices = quietSlicesMin;
     const step = (): boolean => {
-      const isDone = job.step(readSlice);
+      quietSlices = revision === this.#api.currentRevision ? quietSlices + 1 : 0;
+      revision = this.#api.currentRevision;
+      const isDone = job.step(quietSlices < quietSlicesMin ? sliceBesideWrites : readSlice);
       this.#hold();
       return isDone;
     };
