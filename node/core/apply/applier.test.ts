@@ -351,3 +351,11 @@ test("only a compare by value reads the value of its key", (t) => {
     1,
   );
 });
+
+test("short transactions use up a turn by their operations", () => {
+  const { applier, apply } = bed();
+  const success = Array.from({ length: 125 }, (_, i) => putOp(`k${i}`, "1"));
+  applier.budget.begin();
+  for (let i = 0; i < 8; i++) apply({ txn: { compare: [], success, failure: [] } });
+  assert.ok(applier.budget.isSpent);
+});

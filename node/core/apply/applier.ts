@@ -236,7 +236,9 @@ export class Applier {
     if (refusal !== undefined) return refused(refusal);
     const txn = this.#parts.store.beginWrite();
     const value = runTxn(request, path, txn);
-    countOps(this.#parts.metrics, opsTaken(request, path));
+    const ops = opsTaken(request, path);
+    countOps(this.#parts.metrics, ops);
+    this.budget.spend(request.compare.length + ops.length);
     return this.#commit(txn, { case: "txn", value });
   }
 
