@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { TestClient } from "../conformance/client.ts";
 import type { Message } from "../conformance/messages.ts";
+import { deleteAll } from "../scale/bulk.ts";
 import { type Member, start } from "../tools/member.ts";
 import type { Contender } from "./contenders.ts";
 import { Puts } from "./puts.ts";
@@ -31,7 +32,7 @@ export async function measureDefragmentation(
     await load(client, prefix, keys, "x".repeat(valueBytes));
     const full = await defragment(member, client);
     const range_end = `${prefix}${String(Math.floor(keys * 0.9)).padStart(9, "0")}`;
-    await call(client, "DeleteRange", { key: prefix, range_end });
+    await deleteAll(client, { key: prefix, range_end });
     const revision = await revisionOf(client);
     const startedMs = performance.now();
     await call(client, "Compact", { revision, physical: true });
