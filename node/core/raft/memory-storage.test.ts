@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { AssertionFailure } from "../../lib/assert.ts";
 import { utf8 } from "../../lib/bytes.ts";
+import { SeededRandom } from "../../lib/random.ts";
 import type { Entry } from "../../wire/raft.ts";
 import { emptyConfState } from "./conf-state.ts";
 import { noLimit } from "./entry-size.ts";
@@ -84,4 +85,45 @@ test("the bytes of the entries kept are known through appends, overwrites and co
   storage.applySnapshot({ data: utf8("x"), metadata });
   assert.equal(storage.bytes, 0);
   assert.equal(storage.indexBeforeLast(0), 9);
+});
+
+test("a storage that packs its entries answers as one that does not, also after its blocks were used again", () => {
+  for (let seed = 1; seed <= 6; seed++) {
+    const random = new SeededRandom(seed);
+    const [packing, plain] = [new MemoryStorage(), new MemoryStorage()];
+    const between = (low: number, high: number) => low + random.below(high - low + 1);
+    const read: (readonly Entry[] | undefined)[][] = [];
+    let committed = 0;
+    for (let term = 1; term <= 150; term++) {
+      const first = between(committed + 1, plain.lastIndex() + 1);
+      const appended = Array.from({ length: between(1, 8) }, (_, i): Entry => {
+        const bytesMax = [1, 100, 100, 9_000, 70_000, 300_000][random.below(6)] as number;
+        const data = new Uint8Array(random.below(bytesMax));
+        for (let at = 0; at < data.length; at += 61) data[at] = random.below(256);
+        return {
+          type: random.below(9) === 0 ? "EntryConfChange" : "EntryNormal",
+          term,
+          index: first + i,
+          data,
+        };
+      });
+      for (const storage of [packing, plain]) storage.append(appended);
+      committed = between(committed, plain.lastIndex());
+      if (random.below(3) === 0) {
+        const index = between(plain.firstIndex() - 1, committed);
+        assert.equal(packing.compact(index), plain.compact(index));
+      }
+      packing.pack(between(Math.max(0, committed - 3), committed));
+      const start = between(plain.firstIndex() - 1, plain.lastIndex());
+      const end = between(start, plain.lastIndex() + 1);
+      const bytesMax = random.below(2) === 0 ? noLimit : random.below(200_000);
+      read.push([packing, plain].map((storage) => storage.entries(start, end, bytesMax)));
+      const [actual, expected] = [packing, plain].map((storage) => [
+        ...[storage.firstIndex(), storage.lastIndex(), storage.bytes, storage.indexBeforeLast(bytesMax)],
+        ...[start - 1, start, end].map((index) => storage.term(index)),
+      ]);
+      assert.deepEqual(actual, expected, `seed ${seed}, term ${term}`);
+    }
+    for (const [actual, expected] of read) assert.deepEqual(actual, expected, `seed ${seed}`);
+  }
 });

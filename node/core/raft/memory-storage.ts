@@ -5,7 +5,8 @@ import { assert } from "../../lib/assert.ts";
 import { emptyBytes } from "../../lib/bytes.ts";
 import type { ConfState, Entry, HardState, Snapshot } from "../../wire/raft.ts";
 import { emptyConfState } from "./conf-state.ts";
-import { countWithin, payloadBytesOf } from "./entry-size.ts";
+import { countWithin, encodedBytes, payloadBytesOf } from "./entry-size.ts";
+import { PackedEntries } from "./packed-entries.ts";
 import type { Storage } from "./storage.ts";
 
 const noSnapshot: Snapshot = {
@@ -19,7 +20,9 @@ export class MemoryStorage implements Storage {
   /** Index and term of the entry just before the first one kept. */
   #compactedIndex = 0;
   #compactedTerm = 0;
-  // Invariant: #entries[i].index === #compactedIndex + 1 + i.
+  /** The oldest entries. Those of `#entries` follow them. */
+  #packed = new PackedEntries();
+  // Invariant: #entries[i].index === #packedIndex + 1 + i.
   #entries: Entry[] = [];
   /** The size of the data of all entries kept. */
   #bytes = 0;
@@ -33,19 +36,21 @@ export class MemoryStorage implements Storage {
   }
 
   lastIndex(): number {
-    return this.#compactedIndex + this.#entries.length;
+    return this.#packedIndex + this.#entries.length;
   }
 
   term(index: number): number | undefined {
     if (index === this.#compactedIndex) return this.#compactedTerm;
-    return this.#entries[index - this.#compactedIndex - 1]?.term;
+    if (index <= this.#packedIndex) return this.#packed.termAt(index - this.firstIndex());
+    return this.#entries[index - this.#packedIndex - 1]?.term;
   }
 
   entries(start: number, end: number, bytesMax: number): readonly Entry[] | undefined {
     if (start <= this.#compactedIndex) return undefined;
     assert(end <= this.lastIndex() + 1, "entries beyond the end of the log", { end, last: this.lastIndex() });
-    const from = start - this.#compactedIndex - 1;
-    const until = end - this.#compactedIndex - 1;
+    if (start <= this.#packedIndex) return this.#unpack(start, end, bytesMax);
+    const from = start - this.#packedIndex - 1;
+    const until = end - this.#packedIndex - 1;
     return this.#entries.slice(from, from + countWithin(this.#entries, from, until, bytesMax));
   }
 
@@ -62,9 +67,9 @@ export class MemoryStorage implements Storage {
   indexBeforeLast(bytesMax: number): number {
     if (this.#bytes <= bytesMax) return this.#compactedIndex;
     let bytes = 0;
-    for (let i = this.#entries.length; i > 0; i--) {
-      bytes += (this.#entries[i - 1] as Entry).data.length;
-      if (bytes > bytesMax) return this.#compactedIndex + i;
+    for (let index = this.lastIndex(); index > this.#compactedIndex; index--) {
+      bytes += this.#dataBytesAt(index);
+      if (bytes > bytesMax) return index;
     }
     return this.#compactedIndex;
   }
@@ -74,7 +79,7 @@ export class MemoryStorage implements Storage {
   }
 
   /**
-   * Appends entries, in place of all entries from the first one's index on. Skips entries that are compacted already.
+   * Appends entries, in place of all entries from the first one's index on. Skips entries that are compacted or packed.
    */
   append(entries: readonly Entry[]): void {
     const first = entries[0];
@@ -83,9 +88,9 @@ export class MemoryStorage implements Storage {
       first: first.index,
       last: this.lastIndex(),
     });
-    const skip = Math.max(0, this.firstIndex() - first.index);
+    const skip = Math.max(0, this.#packedIndex + 1 - first.index);
     if (skip >= entries.length) return;
-    const kept = first.index + skip - this.firstIndex();
+    const kept = first.index + skip - this.#packedIndex - 1;
     if (kept < this.#entries.length) this.#bytes -= payloadBytesOf(this.#entries.slice(kept));
     this.#entries.length = kept;
     for (let i = skip; i < entries.length; i++) {
@@ -102,12 +107,20 @@ export class MemoryStorage implements Storage {
       index,
       last: this.lastIndex(),
     });
-    const kept = index - this.#compactedIndex;
-    this.#compactedTerm = (this.#entries[kept - 1] as Entry).term;
-    this.#bytes -= payloadBytesOf(this.#entries.slice(0, kept));
-    this.#entries = this.#entries.slice(kept);
+    this.#compactedTerm = this.term(index) as number;
+    for (let one = this.firstIndex(); one <= index; one++) this.#bytes -= this.#dataBytesAt(one);
+    if (index > this.#packedIndex) this.#entries = this.#entries.slice(index - this.#packedIndex);
+    this.#packed.drop(Math.min(index, this.#packedIndex) - this.#compactedIndex);
     this.#compactedIndex = index;
     return "ok";
+  }
+
+  /**
+   * Keeps the entries up to and including `index` as bytes from now on. They must be committed, since no append replaces
+   * them any more. Reading them costs a copy.
+   */
+  pack(index: number): void {
+    this.#packed.push(this.#entries.splice(0, Math.max(0, index - this.#packedIndex)));
   }
 
   /** Creates the snapshot that `snapshot()` returns from now on. The log itself does not change. */
@@ -132,10 +145,36 @@ export class MemoryStorage implements Storage {
     const known = this.#snapshot.metadata.index;
     if (known !== 0 && known >= index) return "outOfDate";
     this.#snapshot = snapshot;
+    this.#packed = new PackedEntries();
     this.#entries = [];
     this.#bytes = 0;
     this.#compactedIndex = index;
     this.#compactedTerm = term;
     return "ok";
+  }
+
+  /** The last entry that is packed or compacted. */
+  get #packedIndex(): number {
+    return this.#compactedIndex + this.#packed.length;
+  }
+
+  #dataBytesAt(index: number): number {
+    if (index <= this.#packedIndex) return this.#packed.dataBytesAt(index - this.firstIndex());
+    return (this.#entries[index - this.#packedIndex - 1] as Entry).data.length;
+  }
+
+  /** Does what `entries` does for a range that begins with a packed entry. */
+  #unpack(start: number, end: number, bytesMax: number): readonly Entry[] {
+    const entries: Entry[] = [];
+    for (let index = start, bytes = 0; index < end; index++) {
+      const entry =
+        index <= this.#packedIndex
+          ? this.#packed.entryAt(index - this.firstIndex(), index)
+          : (this.#entries[index - this.#packedIndex - 1] as Entry);
+      bytes += encodedBytes(entry);
+      if (bytes > bytesMax && index > start) break;
+      entries.push(entry);
+    }
+    return entries;
   }
 }

@@ -209,3 +209,13 @@ test("a log that was too long to be read at the start gets one snapshot with the
     [2],
   );
 });
+
+test("entries that stay after a flush no longer hold the buffers that they came in", () => {
+  const fixture = new Fixture();
+  const data = new Uint8Array(new ArrayBuffer(kilobyte), 0, 10).fill(7);
+  fixture.storage.append([{ type: "EntryNormal", term: 1, index: 1, data }]);
+  fixture.grow(2, 10);
+  const kept = fixture.storage.entries(1, 2, kilobyte)?.[0]?.data;
+  assert.deepEqual(kept, data);
+  assert.notEqual(kept?.buffer, data.buffer);
+});

@@ -93,6 +93,7 @@ export class Snapshotter {
     if (this.#isSaving) return;
     if (!this.#isDue(state.index)) {
       this.#release(state);
+      this.#pack(state);
       return;
     }
     logger.info("triggering snapshot", {
@@ -111,6 +112,7 @@ export class Snapshotter {
       logger.info(savedSnapshot, { "snapshot-index": index });
       storage.createSnapshot(index, { confState, data });
       this.#compact(state);
+      this.#pack(state);
     });
   }
 
@@ -150,6 +152,12 @@ export class Snapshotter {
       logger.info("compacted Raft logs", { "compact-index": compactIndex });
     }
     this.#keptBytes = storage.bytes;
+  }
+
+  /** The applied entries that stay are read again only for a follower that is behind. */
+  #pack({ index }: AppliedState): void {
+    const { storage, raftAppliedIndex } = this.#options;
+    storage.pack(Math.min(index, raftAppliedIndex()));
   }
 
   #dropPins(): void {
