@@ -20,7 +20,8 @@ export const quickHeapBytesMax = 64 * mebibyte;
  */
 export const smallYoungGeneration = { maxYoungGenerationSizeMb: 3 } as const;
 
-const smallHeapBytes = 32 * mebibyte;
+/** This is above what a small heap grows to between two full collections. */
+const smallHeapBytes = 64 * mebibyte;
 const exposeAttempts = 8;
 
 let growingPercent = 0;
@@ -74,13 +75,13 @@ export class GarbageLimit {
 }
 
 /**
- * Lets a small old generation grow to three times its size until the next full collection, or leaves that to V8 again. V8
- * allows it 8 MiB, and counts new buffers against them, also young ones. So a thread that drops buffers fast begins the next
- * full collection as soon as one has ended.
+ * Lets a small old generation grow to twice its size until the next full collection, and to three times while buffers are
+ * dropped fast. A large one is left to V8, which allows a small one 8 MiB and counts new buffers against them, also young
+ * ones. So a thousand writes of 3 kB a second would be enough for a full collection every second.
  */
-export function spaceFullCollections(isWanted: boolean): void {
-  const isSmall = () => getHeapStatistics().used_heap_size - youngGeneration().usedBytes < smallHeapBytes;
-  const percent = isWanted && isSmall() ? 200 : 0;
+export function spaceFullCollections(dropsBuffersFast: boolean): void {
+  const isSmall = getHeapStatistics().used_heap_size - youngGeneration().usedBytes < smallHeapBytes;
+  const percent = isSmall ? (dropsBuffersFast ? 200 : 100) : 0;
   if (percent !== growingPercent) setFlagsFromString(`--heap-growing-percent=${percent}`);
   growingPercent = percent;
 }
