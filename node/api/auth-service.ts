@@ -3,7 +3,8 @@
 
 import type { AuthStore } from "../core/auth/auth-store.ts";
 import { nobody, type Requester, root } from "../core/auth/requester.ts";
-import { emptyBytes } from "../lib/bytes.ts";
+import { emptyBytes, utf8 } from "../lib/bytes.ts";
+import { nameBytesMax } from "../lib/named-records.ts";
 import {
   type AuthDisableRequest,
   type AuthDisableResponse,
@@ -108,6 +109,7 @@ export class AuthService {
   }
 
   async userAdd(request: AuthUserAddRequest, call: Call): Promise<AuthUserAddResponse> {
+    checkName(request);
     const hasPassword = request.options?.noPassword !== true;
     const hashed = hasPassword ? await this.#hashed(request, { authUserAdd: request }, call) : request;
     return this.#change({ authUserAdd: { ...request, ...hashed } }, call);
@@ -148,7 +150,8 @@ export class AuthService {
     return this.#change({ authUserRevokeRole: request }, call);
   }
 
-  roleAdd(request: AuthRoleAddRequest, call: Call): Promise<AuthRoleAddResponse> {
+  async roleAdd(request: AuthRoleAddRequest, call: Call): Promise<AuthRoleAddResponse> {
+    checkName(request);
     return this.#change({ authRoleAdd: request }, call);
   }
 
@@ -221,4 +224,9 @@ export class AuthService {
   #header(): ResponseHeader {
     return this.#api.header(this.#api.currentRevision);
   }
+}
+
+/** Throws ApiError before the name gets into the log, where it would end every real etcd of the cluster. */
+function checkName({ name }: { readonly name: string }): void {
+  if (utf8(name).length > nameBytesMax) throw apiError("nameTooLong");
 }

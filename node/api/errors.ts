@@ -1,6 +1,8 @@
 // The errors that services return. Codes and texts are part of the protocol, because client libraries compare the
 // texts. So they are all in this table. The numbers of the codes belong to the transport (network/grpc/status.ts).
 
+import { nameBytesMax } from "../lib/named-records.ts";
+
 /** The gRPC code names in the spelling of Go's codes package, which error texts and metric labels use. */
 export const errorCodes = [
   "OK",
@@ -88,6 +90,11 @@ export const apiErrors = {
   roleExists: { code: "FailedPrecondition", message: "etcdserver: role name already exists" },
   roleNotFound: { code: "FailedPrecondition", message: "etcdserver: role name not found" },
   roleEmpty: { code: "InvalidArgument", message: "etcdserver: role name is empty" },
+  /** etcd has no such error: it ends when it stores the name. */
+  nameTooLong: {
+    code: "InvalidArgument",
+    message: `etcdserver: user or role name is longer than ${nameBytesMax} bytes`,
+  },
   authFailed: {
     code: "InvalidArgument",
     message: "etcdserver: authentication failed, invalid user ID or password",

@@ -7,6 +7,7 @@ import { wholeRecords } from "../core/mvcc/unfinished.ts";
 import { type BackendReader, type Bucket, etcdBucketsByName } from "../lib/backend.ts";
 import { compareBytes, emptyBytes, utf8 } from "../lib/bytes.ts";
 import type { Logger } from "../lib/log.ts";
+import { etcdRecordsOf } from "../lib/named-records.ts";
 import { storageVersion } from "../lib/version.ts";
 import { BoltWriter, metaPagesBytes } from "../storage/bbolt/writer.ts";
 import { dataDirPaths, openDataDir } from "../storage/data-dir.ts";
@@ -147,7 +148,7 @@ function* recordsOf(reader: BackendReader, bucket: Bucket): Generator<readonly [
       isVersionDue = false;
       yield [versionKey, utf8(storageVersion)];
     }
-    if (bucket !== "meta" || order !== 0) yield [cursor.key, cursor.value];
+    if (bucket !== "meta" || order !== 0) yield* etcdRecordsOf(bucket, cursor.key, cursor.value);
   }
   cursor.close();
   if (isVersionDue) yield [versionKey, utf8(storageVersion)];

@@ -8,6 +8,7 @@ import { type Backend, type Bucket, type Engine, etcdBuckets } from "../lib/back
 import { textOf } from "../lib/bytes.ts";
 import { GarbageLimit } from "../lib/garbage.ts";
 import { fitToMemory, mebibyte } from "../lib/memory-limit.ts";
+import { isNamedBucket, setNamed } from "../lib/named-records.ts";
 import type { BoltReader, BoltRecord } from "../storage/bbolt/reader.ts";
 
 /** The overlay is flushed to disk when it has this size. */
@@ -34,7 +35,9 @@ export async function fillStore(engine: Engine, reader: BoltReader, options: Fil
   for (const bucket of etcdBuckets) {
     if (bucket === "key") continue;
     for (const { key, value } of reader.records(bucket)) {
-      if (isCopied(bucket, textOf(key))) overlay.put(bucket, key, value);
+      if (!isCopied(bucket, textOf(key))) continue;
+      if (isNamedBucket(bucket)) setNamed(overlay, bucket, key, value);
+      else overlay.put(bucket, key, value);
       await flushIfLarge();
     }
   }

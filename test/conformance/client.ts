@@ -56,7 +56,8 @@ function userMethod(name: string): Method {
   return method("Auth", name, `Auth${name}Request`, `Auth${name}Response`);
 }
 
-const methods: Readonly<Record<string, Method>> = {
+/** The unary methods, by the names that `TestClient.call` takes. */
+export const methods: Readonly<Record<string, Method>> = {
   Range: method("KV", "Range"),
   Put: method("KV", "Put"),
   DeleteRange: method("KV", "DeleteRange"),

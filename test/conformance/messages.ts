@@ -21,14 +21,14 @@ export interface InputMessage {
   readonly [field: string]: Input;
 }
 
-interface Field {
+export interface Field {
   readonly name: string;
   readonly number: number;
   readonly type: string;
   readonly repeated: boolean;
 }
 
-const enums: Readonly<Record<string, readonly string[]>> = {
+export const enums: Readonly<Record<string, readonly string[]>> = {
   EventType: ["PUT", "DELETE"],
   SortOrder: ["NONE", "ASCEND", "DESCEND"],
   SortTarget: ["KEY", "VERSION", "CREATE", "MOD", "VALUE"],
@@ -175,7 +175,7 @@ for (const line of table.trim().split("\n")) {
   );
 }
 
-function fieldsOf(type: string): readonly Field[] {
+export function fieldsOf(type: string): readonly Field[] {
   return must(messages.get(type), "the message type is in the table", { type });
 }
 

@@ -1,8 +1,9 @@
 // Reads and writes users, roles and the switch for authentication in etcd's buckets and formats. It has no rules; these
 // are in auth-store.ts.
 
-import type { Backend, Bucket } from "../../lib/backend.ts";
+import type { Backend } from "../../lib/backend.ts";
 import { emptyBytes, textOf, utf8 } from "../../lib/bytes.ts";
+import { etcdRecordsOf, getNamed, type NamedBucket, setNamed } from "../../lib/named-records.ts";
 import { sortKeyOf } from "../../lib/sorted-map.ts";
 import { codecs } from "../../wire/codecs.ts";
 import type { Role, User } from "../../wire/rpc.ts";
@@ -63,44 +64,43 @@ export class AuthRecords {
   usersWith(role: string): readonly User[] {
     const users: User[] = [];
     const name = sortKeyOf(utf8(role));
-    const cursor = this.#backend.cursor("authUsers", { start: emptyBytes });
-    while (cursor.next()) {
-      const { value } = cursor;
+    for (const [, value] of this.#records("authUsers")) {
       // Few of very many users have the role, and only records with its name are worth decoding.
       if (!sortKeyOf(value).includes(name)) continue;
       const user = codecs.User.decode(value);
       if (user.roles.includes(role)) users.push(user);
     }
-    cursor.close();
     return users;
   }
 
   putUser(user: User): void {
-    this.#backend.put("authUsers", user.name, codecs.User.encode(user));
+    setNamed(this.#backend, "authUsers", user.name, codecs.User.encode(user));
   }
 
   deleteUser(name: string): void {
-    this.#backend.delete("authUsers", utf8(name));
+    setNamed(this.#backend, "authUsers", utf8(name), undefined);
   }
 
   putRole(role: Role): void {
-    this.#backend.put("authRoles", role.name, codecs.Role.encode(role));
+    setNamed(this.#backend, "authRoles", role.name, codecs.Role.encode(role));
   }
 
   deleteRole(name: string): void {
-    this.#backend.delete("authRoles", utf8(name));
+    setNamed(this.#backend, "authRoles", utf8(name), undefined);
   }
 
   /** Reads a record. There is none with an empty name. */
-  #record(bucket: Bucket, name: string): Uint8Array | undefined {
-    return name === "" ? undefined : this.#backend.get(bucket, utf8(name));
+  #record(bucket: NamedBucket, name: string): Uint8Array | undefined {
+    return name === "" ? undefined : getNamed(this.#backend, bucket, utf8(name));
   }
 
-  #names(bucket: Bucket): string[] {
-    const names: string[] = [];
+  #names(bucket: NamedBucket): string[] {
+    return Array.from(this.#records(bucket), ([name]) => textOf(name));
+  }
+
+  *#records(bucket: NamedBucket): Generator<readonly [name: Uint8Array, value: Uint8Array]> {
     const cursor = this.#backend.cursor(bucket, { start: emptyBytes });
-    while (cursor.next()) names.push(textOf(cursor.key));
+    while (cursor.next()) yield* etcdRecordsOf(bucket, cursor.key, cursor.value);
     cursor.close();
-    return names;
   }
 }

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { textOf, utf8 } from "../../lib/bytes.ts";
+import { keyBytesMax } from "../../storage/lmdb/environment.ts";
 import { MemoryEngine } from "../../storage/testing/memory-engine.ts";
 import { codecs } from "../../wire/codecs.ts";
 import { type InternalRaftRequest, PermissionType } from "../../wire/rpc.ts";
@@ -129,4 +130,21 @@ test("a store that is opened again, or replaced, says what it said", () => {
   backend.put("auth", utf8("authRevision"), Uint8Array.of(0, 0, 0, 0, 0, 0, 1, 4));
   again.restored();
   assert.deepEqual([again.isEnabled, again.revision], [false, 260]);
+});
+
+test("names that the engine cannot take as keys come and go in order, and one that etcd cannot store is refused", () => {
+  const { auth, backend, change } = bed();
+  const names = [4_025, 4_026, 4_027, 32_768].map((bytes) => "x".repeat(bytes));
+  for (const name of names.toReversed()) change(addUser(name), addRole(name), grantRole(name, name));
+  const cursor = backend.cursor("authUsers", { start: utf8("x") });
+  while (cursor.next()) assert.ok(cursor.key.length <= keyBytesMax);
+  for (const [i, name] of [...names.entries()].reverse()) {
+    assert.deepEqual(auth.records.userNames(), ["ada", "root", ...names.slice(0, i + 1)]);
+    assert.equal(auth.hasRole(name, name), true);
+    change({ authRoleDelete: { role: name } });
+    assert.deepEqual(auth.records.user(name)?.roles, []);
+    change({ authUserDelete: { name } });
+    assert.equal(auth.records.user(name), undefined);
+  }
+  for (const add of [addUser, addRole]) assert.equal(auth.change(add("x".repeat(70_000))), "nameTooLong");
 });

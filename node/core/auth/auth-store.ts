@@ -6,6 +6,7 @@
 import type { Backend } from "../../lib/backend.ts";
 import { compareBytes, emptyBytes, equalBytes, utf8 } from "../../lib/bytes.ts";
 import { GoSort } from "../../lib/go-sort.ts";
+import { nameBytesMax } from "../../lib/named-records.ts";
 import {
   type AuthRoleGrantPermissionRequest,
   type AuthRoleRevokePermissionRequest,
@@ -25,6 +26,7 @@ export type AuthRefusal =
   | "authNotEnabled"
   | "authOldRevision"
   | "invalidAuthManagement"
+  | "nameTooLong"
   | "noPasswordUser"
   | "permissionDenied"
   | "permissionNotGiven"
@@ -177,6 +179,7 @@ export class AuthStore {
 
   #addUser({ name, hashedPassword, options }: AuthUserAddRequest): AuthRefusal | undefined {
     if (name === "") return "userEmpty";
+    if (utf8(name).length > nameBytesMax) return "nameTooLong";
     if (this.records.user(name) !== undefined) return "userExists";
     const hasPassword = options?.noPassword !== true;
     const password = hasPassword ? fromBase64(hashedPassword) : emptyBytes;
@@ -234,6 +237,7 @@ export class AuthStore {
 
   #addRole(name: string): AuthRefusal | undefined {
     if (name === "") return "roleEmpty";
+    if (utf8(name).length > nameBytesMax) return "nameTooLong";
     if (this.records.role(name) !== undefined) return "roleExists";
     this.records.putRole({ name: utf8(name), keyPermission: [] });
     this.#changed();

@@ -3,6 +3,7 @@
 
 import { type Backend, type Bucket, type FrozenReader, smallBucketsByName } from "../../lib/backend.ts";
 import { emptyBytes, successor } from "../../lib/bytes.ts";
+import { etcdRecordsOf } from "../../lib/named-records.ts";
 import type { SliceLimits } from "./range.ts";
 
 /** The visitor may keep both arrays but must not change them. */
@@ -32,7 +33,7 @@ export class SmallBuckets {
       let last: Uint8Array | undefined;
       while (recordsLeft > 0 && bytesLeft > 0 && cursor.next()) {
         const { key, value } = cursor;
-        this.#visit(bucket, key, value);
+        for (const record of etcdRecordsOf(bucket, key, value)) this.#visit(bucket, ...record);
         recordsLeft--;
         bytesLeft -= key.length + value.length;
         last = key;

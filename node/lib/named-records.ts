@@ -1,0 +1,61 @@
+// Records of users and roles, whose keys are their names. etcd stores names of up to 32,768 bytes, but LMDB's keys end at
+// 4,026. So all longer names that begin with the same 4,026 bytes share one record under that beginning, which keeps them in
+// order. Its value is a zero byte, with which no protobuf message begins, and the whole records in the form of `arena.ts`.
+
+import { packArena, packedRecords } from "./arena.ts";
+import type { Backend, BackendReader, Bucket } from "./backend.ts";
+import { compareBytes, concatBytes, equalBytes } from "./bytes.ts";
+
+/** This is bbolt's longest key. A longer name ends a real etcd. */
+export const nameBytesMax = 32_768;
+const storedKeyBytesMax = 4_026;
+const groupMark = 0;
+
+export type NamedBucket = Extract<Bucket, "authUsers" | "authRoles">;
+type Records = readonly (readonly [key: Uint8Array, value: Uint8Array])[];
+
+export function isNamedBucket(bucket: Bucket): bucket is NamedBucket {
+  return bucket === "authUsers" || bucket === "authRoles";
+}
+
+/** Returns what a stored record of any bucket stands for in etcd's store, in key order: nearly always itself. */
+export function etcdRecordsOf(bucket: Bucket, key: Uint8Array, value: Uint8Array): Records {
+  const isGroup = isNamedBucket(bucket) && key.length === storedKeyBytesMax && value[0] === groupMark;
+  return isGroup ? [...packedRecords(value.subarray(1))] : [[key, value]];
+}
+
+export function getNamed(
+  reader: BackendReader,
+  bucket: NamedBucket,
+  name: Uint8Array,
+): Uint8Array | undefined {
+  return groupOf(reader, bucket, name).find(([key]) => equalBytes(key, name))?.[1];
+}
+
+/** Stores a record whose name has at most `nameBytesMax` bytes, or deletes it where `value` is undefined. */
+export function setNamed(
+  backend: Backend,
+  bucket: NamedBucket,
+  name: Uint8Array,
+  value: Uint8Array | undefined,
+): void {
+  const others = name.length < storedKeyBytesMax ? [] : groupOf(backend, bucket, name);
+  const group = others.filter(([key]) => !equalBytes(key, name));
+  if (value !== undefined) group.push([name, value]);
+  group.sort(([a], [b]) => compareBytes(a, b));
+  const storedKey = name.subarray(0, storedKeyBytesMax);
+  const last = group.at(-1);
+  if (last === undefined) backend.delete(bucket, storedKey);
+  else if (last[0].length <= storedKeyBytesMax) backend.put(bucket, storedKey, last[1]);
+  else {
+    const packed = packArena(group.map(([key, one]) => ({ bucket, key, value: one })));
+    backend.put(bucket, storedKey, concatBytes([Uint8Array.of(groupMark), packed]));
+  }
+}
+
+/** Returns the records that are stored where this name belongs. */
+function groupOf(reader: BackendReader, bucket: NamedBucket, name: Uint8Array): Records {
+  const storedKey = name.subarray(0, storedKeyBytesMax);
+  const stored = reader.get(bucket, storedKey);
+  return stored === undefined ? [] : etcdRecordsOf(bucket, storedKey, stored);
+}

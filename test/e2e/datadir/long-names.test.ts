@@ -1,0 +1,77 @@
+// Names of users and roles are keys of the store, and may be longer than the engine's keys.
+
+import assert from "node:assert/strict";
+import { join } from "node:path";
+import { type TestContext, test } from "node:test";
+import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
+import { TestClient } from "../../conformance/client.ts";
+import type { Member } from "../../tools/member.ts";
+import { etcdctl, startMember, tool } from "../snapshot/support.ts";
+import { succeed } from "../support/kv.ts";
+import { offline } from "./support.ts";
+
+const flags = ["--bcrypt-cost", "4"];
+/** They are in order, and those from the third on begin with the same 4,026 bytes. The last one is etcd's longest. */
+const names = ["a", ...[4_025, 4_026, 4_027, 5_000, 32_768].map((bytes) => "n".repeat(bytes)), "z"];
+
+function clientOf(t: TestContext, member: Member): TestClient {
+  const client = new TestClient(member.endpoint);
+  t.after(() => client.close());
+  return client;
+}
+
+async function holdsAll(t: TestContext, member: Member): Promise<void> {
+  const client = clientOf(t, member);
+  assert.deepEqual((await succeed(client, "UserList", {}))["users"], names);
+  assert.deepEqual((await succeed(client, "RoleList", {}))["roles"], names);
+  for (const name of names) assert.deepEqual((await succeed(client, "UserGet", { name }))["roles"], [name]);
+}
+
+test("users and roles with long names go from etcd to us and back, by data directory and by snapshot", async (t) => {
+  const folder = scratchFolder(t);
+  const dataDir = join(folder, "data");
+  const add = async (member: Member, some: readonly string[]) => {
+    const client = clientOf(t, member);
+    for (const name of some) {
+      await succeed(client, "UserAdd", { name, password: "x" });
+      await succeed(client, "RoleAdd", { name });
+      await succeed(client, "UserGrantRole", { user: name, role: name });
+    }
+  };
+  const etcd = await startMember(t, { kind: "etcd", dataDir, flags });
+  await add(etcd, names.slice(4));
+  await etcd.stop();
+  const ours = await startMember(t, { kind: "etcdlike", dataDir, flags });
+  await add(ours, names.slice(0, 4));
+  await holdsAll(t, ours);
+  const { hash } = await succeed(clientOf(t, ours), "Hash", {});
+  const [file, restored, out] = [join(folder, "file.db"), join(folder, "restored"), join(folder, "out")];
+  await etcdctl(ours, "snapshot", "save", file);
+  await ours.stop();
+
+  assert.equal((await offline("export-datadir", "--data-dir", dataDir, "--out", out)).code, 0);
+  const onExport = await startMember(t, { kind: "etcd", dataDir: out, ports: ours.ports });
+  await holdsAll(t, onExport);
+  assert.equal((await succeed(clientOf(t, onExport), "Hash", {}))["hash"], hash);
+  await tool("etcdutl", "snapshot", "restore", file, "--data-dir", restored);
+  await holdsAll(t, await startMember(t, { kind: "etcd", dataDir: restored }));
+});
+
+test("no name ends a member, not even that of a stranger who signs in", async (t) => {
+  const member = await startMember(t, { kind: "etcdlike", dataDir: join(scratchFolder(t), "data"), flags });
+  const client = clientOf(t, member);
+  const tooLong = "n".repeat(32_769);
+  for (const method of ["UserAdd", "RoleAdd"]) {
+    const outcome = await client.call(method, { name: tooLong });
+    assert.match(outcome.ok ? "" : outcome.text, /longer than 32768 bytes/);
+  }
+  await succeed(client, "UserAdd", { name: "root", password: "x" });
+  await succeed(client, "UserGrantRole", { user: "root", role: "root" });
+  await succeed(client, "AuthEnable", {});
+  for (const bytes of [4_027, 5_000, 70_000, 1_000_000]) {
+    for (let i = 0; i < 10; i++) {
+      const outcome = await client.call("Authenticate", { name: "n".repeat(bytes), password: "x" });
+      assert.match(outcome.ok ? "" : outcome.text, /authentication failed/);
+    }
+  }
+});

@@ -1,0 +1,69 @@
+// Every field of every unary request takes the most extreme values of its type. Whatever the answers are, the member lives, and
+// starts again on the entries that they have left.
+import assert from "node:assert/strict";
+import { join } from "node:path";
+import { test } from "node:test";
+import { scratchFolder } from "../../node/lib/testing/scratch.ts";
+import { methods, TestClient } from "../conformance/client.ts";
+import { enums, type Field, fieldsOf, type Input, type InputMessage } from "../conformance/messages.ts";
+import { start } from "../tools/member.ts";
+import { succeed } from "./support/kv.ts";
+
+/** These are just above the longest keys of LMDB and bbolt, and above what 16 bits count. */
+const longTexts = [4_027, 32_769, 70_000].flatMap((bytes) => ["n".repeat(bytes), "\0".repeat(bytes)]);
+const numbers = [-1n, 2n ** 32n, 2n ** 53n, 2n ** 63n - 1n, -(2n ** 63n)];
+const nestingMax = 2;
+/** A lock that is taken is never given, so its call ends by this deadline. */
+const callTimeoutMs = 1_000;
+
+function isText({ type }: Field): boolean {
+  return type === "bytes" || type === "string";
+}
+
+function extremesOf(field: Field, depth: number): readonly Input[] {
+  if (isText(field)) return longTexts;
+  if (field.type === "bool") return [true];
+  if (field.type.includes("int")) return numbers;
+  const names = enums[field.type];
+  if (names !== undefined) return [...names, 99];
+  return depth < nestingMax ? requestsOf(field.type, depth + 1) : [];
+}
+
+/** Each request has one extreme field, and a short text in every other that takes one. */
+function requestsOf(type: string, depth = 0): readonly InputMessage[] {
+  const fields = fieldsOf(type);
+  const entryOf = (field: Field, value: Input) => [field.name, field.repeated ? [value] : value] as const;
+  const plain = fields.filter(isText).map((field) => entryOf(field, field.name === "range_end" ? "z" : "k"));
+  return fields.flatMap((field) =>
+    extremesOf(field, depth).map((value) => Object.fromEntries([...plain, entryOf(field, value)])),
+  );
+}
+
+test("no extreme value of any field ends a member, or keeps it from starting again", async (t) => {
+  const options = {
+    kind: "etcdlike",
+    dataDir: join(scratchFolder(t), "data"),
+    flags: ["--bcrypt-cost", "4"],
+  } as const;
+  const member = await start(options);
+  t.after(() => member.kill());
+  const client = new TestClient(member.endpoint, callTimeoutMs);
+  t.after(() => client.close());
+  let calls = 0;
+  for (const [method, { request: type }] of Object.entries(methods))
+    for (const request of requestsOf(type)) {
+      const outcome = await client.call(method, request);
+      assert.doesNotMatch(outcome.ok ? "" : outcome.text, /connection/i, `${method}, call ${calls}`);
+      calls++;
+    }
+  assert.ok(calls > 500, `${calls} calls`);
+  await member.kill();
+  const again = await start({ ...options, ports: member.ports });
+  t.after(() => again.kill());
+  const later = new TestClient(again.endpoint);
+  t.after(() => later.close());
+  await succeed(later, "Put", { key: "k" });
+  await succeed(later, "Defragment", {});
+  await again.stop();
+  assert.equal(await again.exited, 0);
+});
