@@ -18,11 +18,7 @@ export function sortKeyOf(key: Uint8Array): SortKey {
 }
 
 export function bytesOfSortKey(sortKey: SortKey): Uint8Array {
-  return copySortKey(sortKey, new Uint8Array(sortKey.length));
-}
-
-/** Fills and returns `bytes`, which must have the length of the key. */
-export function copySortKey(sortKey: SortKey, bytes: Uint8Array): Uint8Array {
+  const bytes = new Uint8Array(sortKey.length);
   for (let i = 0; i < bytes.length; i++) bytes[i] = sortKey.charCodeAt(i);
   return bytes;
 }
@@ -31,7 +27,7 @@ export function copySortKey(sortKey: SortKey, bytes: Uint8Array): Uint8Array {
 const runLengthMax = 64;
 
 /** Parallel arrays of keys and values. A run that is part of a map is never empty. */
-export interface Run<V> {
+interface Run<V> {
   readonly sortKeys: SortKey[];
   readonly values: V[];
   /** The map that may change this run in place. Any other map clones the run before it changes it. */
@@ -118,34 +114,10 @@ export class SortedMap<V> {
     return before;
   }
 
-  /**
-   * Removes whole runs and returns them: the one that holds the first key at or after `start`, and as many behind it as
-   * make at least `count` records. `next` is the key after them, or undefined when they were the last ones.
-   */
-  takeRuns(start: SortKey, count: number): { readonly runs: readonly Run<V>[]; readonly next?: SortKey } {
-    this.#changes++;
-    const first = Math.min(this.#positionOf(start).run, Math.max(0, this.#runs.length - 1));
-    let end = first;
-    let taken = 0;
-    while (taken < count && end < this.#runs.length) taken += (this.#runs[end++] as Run<V>).sortKeys.length;
-    this.#size -= taken;
-    const runs = this.#runs.splice(first, end - first);
-    this.#firsts.splice(first, end - first);
-    const next = this.#firsts[first];
-    return next === undefined ? { runs } : { runs, next };
-  }
-
   cursor(range: SortedRange): SortedCursor<V> {
     const start = this.#positionOf(range.start);
     const end = range.end === undefined ? this.#positionAfterLast() : this.#positionOf(range.end);
     return new SortedCursor(this.#runs, start, end, range.reverse, () => this.#changes);
-  }
-
-  /** Returns all values in the order of their keys. */
-  values(): V[] {
-    const values: V[] = [];
-    for (const run of this.#runs) for (let i = 0; i < run.values.length; i++) values.push(run.values[i] as V);
-    return values;
   }
 
   /** Returns a copy that is independent of later changes. It costs one pass over the runs, not over the records. */

@@ -35,7 +35,7 @@ export class KeyFilter {
 }
 
 /** FNV-1a, and a step that mixes all bits into the upper ones. */
-function hashOf(key: Uint8Array): number {
+export function hashOf(key: Uint8Array): number {
   let hash = 0x811c_9dc5;
   for (let i = 0; i < key.length; i++) hash = Math.imul(hash ^ (key[i] as number), 0x0100_0193);
   return Math.imul(hash ^ (hash >>> 15), 0x85eb_ca6b);

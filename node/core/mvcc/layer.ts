@@ -1,6 +1,6 @@
 // Holds one generation of the overlay's changes: the newest change of every key, in the byte format of a flush, and the
 // positions of the changes in key order. While the keys arrive in ascending order, as revisions do, a list of positions
-// is enough. After the first key that is out of order, the keys of that bucket are kept as sort keys. If no key is read
+// is enough. After the first key that is out of order, the keys of that bucket are kept in a packed map. If no key is read
 // before the flush, they are only sorted once, for the flush. It is tested together with the overlay.
 
 import { Arena } from "../../lib/arena.ts";
@@ -13,10 +13,10 @@ import {
   type KeyRange,
 } from "../../lib/backend.ts";
 import { emptyBytes } from "../../lib/bytes.ts";
-import { type SortedCursor, SortedMap, type SortKey, sortKeyOf } from "../../lib/sorted-map.ts";
+import { type PackedCursor, PackedMap } from "../../lib/packed-map.ts";
 import { KeyFilter } from "./key-filter.ts";
 
-/** The memory that a change takes besides its bytes, roughly: header, spare room, sort key and array slots. */
+/** The memory that a change takes besides its bytes, roughly: header, spare room and its place in the order. */
 const changeOverheadBytes = 64;
 /** From so many sorted keys on, a filter is worth its 32 KiB. It is of use for up to some ten thousand. */
 const filteredKeysMin = 256;
@@ -116,7 +116,9 @@ export class Changes {
   /** The positions in key order, while the keys have arrived in this order. */
   #ascending: number[] | undefined = [];
   /** The positions in key order, after a key arrived out of order. */
-  readonly #sorted = new SortedMap<number>();
+  readonly #sorted = new PackedMap();
+  /** The positions of `#sorted` as a list, as they were after `count` changes. A flush asks for them several times. */
+  #listed: { readonly count: number; readonly positions: readonly number[] } = { count: 0, positions: [] };
   /** The changes that arrived since a key or the order was last asked for. */
   #unsorted: number[] = [];
   /** True while every change is the newest one of its key, and the changes in the arena are in key order. */
@@ -124,7 +126,6 @@ export class Changes {
   /** Counts the changes, so that a cursor notices a write while it is open. */
   count = 0;
   #lastReadKey: Uint8Array | undefined;
-  #lastReadSortKey: SortKey | undefined;
   /** Most keys that are looked up have no change here. Once it is made, it has all keys. */
   #filter: KeyFilter | undefined;
 
@@ -149,16 +150,15 @@ export class Changes {
     }
     this.#settle();
     this.#lastReadKey = key;
-    this.#lastReadSortKey = undefined;
     if (this.#sorted.size >= filteredKeysMin) this.#filter ??= this.#newFilter();
     if (this.#filter?.mayHave(key) === false) return -1;
-    this.#lastReadSortKey = sortKeyOf(key);
-    return this.#sorted.get(this.#lastReadSortKey) ?? -1;
+    const found = this.#sorted.get(key);
+    return found === undefined ? -1 : decodePosition(found);
   }
 
   #newFilter(): KeyFilter {
     const filter = new KeyFilter(filterBitsPower);
-    for (const position of this.#sorted.values()) filter.add(this.arena.keyAt(position));
+    for (const cursor = this.#sorted.cursor(everything); cursor.next(); ) filter.add(cursor.key);
     return filter;
   }
 
@@ -183,12 +183,11 @@ export class Changes {
     }
     // A key that was just looked up is often written next, with the same key object.
     if (key === this.#lastReadKey) {
-      this.#sorted.set(this.#lastReadSortKey ?? sortKeyOf(key), position);
+      this.#sorted.set(key, scratchPosition(position));
       return;
     }
     this.#unsorted.push(position);
-    // The remembered sort key is dropped. Otherwise `#settle` could replace a newer change of that key by this older
-    // one.
+    // The remembered key is dropped. Otherwise `#settle` could replace a newer change of that key by this older one.
     this.#lastReadKey = undefined;
   }
 
@@ -197,12 +196,7 @@ export class Changes {
     const ascending = this.#ascending;
     if (ascending === undefined) {
       this.#settle();
-      const sorted = this.#sorted.cursor({
-        start: sortKeyOf(start),
-        end: end === undefined ? undefined : sortKeyOf(end),
-        reverse,
-      });
-      return new ChangesCursor(this, sorted);
+      return new ChangesCursor(this, new MapCursor(this.#sorted.cursor(range)));
     }
     const from = this.#placeOf(ascending, start);
     const to = end === undefined ? ascending.length : this.#placeOf(ascending, end);
@@ -212,9 +206,15 @@ export class Changes {
   /** Returns the positions in key order. */
   positions(): readonly number[] {
     if (this.#ascending !== undefined) return this.#ascending;
-    if (this.#sorted.size === 0) this.#sortAtOnce();
+    if (this.#sorted.size === 0) return this.#sortAtOnce();
     this.#settle();
-    return this.#ascending ?? this.#sorted.values();
+    if (this.#listed.count === this.count) return this.#listed.positions;
+    const positions: number[] = [];
+    for (const cursor = this.#sorted.cursor(everything); cursor.next(); ) {
+      positions.push(decodePosition(cursor.value));
+    }
+    this.#listed = { count: this.count, positions };
+    return positions;
   }
 
   /** Returns the size of the changes in a flush, and a function that copies them there. */
@@ -258,7 +258,7 @@ export class Changes {
   #settle(): void {
     const unsorted = this.#unsorted;
     if (unsorted.length === 0) return;
-    for (const position of unsorted) this.#sorted.set(sortKeyOf(this.arena.keyAt(position)), position);
+    for (const position of unsorted) this.#sorted.set(this.arena.keyAt(position), scratchPosition(position));
     this.#unsorted = [];
   }
 
@@ -266,7 +266,7 @@ export class Changes {
    * Sorts all changes at once, when no key was read before, and makes them a list again. Descending keys, such as those
    * of the older versions of one key, cost one pass.
    */
-  #sortAtOnce(): void {
+  #sortAtOnce(): readonly number[] {
     const { arena } = this;
     const sorted = this.#unsorted.sort((a, b) => arena.compareKeys(a, b) || a - b);
     // The changes of one key are next to each other, and the last one is the newest.
@@ -275,11 +275,48 @@ export class Changes {
       return next === undefined || arena.compareKeys(position, next) !== 0;
     });
     this.#unsorted = [];
+    return this.#ascending;
   }
 }
 
+const everything: KeyRange = { start: emptyBytes };
+const positionBytes = new Uint8Array(5);
+
+/** Returns a position as the value of a packed map, in a buffer that the next call overwrites. */
+function scratchPosition(position: number): Uint8Array {
+  for (let i = 0; i < 4; i++) positionBytes[i] = position >>> (8 * i);
+  positionBytes[4] = Math.floor(position / 2 ** 32);
+  return positionBytes;
+}
+
+function decodePosition(value: Uint8Array | null): number {
+  assert(value !== null, "a change has no position");
+  let position = 0;
+  for (let i = value.length - 1; i >= 0; i--) position = position * 256 + (value[i] as number);
+  return position;
+}
+
 /** Returns positions one by one, in key order. */
-type PositionCursor = Pick<SortedCursor<number>, "next" | "value">;
+interface PositionCursor {
+  next(): boolean;
+  readonly value: number;
+}
+
+class MapCursor implements PositionCursor {
+  readonly #cursor: PackedCursor;
+
+  constructor(cursor: PackedCursor) {
+    this.#cursor = cursor;
+  }
+
+  next(): boolean {
+    return this.#cursor.next();
+  }
+
+  get value(): number {
+    return decodePosition(this.#cursor.value);
+  }
+}
 
 class ListCursor implements PositionCursor {
   readonly #positions: readonly number[];

@@ -14,8 +14,15 @@ import {
   smallBucketsByName,
 } from "../../lib/backend.ts";
 import { compareBytes } from "../../lib/bytes.ts";
+import type { PackedCursor } from "../../lib/packed-map.ts";
+import { IndexFilter } from "./index-filter.ts";
 import { type ChangesCursor, Layer } from "./layer.ts";
-import { type PostponedCursor, PostponedIndex, type PostponingOptions } from "./postponed-index.ts";
+import { PostponedIndex, type PostponingOptions } from "./postponed-index.ts";
+
+/** For each key that was looked up in vain, the filter learns so many stored ones, which costs about as much. */
+const walkedPerMiss = 8;
+/** This many keys are walked in some milliseconds. */
+const walkedMax = 32_768;
 
 export class Overlay implements Backend {
   readonly #engine: Engine;
@@ -25,6 +32,10 @@ export class Overlay implements Backend {
   #isSubmitted = false;
   readonly #postponing: PostponingOptions | undefined;
   #postponed: PostponedIndex;
+  /** It exists only while changes are postponed, so a member that is not being loaded has no memory in it. */
+  #indexFilter: IndexFilter | undefined;
+  /** The keys of the index that the engine was asked for since the last flush, and did not have. */
+  #indexMisses = 0;
   /** For each frozen reader, the former values of the records that have changed since. */
   readonly #former = new Set<Layer>();
 
@@ -64,6 +75,7 @@ export class Overlay implements Backend {
   }
 
   get(bucket: Bucket, key: Uint8Array): Uint8Array | undefined {
+    if (bucket === "index" && this.#indexFilter?.lacks(key) === true) return undefined;
     const active = this.#active.changes(bucket);
     let position = active.isEmpty ? -1 : active.find(key);
     if (position >= 0) return active.arena.isDelete(position) ? undefined : active.arena.valueAt(position);
@@ -74,11 +86,7 @@ export class Overlay implements Backend {
         return flushing.arena.isDelete(position) ? undefined : flushing.arena.valueAt(position);
       }
     }
-    if (bucket === "index" && !this.#postponed.isEmpty) {
-      const value = this.#postponed.get(key);
-      if (value !== undefined) return value ?? undefined;
-    }
-    return this.#engine.get(bucket, key);
+    return bucket === "index" ? this.#getFlushedIndex(key) : this.#engine.get(bucket, key);
   }
 
   cursor(bucket: Bucket, range: KeyRange): Cursor {
@@ -91,11 +99,13 @@ export class Overlay implements Backend {
 
   put(bucket: Bucket, key: Uint8Array, value: Uint8Array): void {
     if (this.#former.size > 0) this.#keep(bucket, key);
+    if (bucket === "index") this.#indexFilter?.add(key);
     this.#active.put(bucket, key, value);
   }
 
   reserve(bucket: Bucket, key: Uint8Array, valueBytes: number): Uint8Array {
     if (this.#former.size > 0) this.#keep(bucket, key);
+    if (bucket === "index") this.#indexFilter?.add(key);
     return this.#active.reserve(bucket, key, valueBytes);
   }
 
@@ -117,6 +127,7 @@ export class Overlay implements Backend {
   reset(): void {
     assert(this.#flushing === undefined, "the overlay was reset during a flush");
     this.#active = new Layer();
+    this.#indexFilter = undefined;
     this.#postponed = new PostponedIndex(this.#engine, this.#postponing);
   }
 
@@ -141,6 +152,7 @@ export class Overlay implements Backend {
     this.#isSubmitted = true;
     this.#postponed.exchange(layer, (one, other) => this.#engine.sharePage("index", one, other));
     layer.hasPostponed = this.hasPostponed;
+    this.#advanceIndexFilter();
     this.#engine.flush(layer, () => {
       assert(this.#flushing === layer, "a flush ended that was not running");
       // The engine's reads include the flush since just before this call, so every read sees the changes in one of the
@@ -149,6 +161,26 @@ export class Overlay implements Backend {
       this.#isSubmitted = false;
       done();
     });
+  }
+
+  #getFlushedIndex(key: Uint8Array): Uint8Array | undefined {
+    const postponed = this.#postponed.get(key);
+    if (postponed !== undefined) return postponed ?? undefined;
+    const stored = this.#engine.get("index", key);
+    if (stored === undefined) this.#indexMisses++;
+    return stored;
+  }
+
+  #advanceIndexFilter(): void {
+    const misses = this.#indexMisses;
+    this.#indexMisses = 0;
+    if (this.#postponing === undefined || !this.hasPostponed) {
+      this.#indexFilter = undefined;
+      return;
+    }
+    const { changesMin, roundBytes } = this.#postponing;
+    if (misses >= changesMin) this.#indexFilter ??= new IndexFilter(roundBytes);
+    this.#indexFilter?.walk(this, Math.min(walkedMax, misses * walkedPerMiss));
   }
 
   /** Keeps a record as it is before a write, for the frozen readers that have not kept it yet. */
@@ -181,7 +213,7 @@ function merged(upper: UpperCursor, range: KeyRange, lower: Cursor): Cursor {
   return upper.next() ? new LayeredCursor(upper, lower, range.reverse ?? false) : lower;
 }
 
-type UpperCursor = ChangesCursor | PostponedCursor;
+type UpperCursor = ChangesCursor | PackedCursor;
 
 /** Merges two cursors of one range and direction. For equal keys the upper one counts, and its null hides the key. */
 class LayeredCursor implements Cursor {

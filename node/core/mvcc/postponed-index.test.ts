@@ -173,3 +173,32 @@ test("the batches of postponed changes are bounded in every order of keys, also 
     }
   }
 });
+
+test("while new keys are loaded in no order, few of them are looked up, and every stored one is found", () => {
+  let lookups = 0;
+  class CountingEngine extends MemoryEngine {
+    override get(...args: Parameters<MemoryEngine["get"]>): Uint8Array | undefined {
+      if (args[0] === "index") lookups++;
+      return super.get(...args);
+    }
+  }
+  const engine = new CountingEngine();
+  const keyOf = (i: number) => utf8(`k${(i * 7_919) % 20_011}`);
+  let count = 0;
+  const load = (overlay: Overlay, flushes: number): void => {
+    for (const end = count + 100 * flushes; count < end; count++) {
+      assert.equal(overlay.get("index", keyOf(count)), undefined);
+      overlay.put("index", keyOf(count), utf8("version"));
+      if (count % 100 === 99) overlay.flush(() => {});
+    }
+  };
+  load(new Overlay(engine), 50);
+  const overlay = new Overlay(engine, postponing);
+  for (let flush = 0; flush < 10; flush++) {
+    load(overlay, 1);
+    for (let i = 0; i < count; i++) assert.notEqual(overlay.get("index", keyOf(i)), undefined, `key ${i}`);
+  }
+  lookups = 0;
+  load(overlay, 50);
+  assert.ok(lookups < 250, `${lookups} lookups for 5,000 new keys`);
+});

@@ -24,15 +24,8 @@
 import { ArenaReader } from "../../lib/arena.ts";
 import { must } from "../../lib/assert.ts";
 import type { BackendReader, KeyRange } from "../../lib/backend.ts";
-import { Scratch } from "../../lib/slab.ts";
-import {
-  bytesOfSortKey,
-  copySortKey,
-  type SortedCursor,
-  SortedMap,
-  type SortKey,
-  sortKeyOf,
-} from "../../lib/sorted-map.ts";
+import { compareBytes, emptyBytes } from "../../lib/bytes.ts";
+import { type PackedCursor, PackedMap } from "../../lib/packed-map.ts";
 import { KeyFilter } from "./key-filter.ts";
 import { Changes, type Layer } from "./layer.ts";
 import { writeUint64 } from "./revision.ts";
@@ -53,7 +46,7 @@ type SharePage = (one: Uint8Array, other: Uint8Array) => boolean;
 const changesPerPage = 4;
 /** So many pairs of neighbours among the changes are looked at for that. */
 const pairsTried = 32;
-/** The memory that a change takes besides its bytes, roughly: two strings and their places in arrays. */
+/** A change counts as so much more than its bytes, which covers its header and the free room of its page. */
 const changeOverheadBytes = 64;
 /** While little is written, the changes of a round are moved with about so many flushes. */
 const quietFlushes = 256;
@@ -61,7 +54,7 @@ const quietFlushes = 256;
 const extraChangesMax = 8192;
 /** While the batches are too large, a flush deletes so many bytes of them more than it writes. */
 const surplusBytes = 1024 * 1024;
-/** Fewer changes are not moved, because they are taken out in groups of up to this size. */
+/** Fewer changes wait for others, with which they share pages. */
 const takenMin = 64;
 /** A batch fills four pages, with room for the headers. */
 const batchBytesMax = 32_000;
@@ -76,7 +69,7 @@ interface Batch {
   readonly bytes: number;
   /** The state of the round through the keys when the batch was written. */
   readonly round: number;
-  readonly position: SortKey;
+  readonly position: Uint8Array;
 }
 
 /** The size of some changes. */
@@ -88,8 +81,8 @@ interface Amount {
 export class PostponedIndex {
   readonly #store: BackendReader;
   readonly #options: PostponingOptions | undefined;
-  /** The newest value of each key as a string of its bytes; null for a deleted key. */
-  readonly #changes = new SortedMap<SortKey | null>();
+  /** The newest value of each key; null for a deleted key. */
+  readonly #changes = new PackedMap();
   /** Most keys that are written have no postponed change. Undefined while there are none at all. */
   #filter: KeyFilter | undefined;
   /** The number of batches that were there when the filter's round began. */
@@ -101,7 +94,7 @@ export class PostponedIndex {
   #nextBatch = 0;
   #round = 0;
   /** All keys before this one were visited in this round. */
-  #position: SortKey = "";
+  #position = emptyBytes;
   /** The number of changes that should have been moved since the last ones were. */
   #due = 0;
   #isEnding: boolean;
@@ -132,14 +125,12 @@ export class PostponedIndex {
 
   /** Returns the bytes of a key's value, null for a deleted key, and undefined for a key without a postponed change. */
   get(key: Uint8Array): Uint8Array | null | undefined {
-    if (this.#filter?.mayHave(key) !== true) return undefined;
-    const value = this.#changes.get(sortKeyOf(key));
-    return typeof value === "string" ? bytesOfSortKey(value) : value;
+    return this.#filter?.mayHave(key) === true ? this.#changes.get(key) : undefined;
   }
 
-  cursor({ start, end, reverse = false }: KeyRange): PostponedCursor {
-    const range = { start: sortKeyOf(start), end: end === undefined ? undefined : sortKeyOf(end), reverse };
-    return new PostponedCursor(this.#changes.cursor(range));
+  /** Visits the postponed changes of a range. The cursor must not be used after the next flush has begun. */
+  cursor(range: KeyRange): PackedCursor {
+    return this.#changes.cursor(range);
   }
 
   /**
@@ -208,7 +199,7 @@ export class PostponedIndex {
         bytes = 0;
       }
       storedBytes += size;
-      const value = arena.isDelete(position) ? null : sortKeyOf(arena.valueAt(position));
+      const value = arena.isDelete(position) ? null : arena.valueAt(position);
       bytes += this.#set(arena.keyAt(position), value);
     }
     if (storedBytes > 0) {
@@ -237,8 +228,8 @@ export class PostponedIndex {
     const reader = new ArenaReader(value);
     let bytes = 0;
     while (reader.next()) {
-      const text = reader.isDelete ? null : sortKeyOf(value.subarray(reader.keyEnd, reader.valueEnd));
-      bytes += this.#set(value.subarray(reader.keyStart, reader.keyEnd), text);
+      const stored = reader.isDelete ? null : value.subarray(reader.keyEnd, reader.valueEnd);
+      bytes += this.#set(value.subarray(reader.keyStart, reader.keyEnd), stored);
     }
     this.#noteBatch(key.slice(), bytes);
     this.#nextBatch = new DataView(key.buffer, key.byteOffset).getUint32(key.length - 4) + 1;
@@ -250,26 +241,22 @@ export class PostponedIndex {
   }
 
   /** Returns the size of the change. */
-  #set(key: Uint8Array, value: SortKey | null): number {
+  #set(key: Uint8Array, value: Uint8Array | null): number {
     this.#filter ??= new KeyFilter(filterBitsPower(this.#options));
     this.#filter.add(key);
-    const sortKey = sortKeyOf(key);
-    this.#changes.set(sortKey, value);
-    return bytesOf(sortKey, value);
+    this.#changes.set(key, value);
+    return bytesOf(key, value);
   }
 
   /** Moves the changes that are due, from the position of the round on. Behind the last key the next round begins. */
   #moveDue(moved: Changes): void {
     if (this.#due < Math.min(this.#changes.size, takenMin)) return;
     while (this.#due > 0 && !this.isEmpty) {
-      const { runs, next } = this.#changes.takeRuns(this.#position, this.#due);
-      for (const { sortKeys, values } of runs) {
-        this.#due -= sortKeys.length;
-        for (let i = 0; i < sortKeys.length; i++) {
-          noteMoved(moved, sortKeys[i] as SortKey, values[i] as SortKey | null);
-        }
-      }
-      this.#position = next ?? "";
+      const next = this.#changes.take(this.#position, Math.ceil(this.#due), (key, value) => {
+        this.#due--;
+        noteMoved(moved, key, value);
+      });
+      this.#position = next?.slice() ?? emptyBytes;
       if (next === undefined) this.#round++;
     }
     this.#due = 0;
@@ -304,7 +291,8 @@ export class PostponedIndex {
   }
 
   #isPassed({ round, position }: Batch): boolean {
-    return this.#round > round + 1 || (this.#round === round + 1 && this.#position >= position);
+    if (this.#round !== round + 1) return this.#round > round;
+    return compareBytes(this.#position, position) >= 0;
   }
 
   /** Moves the newest changes of all keys of a batch, wherever the round is. */
@@ -315,50 +303,16 @@ export class PostponedIndex {
     );
     const reader = new ArenaReader(value);
     while (reader.next()) {
-      const sortKey = sortKeyOf(value.subarray(reader.keyStart, reader.keyEnd));
-      const newest = this.#changes.delete(sortKey);
-      if (newest !== undefined) noteMoved(moved, sortKey, newest);
+      const changed = value.subarray(reader.keyStart, reader.keyEnd);
+      const newest = this.#changes.delete(changed);
+      if (newest !== undefined) noteMoved(moved, changed, newest);
     }
   }
 }
 
-const movedKeys = new Scratch();
-const movedValues = new Scratch();
-
 /** Makes a change part of those that a flush writes to their places. */
-function noteMoved(moved: Changes, sortKey: SortKey, value: SortKey | null): void {
-  const key = copySortKey(sortKey, movedKeys.take(sortKey.length));
-  const { arena } = moved;
-  moved.note(
-    key,
-    value === null ? arena.delete(key) : arena.put(key, copySortKey(value, movedValues.take(value.length))),
-  );
-}
-
-/** Visits the postponed changes of a range. It must not be used after the next flush has begun. */
-export class PostponedCursor {
-  readonly #cursor: SortedCursor<SortKey | null>;
-  #key: Uint8Array | undefined;
-
-  constructor(cursor: SortedCursor<SortKey | null>) {
-    this.#cursor = cursor;
-  }
-
-  next(): boolean {
-    this.#key = undefined;
-    return this.#cursor.next();
-  }
-
-  get key(): Uint8Array {
-    this.#key ??= bytesOfSortKey(this.#cursor.sortKey);
-    return this.#key;
-  }
-
-  /** Null for a deleted key. */
-  get value(): Uint8Array | null {
-    const { value } = this.#cursor;
-    return value === null ? null : bytesOfSortKey(value);
-  }
+function noteMoved(moved: Changes, key: Uint8Array, value: Uint8Array | null): void {
+  moved.note(key, value === null ? moved.arena.delete(key) : moved.arena.put(key, value));
 }
 
 /** Returns the size of a filter with a bit for every eight bytes of a round, which is about twelve bits a key. */
@@ -368,6 +322,6 @@ function filterBitsPower(options: PostponingOptions | undefined): number {
     : Math.min(28, Math.max(5, Math.round(Math.log2(options.roundBytes / 8))));
 }
 
-function bytesOf(key: SortKey, value: SortKey | null): number {
+function bytesOf(key: Uint8Array, value: Uint8Array | null): number {
   return key.length + (value?.length ?? 0) + changeOverheadBytes;
 }
