@@ -17,8 +17,11 @@ import { YoungCollector } from "./young-collector.ts";
 
 /** With less memory than this, V8's own collections may come too late. */
 const shortMemoryBytes = 1024 * mebibyte;
+/** From this limit on, some tens of megabytes of dead objects are worth the collections that they save. */
+const spacedMemoryBytes = 512 * mebibyte;
 /** A busy member drops a few megabytes of buffers in this time. */
 const garbageCheckMs = 10;
+const spacingCheckMs = 1_000;
 const pagesCheckMs = 1_000;
 /** The C library would keep what the compiler and the busiest moment have left, which is tens of megabytes. */
 const returnFreedMs = 3_000;
@@ -32,7 +35,7 @@ export function keepMemoryLow(storePath: () => string): () => void {
     new HeapShrinker(realClock),
     unlessBusy(pagesCheckMs, () => pages.step(storePath())),
     unlessBusy(returnFreedMs, returnFreedMemory),
-    memoryLimitBytes() < shortMemoryBytes ? limitGarbage() : collectEarly(),
+    ...(memoryLimitBytes() < shortMemoryBytes ? limitGarbage() : [collectEarly()]),
   ];
   return () => {
     for (const part of parts) part.stop();
@@ -43,12 +46,14 @@ interface Stoppable {
   stop(): void;
 }
 
-function limitGarbage(): Stoppable {
+function limitGarbage(): readonly Stoppable[] {
   returnLargeBuffersAtOnce();
   const limit = new GarbageLimit();
-  return every(garbageCheckMs, () => {
+  const limiting = every(garbageCheckMs, () => {
     if (limit.check()) returnFreedMemory();
   });
+  if (memoryLimitBytes() < spacedMemoryBytes) return [limiting];
+  return [limiting, every(spacingCheckMs, () => spaceFullCollections(false))];
 }
 
 function collectEarly(): Stoppable {
