@@ -29,13 +29,14 @@ const testsModule = "go.etcd.io/etcd/tests/v3";
 const rootModule = "go.etcd.io/etcd/v3@v3.6.8";
 const sampleFile = "etcd.conf.yml.sample";
 
-/**
- * The suite's proxy between members reports what goes wrong to nobody: after 16 refused connections it waits for ever and
- * carries nothing more, which a member that starts slowly gets it to. So somebody has to listen.
- */
-const proxyFile = "framework/e2e/etcd_process.go";
-const proxyCreation = "ep.proxy = proxy.NewServer(*ep.cfg.Proxy)\n";
-const proxyListening = `go func(p proxy.Server) {
+/** Changes of the suites' sources: `added` goes behind the line `after`. */
+const additions = [
+  // The suite's proxy between members reports what goes wrong to nobody: after 16 refused connections it waits for ever and
+  // carries nothing more, which a member that starts slowly gets it to. So somebody has to listen.
+  {
+    file: "framework/e2e/etcd_process.go",
+    after: "ep.proxy = proxy.NewServer(*ep.cfg.Proxy)\n",
+    added: `go func(p proxy.Server) {
   for {
     select {
     case <-p.Error():
@@ -44,7 +45,19 @@ const proxyListening = `go func(p proxy.Server) {
     }
   }
 }(ep.proxy)
-`;
+`,
+  },
+  // The test needs a paused member that has fallen behind. Ours still reads the entries that have waited in its sockets, so
+  // more are written once those connections are gone.
+  {
+    file: "e2e/reproduce_20271_test.go",
+    after: "require.NoError(t, proc.Restart(ctx))\n\t}\n",
+    added: `for i := 0; i < snapCount*4; i++ {
+  require.NoError(t, epc.Procs[0].Etcdctl().Put(ctx, "later", "x", config.PutOptions{}))
+}
+`,
+  },
+] as const;
 
 /**
  * A setting for tests that lose a member's answers until the member has fallen behind. etcd waits for ever on a connection
@@ -70,7 +83,10 @@ const limitsMin = 80;
 /** Returns the program of a suite. It finds certificates and the like from its working directory, which is its folder. */
 export async function buildEtcdSuite(suite: EtcdSuite): Promise<string> {
   const files = globSync("**/*.*", { cwd: source }).sort();
-  const hash = createHash("sha256").update(proxyListening).update(rootModule).update(`${patience}${limits}`);
+  const hash = createHash("sha256")
+    .update(JSON.stringify(additions))
+    .update(rootModule)
+    .update(`${patience}${limits}`);
   for (const file of files) hash.update(file).update(readFileSync(join(source, file)));
   const tree = join(toolCache, `etcd-tests-${hash.digest("hex").slice(0, 16)}`);
   const program = join(tree, "tests", suite, `${suite}.test`);
@@ -103,12 +119,11 @@ function layOut(folder: string): void {
   for (const part of ["failpoint", "scenarios"]) {
     cpSync(join(source, part), join(tests, "robustness", part), { recursive: true });
   }
-  const framework = readFileSync(join(tests, proxyFile), "utf8");
-  assert(framework.includes(proxyCreation), "the suite creates its proxy as it did", { proxyFile });
-  writeFileSync(
-    join(tests, proxyFile),
-    framework.replace(proxyCreation, `${proxyCreation}${proxyListening}`),
-  );
+  for (const { file, after, added } of additions) {
+    const text = readFileSync(join(tests, file), "utf8");
+    assert(text.includes(after), "a file of the suites lacks the line that is added to", { file });
+    writeFileSync(join(tests, file), text.replace(after, `${after}${added}`));
+  }
   extendLimits(tests);
 }
 
