@@ -41,8 +41,8 @@ export function replicaSizes(): Pick<
     pinnedBytesMax: fitToMemory(512 * mebibyte),
     // To hand over twice as much would keep the main thread for a fifth of a second.
     flushBytesMax: fitToMemory(16 * mebibyte),
-    // Of a round of 16 MiB, some 90,000 changes of short keys wait at a time. With a million keys in the store, 16 of them
-    // share a page, and two with ten million. A longer round would save more, but a member that stops has to write what
+    // Of a round of 16 MiB, some 200,000 changes of short keys wait at a time. With a million keys in the store, dozens
+    // share a page, and several with ten million. A longer round would save more, but a member that stops has to write what
     // waits before its supervisor kills it: 80 MB of pages with a million keys, 400 MB with ten million.
     postponing: { changesMin: 1000, roundBytes: fitToMemory(16 * mebibyte) },
   };

@@ -202,3 +202,20 @@ test("while new keys are loaded in no order, few of them are looked up, and ever
   load(overlay, 50);
   assert.ok(lookups < 250, `${lookups} lookups for 5,000 new keys`);
 });
+
+test("one flush that is much larger than the others moves little more than they do", () => {
+  const engine = new MemoryEngine();
+  const overlay = new Overlay(engine, { ...postponing, roundBytes: 200_000 });
+  let count = 0;
+  const movedBy = (changes: number): number => {
+    const before = indexOf(engine).length;
+    for (const end = count + changes; count < end; count++) {
+      overlay.put("index", utf8(`k${(count * 7_919) % 100_003}`), utf8("version"));
+    }
+    overlay.flush(() => {});
+    return indexOf(engine).length - before;
+  };
+  for (let flush = 0; flush < 60; flush++) movedBy(200);
+  const moved = movedBy(1_200);
+  assert.ok(moved >= 200 && moved <= 350, `${moved} changes`);
+});

@@ -46,12 +46,19 @@ type SharePage = (one: Uint8Array, other: Uint8Array) => boolean;
 const changesPerPage = 4;
 /** So many pairs of neighbours among the changes are looked at for that. */
 const pairsTried = 32;
-/** A change counts as so much more than its bytes, which covers its header and the free room of its page. */
-const changeOverheadBytes = 64;
+/** The memory that a change takes besides its bytes, roughly: its header and the free room of its page. */
+const changeOverheadBytes = 20;
 /** While little is written, the changes of a round are moved with about so many flushes. */
-const quietFlushes = 256;
+const quietFlushes = 512;
 /** The round moves at most so many changes more than a flush has itself. They touch at most 64 MiB of pages. */
 const extraChangesMax = 8192;
+/**
+ * The round moves at most this many times the changes of a usual flush. Each may cost a page of memory, which LMDB keeps, so
+ * one large flush after a slow moment of the disk leaves a part of its share to the next ones.
+ */
+const burstFactor = 1.25;
+/** The weight of the newest flush in what is usual is one of so many parts. */
+const flushesInAverage = 16;
 /** While the batches are too large, a flush deletes so many bytes of them more than it writes. */
 const surplusBytes = 1024 * 1024;
 /** Fewer changes wait for others, with which they share pages. */
@@ -97,6 +104,8 @@ export class PostponedIndex {
   #position = emptyBytes;
   /** The number of changes that should have been moved since the last ones were. */
   #due = 0;
+  /** The moving average of the changes in a flush whose changes are scattered. */
+  #usualCount: number | undefined;
   #isEnding: boolean;
 
   /** Reads the batches that a store has, now and later. Without options, no further changes are postponed. */
@@ -177,8 +186,13 @@ export class PostponedIndex {
     const countMax = written.count + extraChangesMax;
     if (this.#options === undefined || this.#isEnding) return countMax;
     const { roundBytes } = this.#options;
-    if (isScattered) return Math.min(countMax, (this.#changes.size * 2 * written.bytes) / roundBytes);
-    return Math.min(countMax, written.count + Math.ceil(roundBytes / changeOverheadBytes / quietFlushes));
+    if (!isScattered) {
+      return Math.min(countMax, written.count + Math.ceil(roundBytes / changeOverheadBytes / quietFlushes));
+    }
+    const usual = this.#usualCount ?? written.count;
+    this.#usualCount = usual + (written.count - usual) / flushesInAverage;
+    const share = (this.#changes.size * 2 * written.bytes) / roundBytes;
+    return Math.min(countMax, share, burstFactor * this.#usualCount);
   }
 
   /** Adds the changes to those that are held, and to the layer as batches. Returns how much they are. */
@@ -315,11 +329,11 @@ function noteMoved(moved: Changes, key: Uint8Array, value: Uint8Array | null): v
   moved.note(key, value === null ? moved.arena.delete(key) : moved.arena.put(key, value));
 }
 
-/** Returns the size of a filter with a bit for every eight bytes of a round, which is about twelve bits a key. */
+/** Returns the size of a filter with a bit for every four bytes of a round, which is about ten bits a key. */
 function filterBitsPower(options: PostponingOptions | undefined): number {
   return options === undefined
     ? 23
-    : Math.min(28, Math.max(5, Math.round(Math.log2(options.roundBytes / 8))));
+    : Math.min(28, Math.max(5, Math.round(Math.log2(options.roundBytes / 4))));
 }
 
 function bytesOf(key: Uint8Array, value: Uint8Array | null): number {
