@@ -75,13 +75,16 @@ export class GarbageLimit {
 }
 
 /**
- * Lets a small old generation grow to twice its size until the next full collection, and to three times while buffers are
- * dropped fast. A large one is left to V8, which allows a small one 8 MiB and counts new buffers against them, also young
- * ones. So a thousand writes of 3 kB a second would be enough for a full collection every second.
+ * By how many percent a small old generation may grow until the next full collection; 0 leaves that to V8. Under a light load V8
+ * allows it 8 MiB and counts new buffers against them, also young ones, so a thousand writes of 3 kB a second would be enough for a
+ * full collection every second. It is worse where buffers are dropped faster than objects. Under full load V8 allows enough.
  */
-export function spaceFullCollections(dropsBuffersFast: boolean): void {
+const growingPercents = { light: 100, buffers: 200, full: 0 } as const;
+
+/** Lets a small old generation grow as suits the load. A large one is left to V8. */
+export function spaceFullCollections(load: keyof typeof growingPercents): void {
   const isSmall = getHeapStatistics().used_heap_size - youngGeneration().usedBytes < smallHeapBytes;
-  const percent = isSmall ? (dropsBuffersFast ? 200 : 100) : 0;
+  const percent = isSmall ? growingPercents[load] : 0;
   if (percent !== growingPercent) setFlagsFromString(`--heap-growing-percent=${percent}`);
   growingPercent = percent;
 }

@@ -21,7 +21,7 @@ const shortMemoryBytes = 1024 * mebibyte;
 const spacedMemoryBytes = 512 * mebibyte;
 /** A busy member drops a few megabytes of buffers in this time. */
 const garbageCheckMs = 10;
-const spacingCheckMs = 1_000;
+const spacingCheckMs = 500;
 const pagesCheckMs = 1_000;
 /** The C library would keep what the compiler and the busiest moment have left, which is tens of megabytes. */
 const returnFreedMs = 3_000;
@@ -35,7 +35,7 @@ export function keepMemoryLow(storePath: () => string): () => void {
     new HeapShrinker(realClock),
     unlessBusy(pagesCheckMs, () => pages.step(storePath())),
     unlessBusy(returnFreedMs, returnFreedMemory),
-    ...(memoryLimitBytes() < shortMemoryBytes ? limitGarbage() : [collectEarly()]),
+    ...(memoryLimitBytes() < shortMemoryBytes ? limitGarbage() : collectEarly()),
   ];
   return () => {
     for (const part of parts) part.stop();
@@ -53,20 +53,27 @@ function limitGarbage(): readonly Stoppable[] {
     if (limit.check()) returnFreedMemory();
   });
   if (memoryLimitBytes() < spacedMemoryBytes) return [limiting];
-  return [limiting, every(spacingCheckMs, () => spaceFullCollections(false))];
+  return [limiting, every(spacingCheckMs, () => spaceFullCollections("light"))];
 }
 
-function collectEarly(): Stoppable {
-  const youngBytes = () => youngGeneration().usedBytes;
-  return new YoungCollector(realClock, {
+function collectEarly(): readonly Stoppable[] {
+  const isBusy = busyMeter();
+  let dropsBuffersFast = false;
+  const collector = new YoungCollector(realClock, {
     bufferBytes,
-    youngBytes,
+    youngBytes: () => youngGeneration().usedBytes,
     isBusy: busyMeter(),
     collect(isForBuffers) {
       collectYoungGarbage();
-      spaceFullCollections(isForBuffers);
+      dropsBuffersFast ||= isForBuffers;
     },
   });
+  const spacing = every(spacingCheckMs, () => {
+    const load = isBusy() ? "full" : "light";
+    spaceFullCollections(dropsBuffersFast ? "buffers" : load);
+    dropsBuffersFast = false;
+  });
+  return [collector, spacing];
 }
 
 function unlessBusy(intervalMs: number, work: () => void): Stoppable {
