@@ -8,6 +8,7 @@ import { compareBytes, concatBytes, equalBytes } from "./bytes.ts";
 
 /** This is bbolt's longest key. A longer name ends a real etcd. */
 export const nameBytesMax = 32_768;
+/** This is part of the stored format, so it stays even if the engine should take longer keys. */
 const storedKeyBytesMax = 4_026;
 const groupMark = 0;
 

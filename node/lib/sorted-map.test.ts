@@ -65,6 +65,10 @@ test("a sorted map behaves as a plain map that is sorted on every read", () => {
       assert.equal(map.size, model.size);
       if (step % 25 === 0) {
         map.check();
+        assert.deepEqual(
+          records(map.cursor({ start: "", end: undefined, reverse: false })),
+          modelRange(model, "", undefined, false),
+        );
         const start = sortKeyOf(randomKey(random));
         const end = random.below(3) === 0 ? undefined : sortKeyOf(randomKey(random));
         for (const reverse of [false, true]) {
