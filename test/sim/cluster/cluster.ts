@@ -187,14 +187,20 @@ export class SimCluster {
     }
   }
 
-  /** What a paused member is sent waits for it, as in the buffers of its sockets. */
+  /**
+   * What a paused member is sent waits for it, as in the buffers of its sockets. It reads one message after the other
+   * and acts between them, so it can act on old answers before it hears of a new term.
+   */
   #deliver(message: Message, store: MemoryImage | undefined): void {
     const member = this.members.get(message.to);
     if (member === undefined) return;
     const waitUs = member.pausedUntilUs - this.scheduler.nowUs;
-    const lateMs = waitUs / 1000 + member.peersReadLateMs;
-    if (waitUs > 0) this.after(lateMs, "deliver late", () => this.#deliver(message, store));
-    else member.receive(message, store);
+    if (waitUs <= 0) {
+      member.receive(message, store);
+      return;
+    }
+    const lateMs = waitUs / 1000 + ++member.backlogCount * member.backlogReadMs;
+    this.after(lateMs, "deliver late", () => this.#deliver(message, store));
   }
 
   #send(message: Message, store: MemoryImage | undefined): void {

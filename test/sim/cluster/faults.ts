@@ -10,8 +10,8 @@ import { MemberChanges } from "./member-changes.ts";
 import type { SimMember } from "./sim-member.ts";
 
 const pauseMsMax = 4_000;
-/** A process that goes on reads what clients sent before what members sent, or the other way round. */
-const peersReadLateMsMax = 3;
+/** A process that goes on reads what members sent meanwhile all at once, or takes up to so long for each message. */
+const backlogReadMsMax = 3;
 const stallMsMax = 6_000;
 const restartMsMax = 3_000;
 /** So soon comes back who died right after a vote: the election is not over. */
@@ -169,7 +169,8 @@ export class Faults {
 
   #pause(member: SimMember): void {
     this.#cluster.note("pauses");
-    member.peersReadLateMs = this.#random.below(1 + peersReadLateMsMax);
+    member.backlogCount = 0;
+    member.backlogReadMs = this.#random.below(1 + backlogReadMsMax);
     member.pausedUntilUs = this.#cluster.scheduler.nowUs + this.#random.below(pauseMsMax * 1000);
   }
 

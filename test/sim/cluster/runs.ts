@@ -89,11 +89,18 @@ export function runClusters(range: {
   return { kind: "seeds", counts, failures };
 }
 
-/** Tries seed after seed until one finds the defect by a rule that it breaks. */
+/**
+ * So many seeds have to find each defect. A defect that one seed in a thousand finds is found by luck, and any change
+ * to the order of events in a member can lose it.
+ */
+const killsMin = 3;
+
+/** Tries seed after seed until `killsMin` of them have found the defect by a rule that it breaks. */
 export function killClusterMutant(
   mutant: ClusterMutant,
   { seeds, events }: { readonly seeds: number; readonly events: number },
 ): Extract<Answer, { kind: "mutant" }> {
+  const killers: number[] = [];
   for (let seed = 1; seed <= seeds; seed++) {
     const undo = mutant.install?.();
     try {
@@ -101,14 +108,19 @@ export function killClusterMutant(
     } catch (error) {
       if (!(error instanceof Error)) throw error;
       const rule = error instanceof RuleBroken ? error.rule : "invariant";
-      const isKilled = mutant.breaks.includes(rule);
-      const text = `${rule}: ${error.message.slice(0, 120)}`;
-      return { kind: "mutant", isKilled, line: `killed by seed ${seed}: ${mutant.name} (${text})` };
+      const what = `${mutant.name} (${rule}: ${error.message.slice(0, 120)})`;
+      if (!mutant.breaks.includes(rule)) {
+        return { kind: "mutant", isKilled: false, line: `FAIL seed ${seed} broke another rule: ${what}` };
+      }
+      if (killers.push(seed) === killsMin) {
+        return { kind: "mutant", isKilled: true, line: `killed by seeds ${killers.join(", ")}: ${what}` };
+      }
     } finally {
       undo?.();
     }
   }
-  return { kind: "mutant", isKilled: false, line: `survived ${seeds} seeds: ${mutant.name}` };
+  const line = `FAIL ${killers.length} of ${seeds} seeds found it, expected ${killsMin}: ${mutant.name}`;
+  return { kind: "mutant", isKilled: false, line };
 }
 
 /** What a range of seeds has never done though it should have. */
