@@ -9,7 +9,7 @@ import type { LogConfig } from "./config/log-config.ts";
 import type { MemberConfig } from "./config/member-config.ts";
 import type { Environment, Notice } from "./config/sources.ts";
 import { endProcess } from "./lib/end-process.ts";
-import { collectWithoutHelpers } from "./lib/garbage.ts";
+import { configureCollector } from "./lib/garbage.ts";
 import type { Logger } from "./lib/log.ts";
 import { systemWords } from "./lib/system-words.ts";
 import { openFailpoints } from "./member/failpoints/open-failpoints.ts";
@@ -33,7 +33,7 @@ const backupWords: readonly string[] = ["upload", "verify", "fetch", "bootstrap"
 
 /** `argv` is without the program's own name. A word that is no flag's value names a command on files. */
 export async function main(argv: readonly string[], environment: Environment): Promise<void> {
-  collectWithoutHelpers();
+  configureCollector();
   const [word, ...rest] = wordsFirst(argv);
   const command = await offlineCommand(environment, word, rest[0]);
   if (command === undefined) await runMember(argv, environment);

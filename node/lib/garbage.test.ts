@@ -1,7 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { getHeapSpaceStatistics } from "node:v8";
-import { collectAllGarbage, collectWithoutHelpers, collectYoungGarbage, GarbageLimit } from "./garbage.ts";
+import {
+  boundYoungGeneration,
+  collectAllGarbage,
+  collectYoungGarbage,
+  configureCollector,
+  GarbageLimit,
+  youngGeneration,
+} from "./garbage.ts";
 
 const bufferBytes = 1024 * 1024;
 
@@ -27,7 +34,7 @@ test("the young generation is small after everything is collected", () => {
 });
 
 test("buffers that live long enough to get old do not pile up beyond the limit", () => {
-  collectWithoutHelpers();
+  configureCollector();
   collectAllGarbage();
   const before = process.memoryUsage().arrayBuffers;
   const limit = new GarbageLimit(8 * bufferBytes);
@@ -40,6 +47,19 @@ test("buffers that live long enough to get old do not pile up beyond the limit",
   }
   assert.ok(most < 24 * bufferBytes, `${most} bytes`);
   assert.ok(fullCount <= 200 / 8, `${fullCount} full collections`);
+});
+
+test("the young generation stops growing at its bound, also after it has shrunk", () => {
+  for (let round = 0; round < 2; round++) {
+    collectAllGarbage();
+    const alive: unknown[] = [];
+    for (let i = 0; i < 6_000_000; i++) {
+      alive[i % 100_000] = { i, text: `${i}` };
+      if (i % 10_000 === 0) boundYoungGeneration();
+    }
+    const mebibytes = youngGeneration().residentBytes / bufferBytes;
+    assert.ok(mebibytes > 16 && mebibytes <= 33, `${mebibytes} MiB in round ${round}`);
+  }
 });
 
 let kept: unknown;

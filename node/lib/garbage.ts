@@ -1,7 +1,7 @@
 // Collects the garbage of this thread on request. V8 collects it when its own heap needs it. It hardly considers the
 // buffers that belong to objects there, and it keeps the young generation as large as the busiest moment needed it.
 
-import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from "node:v8";
+import { getHeapSpaceStatistics, getHeapStatistics, type HeapSpaceInfo, setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { fitToMemory, mebibyte } from "./memory-limit.ts";
 
@@ -25,6 +25,7 @@ const smallHeapBytes = 64 * mebibyte;
 const exposeAttempts = 8;
 
 let growingPercent = 0;
+let isYoungBounded = false;
 let collector: ((options: Collection) => void) | undefined;
 
 /**
@@ -89,9 +90,30 @@ export function spaceFullCollections(load: keyof typeof growingPercents): void {
   growingPercent = percent;
 }
 
+/**
+ * V8 doubles the young generation up to 64 MiB for objects, and as much again to copy them to. It begins a full collection when
+ * the old generation could not take them all, so beside a small old generation it then collects everything five times a second.
+ * Beyond this size no load was faster.
+ */
+const youngCapacityBytesMax = 16 * mebibyte;
+
+/** Keeps the young generation from growing beyond a size, and lets it grow again after it has shrunk. Call it often. */
+export function boundYoungGeneration(): void {
+  const space = youngSpace();
+  const capacityBytes = (space?.space_used_size ?? 0) + (space?.space_available_size ?? 0);
+  // The heads of its pages do not count as capacity.
+  const isLargest = capacityBytes > youngCapacityBytesMax / 2;
+  if (isLargest !== isYoungBounded) setFlagsFromString(`--semi-space-growth-factor=${isLargest ? 1 : 2}`);
+  isYoungBounded = isLargest;
+}
+
+function youngSpace(): HeapSpaceInfo | undefined {
+  return getHeapSpaceStatistics().find(({ space_name }) => space_name === "new_space");
+}
+
 /** Returns the memory of the young generation, and how much of it holds objects, alive or not. */
 export function youngGeneration(): { readonly residentBytes: number; readonly usedBytes: number } {
-  const space = getHeapSpaceStatistics().find(({ space_name }) => space_name === "new_space");
+  const space = youngSpace();
   return { residentBytes: space?.physical_space_size ?? 0, usedBytes: space?.space_used_size ?? 0 };
 }
 
@@ -100,13 +122,14 @@ export function bufferBytes(): number {
   return getHeapStatistics().external_memory;
 }
 
-/**
- * Lets every thread collect its young generation and free its buffers by itself. Little is alive there, so waking V8's
- * helper threads costs more than their share of the work. Call it before other threads are started.
- */
-export function collectWithoutHelpers(): void {
+/** Sets how every thread collects garbage. Call it before other threads are started. */
+export function configureCollector(): void {
+  // Little is alive in the young generation, so waking V8's helper threads costs more than their share of the work.
   setFlagsFromString("--no-parallel-scavenge");
   setFlagsFromString("--no-concurrent-array-buffer-sweeping");
+  // After one moment in which many requests waited, V8 would make all later ones in the old generation, where they keep their
+  // buffers until a full collection. That cost a fifth of the processor time of transactions.
+  setFlagsFromString("--no-allocation-site-pretenuring");
 }
 
 function collect(options: Collection): void {

@@ -30,7 +30,15 @@ export function returnLargeBuffersAtOnce(): void {
   libraryFunction("int mallopt(int, int)")(mapThresholdOption, mapThresholdBytes);
 }
 
-/** Drops pages of a shared mapping of a file from the process. In any other memory this would destroy the contents. */
+export interface Mapping {
+  readonly address: number;
+  readonly bytes: number;
+}
+
+/**
+ * Drops pages of a file from the process. The mapping must be shared or unchanged, since in any other memory this destroys the
+ * contents.
+ */
 export function dropPages(address: number, bytes: number): void {
   advise ??= libraryFunction("int madvise(uintptr_t, size_t, int)");
   advise(address, bytes, notNeeded);

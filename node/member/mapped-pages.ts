@@ -4,7 +4,7 @@
 
 import { readFileSync, realpathSync, statSync } from "node:fs";
 import { mebibyte } from "../lib/memory-limit.ts";
-import { dropPages } from "./allocator.ts";
+import { dropPages, type Mapping } from "./allocator.ts";
 
 /** A round through the file begins when this much more of files is resident than after the last one. */
 const newBytesMax = 16 * mebibyte;
@@ -22,7 +22,11 @@ export class MappedPages {
    * so that their addresses cannot come to mean other memory meanwhile.
    */
   step(path: string): void {
-    if (this.#offset === 0 && residentFileBytes() - this.#bytesAfterRound <= newBytesMax) return;
+    if (this.#offset === 0) {
+      const bytes = residentFileBytes();
+      this.#bytesAfterRound = Math.min(this.#bytesAfterRound, bytes);
+      if (bytes - this.#bytesAfterRound <= newBytesMax) return;
+    }
     const mappings = mappingsOf(path);
     const endMs = performance.now() + stepMs;
     while (mappings.some(({ bytes }) => bytes > this.#offset)) {
@@ -50,7 +54,7 @@ export function residentFileBytes(): number {
 }
 
 /** Returns the shared, read-only mappings of a file, each up to the file's end. None where the system does not tell. */
-function mappingsOf(path: string): readonly { readonly address: number; readonly bytes: number }[] {
+function mappingsOf(path: string): readonly Mapping[] {
   try {
     const [name, { size }] = [realpathSync(path), statSync(path)];
     const lines = readFileSync("/proc/self/maps", "utf8").matchAll(/^(\w+)-(\w+) r--s \S+ \S+ \d+ +(.*)$/gm);

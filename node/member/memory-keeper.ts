@@ -2,6 +2,7 @@
 // to be faster. That is worth it under full load, and where memory is short it gets the member killed.
 
 import {
+  boundYoungGeneration,
   bufferBytes,
   collectYoungGarbage,
   GarbageLimit,
@@ -13,6 +14,7 @@ import { realClock } from "../observe/real-clock.ts";
 import { returnFreedMemory, returnLargeBuffersAtOnce } from "./allocator.ts";
 import { busyShareMeter, HeapShrinker } from "./heap-shrinker.ts";
 import { MappedPages } from "./mapped-pages.ts";
+import { dropProgramPages } from "./program-pages.ts";
 import { YoungCollector } from "./young-collector.ts";
 
 /** With less memory than this, V8's own collections may come too late. */
@@ -25,13 +27,18 @@ const spacingCheckMs = 500;
 const pagesCheckMs = 1_000;
 /** The C library would keep what the compiler and the busiest moment have left, which is tens of megabytes. */
 const returnFreedMs = 3_000;
+/** The pages of the program that are in use come back at a cost, so this is seldom done. */
+const programPagesMs = 60_000;
 /** A main thread that is busy for more of the time has none to spare. */
 const busyShareMax = 0.75;
 
 /** `storePath` returns the file of the live store. Call the returned function before that store is closed. */
 export function keepMemoryLow(storePath: () => string): () => void {
   const pages = new MappedPages();
+  const afterStart = setTimeout(dropProgramPages, pagesCheckMs).unref();
   const parts: readonly Stoppable[] = [
+    { stop: () => clearTimeout(afterStart) },
+    unlessBusy(programPagesMs, dropProgramPages),
     new HeapShrinker(realClock),
     unlessBusy(pagesCheckMs, () => pages.step(storePath())),
     unlessBusy(returnFreedMs, returnFreedMemory),
@@ -72,6 +79,7 @@ function collectEarly(): readonly Stoppable[] {
     const load = isBusy() ? "full" : "light";
     spaceFullCollections(dropsBuffersFast ? "buffers" : load);
     dropsBuffersFast = false;
+    boundYoungGeneration();
   });
   return [collector, spacing];
 }
