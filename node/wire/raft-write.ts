@@ -53,10 +53,17 @@ export function entrySize(entry: Entry): number {
 }
 
 export function writeEntry(target: Uint8Array, offset: number, entry: Entry): number {
+  const at = writeEntryHead(target, offset, entry);
+  target.set(entry.data, at);
+  return at + entry.data.length;
+}
+
+/** Writes all of an entry but the bytes of its data, which follow at the returned offset. */
+export function writeEntryHead(target: Uint8Array, offset: number, entry: Entry): number {
   let at = writeNumberField(target, offset, 1, entryTypeNumber[entry.type]);
   at = writeNumberField(target, at, 2, entry.term);
   at = writeNumberField(target, at, 3, entry.index);
-  return writeBytesFieldUnlessEmpty(target, at, 4, entry.data);
+  return entry.data.length === 0 ? at : writeFieldStart(target, at, 4, entry.data.length);
 }
 
 export function hardStateSize(state: HardState): number {

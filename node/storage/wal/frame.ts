@@ -64,10 +64,14 @@ export function writeFrameHead(
 /** Returns the data of a sync mark at `offset` of the segment with this sequence number. */
 export function markData(sequence: number, offset: number): Uint8Array {
   const data = new Uint8Array(markDataBytes);
-  const view = new DataView(data.buffer);
-  view.setBigUint64(0, BigInt(sequence), true);
-  view.setBigUint64(8, BigInt(offset), true);
+  writeLittleEndian(data, 0, sequence);
+  writeLittleEndian(data, 8, offset);
   return data;
+}
+
+/** Every sync has a mark, and a DataView would make V8 move the small array out of its heap. */
+function writeLittleEndian(zeros: Uint8Array, offset: number, value: number): void {
+  for (let at = offset, rest = value; rest > 0; at++, rest = Math.floor(rest / 256)) zeros[at] = rest % 256;
 }
 
 /** The position of a record's data in a frame that was read. One object is used for a whole log. */

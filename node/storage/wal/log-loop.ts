@@ -7,6 +7,7 @@ import { failpoints } from "../../lib/failpoints.ts";
 import { type FatalDetails, FatalError, type FatalReason } from "../../lib/fatal.ts";
 import { raftCodecs } from "../../wire/raft-codec.ts";
 import type { Disk } from "../disk.ts";
+import { BatchFigures, type WrittenBatch } from "./batch-figures.ts";
 import { commandKinds, type QueueMemory, QueueReceiver } from "./log-queue.ts";
 import { installSnapshot, type LogOptions, saveSnapshot, walOptions } from "./open-log.ts";
 import type { SnapTimes } from "./snap-file.ts";
@@ -18,6 +19,7 @@ export interface LogWorkerData {
   readonly memory: QueueMemory;
   /** Each thread leaves the end of the log here for the other. The main thread may have written since `position`. */
   readonly endMemory: WalEndMemory;
+  readonly figuresMemory: SharedArrayBuffer;
   readonly memberDir: string;
   readonly walDir: string | undefined;
   readonly segmentBytes: number;
@@ -33,17 +35,15 @@ export interface LargeCommand {
 }
 
 export type LogAnswer =
-  | {
+  /** The `request` of a batch that is done, whose figures are in BatchFigures. */
+  | number
+  | (WrittenBatch & {
       readonly kind: "done";
       /** All requests up to this one are answered. */
       readonly request: number;
-      readonly bytes: number;
-      readonly writeSeconds: number;
-      /** Undefined when nobody had asked for a sync. */
-      readonly syncSeconds: number | undefined;
       /** Undefined when no `.snap` file was written. */
       readonly snapTimes: SnapTimes | undefined;
-    }
+    })
   | {
       readonly kind: "fatal";
       readonly reason: FatalReason;
@@ -75,6 +75,7 @@ class LogLoop {
   readonly #port: MessagePort;
   readonly #wal: Wal;
   readonly #end: WalEnd;
+  readonly #figures: BatchFigures;
   /** The newest request of the batch; 0 when there is none. */
   #request = 0;
   #snapTimes: SnapTimes | undefined;
@@ -87,6 +88,7 @@ class LogLoop {
     this.#port = port;
     this.#wal = new Wal(walOptions(this.#options), data.position);
     this.#end = new WalEnd(data.endMemory);
+    this.#figures = new BatchFigures(data.figuresMemory);
     this.#queue.begin();
     this.#wal.takeOver(this.#end);
   }
@@ -116,7 +118,9 @@ class LogLoop {
       }
       points?.reach("raftAfterSave");
       const snapTimes = this.#snapTimes;
-      post({ kind: "done", request: this.#request, bytes, writeSeconds, syncSeconds, snapTimes });
+      const batch = { bytes, writeSeconds, syncSeconds };
+      if (snapTimes === undefined && this.#figures.put(batch)) post(this.#request);
+      else post({ kind: "done", request: this.#request, bytes, writeSeconds, syncSeconds, snapTimes });
       this.#wal.prepare();
     }
     this.#wal.close();

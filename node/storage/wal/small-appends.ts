@@ -7,6 +7,7 @@ import { must } from "../../lib/assert.ts";
 import { raftCodecs } from "../../wire/raft-codec.ts";
 import { type Disk, type DiskFile, fatalOfDisk } from "../disk.ts";
 import { SlowCalls } from "../slow-calls.ts";
+import type { WrittenBatch } from "./batch-figures.ts";
 import { recordTypes } from "./frame.ts";
 import { FrameBuffer } from "./frame-buffer.ts";
 import { defaultSegmentBytes, segmentName } from "./segments.ts";
@@ -23,12 +24,6 @@ const hangMs = 20;
 const restMs = 60_000;
 /** The weight of the newest sync in the average is one of so many parts. */
 const syncsInAverage = 8;
-
-export interface WrittenAppend {
-  readonly bytes: number;
-  readonly writeSeconds: number;
-  readonly syncSeconds: number | undefined;
-}
 
 export class SmallAppends {
   readonly #disk: Disk;
@@ -90,7 +85,7 @@ export class SmallAppends {
    * Writes the append, and syncs it if `syncs` is set. The caller has the turn. Returns undefined, with nothing written,
    * where the file has no prepared room for it. Throws a FatalError when the disk fails.
    */
-  write({ entries, hardState }: LogAppend, syncs: boolean): WrittenAppend | undefined {
+  write({ entries, hardState }: LogAppend, syncs: boolean): WrittenBatch | undefined {
     const end = this.#end;
     const frames = this.#frames;
     end.load();

@@ -14,28 +14,24 @@ import { failpoints } from "../../lib/failpoints.ts";
 import { FatalError } from "../../lib/fatal.ts";
 import { smallYoungGeneration } from "../../lib/garbage.ts";
 import { siblingModule } from "../../lib/sibling-module.ts";
-import type { HardState } from "../../wire/raft.ts";
+import type { Entry, HardState } from "../../wire/raft.ts";
 import { raftCodecs, type SizedCodec } from "../../wire/raft-codec.ts";
+import { writeEntryHead } from "../../wire/raft-write.ts";
 import { type Disk, nodeDisk, withoutSyncs } from "../disk.ts";
 import { SlowCalls } from "../slow-calls.ts";
+import { BatchFigures, type WrittenBatch } from "./batch-figures.ts";
 import type { LargeCommand, LogAnswer, LogWorkerData } from "./log-loop.ts";
 import { commandKinds, createQueueMemory, QueueSender } from "./log-queue.ts";
 import { walDirectory } from "./open-log.ts";
 import { defaultSegmentBytes } from "./segments.ts";
-import { SmallAppends, type WrittenAppend } from "./small-appends.ts";
+import { SmallAppends } from "./small-appends.ts";
 import type { SnapTimes } from "./snap-file.ts";
 import type { WalPosition } from "./wal.ts";
 
 /** Receives the sizes and times of each batch that the worker has written. */
 export interface LogMetrics {
-  onWrite(batch: {
-    readonly bytes: number;
-    readonly writeSeconds: number;
-    /** Undefined when nobody waited for a sync. */
-    readonly syncSeconds: number | undefined;
-    /** Undefined when no `.snap` file was written. */
-    readonly snapTimes?: SnapTimes | undefined;
-  }): void;
+  /** `snapTimes` is undefined when no `.snap` file was written. */
+  onWrite(batch: WrittenBatch & { readonly snapTimes?: SnapTimes | undefined }): void;
 }
 
 export interface WorkerLogOptions {
@@ -93,6 +89,7 @@ export class WorkerLogStore implements LogStore {
   /** False until the worker's thread runs. Meanwhile large appends are written here, too. */
   #isWorkerUp = false;
   readonly #small: SmallAppends;
+  readonly #figures = new BatchFigures();
   #wakeTimer: NodeJS.Timeout | undefined;
   /** The commands that do not fit into the ring yet, in order. */
   #waiting: Waiting[] = [];
@@ -115,7 +112,8 @@ export class WorkerLogStore implements LogStore {
       new SlowCalls(options.slowMsMax),
     );
     const { endMemory } = this.#small;
-    this.#workerData = { memory, endMemory, memberDir, walDir, segmentBytes, position, syncs };
+    const figuresMemory = this.#figures.memory;
+    this.#workerData = { memory, endMemory, figuresMemory, memberDir, walDir, segmentBytes, position, syncs };
   }
 
   /** The number of bytes that the worker has not taken yet. */
@@ -131,7 +129,7 @@ export class WorkerLogStore implements LogStore {
   append(append: LogAppend, done?: () => void): void {
     if (this.#hasFailed || this.#writesHere(append, done)) return;
     for (const entry of append.entries) {
-      this.#putEncoded(commandKinds.entry, entry.index, raftCodecs.Entry, entry);
+      this.#putEncoded(commandKinds.entry, entry.index, entryInRing, entry);
     }
     if (append.hardState !== undefined) {
       this.#putEncoded(commandKinds.hardState, 0, raftCodecs.HardState, append.hardState);
@@ -203,7 +201,7 @@ export class WorkerLogStore implements LogStore {
       if (this.#isWorkerUp || this.#small.hasHung) return false;
     }
     if (!this.#queue.takeTurn()) return false;
-    let written: WrittenAppend | undefined;
+    let written: WrittenBatch | undefined;
     try {
       const isWhole = this.#failIfFatal(() => {
         written = this.#small.write(append, done !== undefined);
@@ -237,7 +235,7 @@ export class WorkerLogStore implements LogStore {
   }
 
   /** Encodes a value directly into the ring when there is room. This runs for every entry. */
-  #putEncoded<T>(kind: number, number: number, codec: SizedCodec<T>, value: T): void {
+  #putEncoded<T>(kind: number, number: number, codec: Encoder<T>, value: T): void {
     const size = codec.size(value);
     if (this.#waiting.length === 0 && size <= this.#queue.bodyBytesMax) {
       const offset = this.#queue.put(kind, number, size);
@@ -332,16 +330,19 @@ export class WorkerLogStore implements LogStore {
 
   #onAnswer(answer: LogAnswer): void {
     if (this.#hasFailed) return;
-    if (answer.kind === "fatal") {
+    if (typeof answer === "number") this.#onDone(answer, this.#figures.take());
+    else if (answer.kind === "done") this.#onDone(answer.request, answer);
+    else if (answer.kind === "fatal")
       this.#fail(new FatalError(answer.reason, answer.message, answer.details));
-      return;
-    }
+    else this.#failIfFatal(() => this.#small.leaveFileToWorker());
+  }
+
+  #onDone(request: number, batch: WrittenBatch): void {
     this.#failIfFatal(() => this.#small.leaveFileToWorker());
-    if (answer.kind === "closed") return;
     this.#refill();
-    this.#options.metrics?.onWrite(answer);
-    if (answer.syncSeconds !== undefined) this.#small.onSynced(answer.syncSeconds);
-    this.#complete(answer.request);
+    this.#options.metrics?.onWrite(batch);
+    if (batch.syncSeconds !== undefined) this.#small.onSynced(batch.syncSeconds);
+    this.#complete(request);
   }
 
   /** Runs the completions of all requests up to this one. */
@@ -377,6 +378,26 @@ export class WorkerLogStore implements LogStore {
 }
 
 const noBytes = new Uint8Array(0);
+
+type Encoder<T> = Pick<SizedCodec<T>, "size" | "writeTo" | "encode">;
+
+/** From this size on, the faster copy is worth its call. */
+const filledBytesMin = 256;
+
+/**
+ * Encodes entries into the ring. `set` copies into shared memory byte by byte, while `fill` with a pattern as long as the
+ * place is one memcpy (measured: 2.3 us against 0.3 us for 3 kB).
+ */
+const entryInRing: Encoder<Entry> = {
+  ...raftCodecs.Entry,
+  writeTo(ring, offset, entry) {
+    const { data } = entry;
+    if (data.length < filledBytesMin) return raftCodecs.Entry.writeTo(ring, offset, entry);
+    const start = writeEntryHead(ring, offset, entry);
+    Buffer.prototype.fill.call(ring, data, start, start + data.length);
+    return start + data.length;
+  },
+};
 
 function workerEnded(cause: unknown): FatalError {
   const message = cause instanceof Error ? cause.message : "its thread is gone";
