@@ -27,11 +27,15 @@ import {
   encodeRangeResponse,
   encodeRangeStreamResponse,
   encodeWatchResponse,
+  leaseKeepAliveResponseSize,
   putResponseSize,
   rangeResponsePieces,
   rangeResponseSize,
+  watchResponseSize,
+  writeLeaseKeepAliveResponse,
   writePutResponse,
   writeRangeResponse,
+  writeWatchResponse,
 } from "./hot-responses.ts";
 import {
   decodeTxnRequest,
@@ -87,7 +91,11 @@ export const codecs: Codecs = {
   ...genericCodecs,
   Event: { ...genericCodecs.Event, encode: encodeEvent },
   KeyValue: { ...genericCodecs.KeyValue, encode: encodeKeyValue, decode: decodeKeyValue },
-  LeaseKeepAliveResponse: { ...genericCodecs.LeaseKeepAliveResponse, encode: encodeLeaseKeepAliveResponse },
+  LeaseKeepAliveResponse: {
+    ...genericCodecs.LeaseKeepAliveResponse,
+    encode: encodeLeaseKeepAliveResponse,
+    encoding: { size: leaseKeepAliveResponseSize, writeTo: writeLeaseKeepAliveResponse },
+  },
   PutRequest: { ...genericCodecs.PutRequest, encode: encodePutRequest, decode: decodePutRequest },
   PutResponse: {
     ...genericCodecs.PutResponse,
@@ -108,7 +116,11 @@ export const codecs: Codecs = {
     encode: encodeTxnResponse,
     encoding: { size: txnResponseSize, writeTo: writeTxnResponse },
   },
-  WatchResponse: { ...genericCodecs.WatchResponse, encode: encodeWatchResponse },
+  WatchResponse: {
+    ...genericCodecs.WatchResponse,
+    encode: encodeWatchResponse,
+    encoding: { size: watchResponseSize, writeTo: writeWatchResponse },
+  },
 };
 
 function compile<Module extends object>(module: Module): CodecsOf<Module> {

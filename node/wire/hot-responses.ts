@@ -114,67 +114,102 @@ export function encodeEvent(event: OutgoingEvent): Uint8Array {
   return target;
 }
 
-/** Encodes a WatchResponse. Every response to a watcher passes here; those with the same list share its encoding. */
 export function encodeWatchResponse(response: OutgoingWatchResponse): Uint8Array {
-  const reason = response.cancelReason === "" ? emptyBytes : utf8(response.cancelReason);
-  const events = encodedEvents(response.events);
-  const size =
+  const target = newMessage(watchResponseSize(response));
+  writeWatchResponse(target, 0, response);
+  return target;
+}
+
+export function watchResponseSize(response: OutgoingWatchResponse): number {
+  const { events } = response;
+  return (
     headerFieldSize(response.header) +
     idFieldSize(response.watchId) +
     (response.created ? 2 : 0) +
     (response.canceled ? 2 : 0) +
     numberFieldSizeUnlessZero(response.compactRevision) +
-    bytesFieldSizeUnlessEmpty(reason) +
+    bytesFieldSizeUnlessEmpty(reasonOf(response)) +
     (response.fragment ? 2 : 0) +
-    events.length;
-  const target = newMessage(size);
-  let at = writeHeaderField(target, 0, response.header);
+    (events.length < sharedEventsMin ? eventsSize(events) : encodedEvents(events).length)
+  );
+}
+
+/** Every response to a watcher passes here. Those with the same long list of events share its encoding. */
+export function writeWatchResponse(
+  target: Uint8Array,
+  offset: number,
+  response: OutgoingWatchResponse,
+): number {
+  let at = writeHeaderField(target, offset, response.header);
   at = writeIdField(target, at, 2, response.watchId);
   at = writeNumberFieldUnlessZero(target, at, 3, response.created ? 1 : 0);
   at = writeNumberFieldUnlessZero(target, at, 4, response.canceled ? 1 : 0);
   at = writeNumberFieldUnlessZero(target, at, 5, response.compactRevision);
-  at = writeBytesFieldUnlessEmpty(target, at, 6, reason);
+  at = writeBytesFieldUnlessEmpty(target, at, 6, reasonOf(response));
   at = writeNumberFieldUnlessZero(target, at, 7, response.fragment ? 1 : 0);
+  if (response.events.length < sharedEventsMin) return writeEvents(target, at, response.events);
+  const events = encodedEvents(response.events);
   target.set(events, at);
-  return target;
+  return at + events.length;
 }
 
+function reasonOf({ cancelReason }: OutgoingWatchResponse): Uint8Array {
+  return cancelReason === "" ? emptyBytes : utf8(cancelReason);
+}
+
+type Events = OutgoingWatchResponse["events"];
+
+/** Fewer events are copied one by one, which costs less than a buffer for them. */
+const sharedEventsMin = 8;
+
 /** The encoded form of each list of events. The last one alone is not enough, as streams with own lists take turns. */
-const encodedLists = new WeakMap<OutgoingWatchResponse["events"], Uint8Array>();
+const encodedLists = new WeakMap<Events, Uint8Array>();
 
 /** Returns the `events` fields of a response, encoded one after the other. */
-function encodedEvents(events: OutgoingWatchResponse["events"]): Uint8Array {
+function encodedEvents(events: Events): Uint8Array {
   const known = encodedLists.get(events);
   if (known !== undefined) return known;
-  let size = 0;
-  for (const event of events) {
-    size += sizedFieldSize(event instanceof Uint8Array ? event.length : eventSize(event));
-  }
-  const target = new Uint8Array(size);
-  let at = 0;
-  for (const event of events) {
-    if (event instanceof Uint8Array) at = writeBytesField(target, at, 11, event);
-    else at = writeEvent(target, writeFieldStart(target, at, 11, eventSize(event)), event);
-  }
+  const target = new Uint8Array(eventsSize(events));
+  writeEvents(target, 0, events);
   // The list itself is the key. This is safe because a list is never changed once a response holds it.
   encodedLists.set(events, target);
   return target;
 }
 
-export function encodeLeaseKeepAliveResponse({
-  header,
-  ID,
-  TTL,
-}: OutgoingLeaseKeepAliveResponse): Uint8Array {
-  const size = headerFieldSize(header) + idFieldSize(ID) + numberFieldSizeUnlessZero(TTL);
-  const target = newMessage(size);
-  writeNumberFieldUnlessZero(
-    target,
-    writeIdField(target, writeHeaderField(target, 0, header), 2, ID),
-    3,
-    TTL,
-  );
+function eventsSize(events: Events): number {
+  let size = 0;
+  for (const event of events) {
+    size += sizedFieldSize(event instanceof Uint8Array ? event.length : eventSize(event));
+  }
+  return size;
+}
+
+function writeEvents(target: Uint8Array, offset: number, events: Events): number {
+  let at = offset;
+  for (const event of events) {
+    if (event instanceof Uint8Array) at = writeBytesField(target, at, 11, event);
+    else at = writeEvent(target, writeFieldStart(target, at, 11, eventSize(event)), event);
+  }
+  return at;
+}
+
+export function encodeLeaseKeepAliveResponse(response: OutgoingLeaseKeepAliveResponse): Uint8Array {
+  const target = newMessage(leaseKeepAliveResponseSize(response));
+  writeLeaseKeepAliveResponse(target, 0, response);
   return target;
+}
+
+export function leaseKeepAliveResponseSize({ header, ID, TTL }: OutgoingLeaseKeepAliveResponse): number {
+  return headerFieldSize(header) + idFieldSize(ID) + numberFieldSizeUnlessZero(TTL);
+}
+
+export function writeLeaseKeepAliveResponse(
+  target: Uint8Array,
+  offset: number,
+  { header, ID, TTL }: OutgoingLeaseKeepAliveResponse,
+): number {
+  const at = writeIdField(target, writeHeaderField(target, offset, header), 2, ID);
+  return writeNumberFieldUnlessZero(target, at, 3, TTL);
 }
 
 export function rangeResponseSize(response: RangeForm): number {

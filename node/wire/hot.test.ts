@@ -164,7 +164,7 @@ test("a shared range is encoded once, in pieces that are the answer of every cal
 
 test("a watch response spliced from events encoded once equals one encoded from values", () => {
   rounds(4, (random) => {
-    const events = drawList(random, drawEvent);
+    const events = Array.from({ length: random.below(16) }, () => drawEvent(random));
     const response = {
       header: drawHeader(random),
       watchId: BigInt.asIntN(64, drawId(random)),

@@ -36,7 +36,8 @@ export class PackedKvs {
       let bytes = 0;
       while (end < kvs.length && bytes < pieceBytes)
         bytes += sizedFieldSize((kvs[end++] as Uint8Array).length);
-      const piece = new Uint8Array(bytes);
+      // The memory is not zeroed, because every byte of it is written.
+      const piece = new Uint8Array(Buffer.allocUnsafeSlow(bytes).buffer);
       let at = 0;
       for (let i = start; i < end; i++) at = writeBytesField(piece, at, 2, kvs[i] as Uint8Array);
       this.pieces.push(piece);

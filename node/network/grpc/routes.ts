@@ -27,7 +27,7 @@ export interface UnaryRoute extends RouteBase {
 export interface DirectRoute extends RouteBase {
   readonly kind: "direct";
   readonly handler: DirectHandler<unknown, unknown>;
-  /** Says that a request changes nothing. Its answer may then be refused when it is ready. */
+  /** Says that a request changes nothing. Its answer may then be dropped, and the handler be called again. */
   readonly isRead: ((request: unknown) => boolean) | undefined;
 }
 

@@ -17,6 +17,7 @@ import {
 import { commonNameOf } from "./common-name.ts";
 import { isKnownEncoding, unknownEncoding } from "./compression.ts";
 import type { Mortal } from "./deadlines.ts";
+import { encodeFramed } from "./frames.ts";
 import type { GrpcHead, Target } from "./head.ts";
 import type { Connection } from "./http2/connection.ts";
 import { okTrailers } from "./http2/sender.ts";
@@ -255,10 +256,7 @@ export class StreamCall implements Call, StreamOwner, Mortal {
       const next = await iterator.next();
       if (this.#isEnded || this.#isCancelled) return;
       if (next.done === true) break;
-      const bytes = this.#target.route.encode(next.value);
-      this.#target.metrics.sent(bytes.length);
-      this.#sendHead();
-      this.#connection.sendBody(this.#stream, frameOf(this.#head, bytes));
+      this.#target.metrics.sent(this.#send(next.value));
       while (this.#stream.queuedBytes > lowWaterBytes && !this.#isCancelled) {
         await new Promise<void>((resolve) => {
           this.#resume = resolve;
@@ -268,6 +266,24 @@ export class StreamCall implements Call, StreamOwner, Mortal {
     this.#end("OK");
     this.#sendHead();
     this.#connection.end(this.#stream, okTrailers);
+  }
+
+  /** Returns the size of the encoded response. */
+  #send(response: unknown): number {
+    const { encoding, encode } = this.#target.route;
+    const connection = this.#connection;
+    if (encoding === undefined || this.#head.encoding === "gzip") {
+      const bytes = encode(response);
+      this.#sendHead();
+      connection.sendBody(this.#stream, frameOf(this.#head, bytes));
+      return bytes.length;
+    }
+    const length = encoding.size(response);
+    this.#sendHead();
+    if (!connection.sendEncoded(this.#stream, encoding, response, length)) {
+      connection.sendBody(this.#stream, encodeFramed(encoding, response, length));
+    }
+    return length;
   }
 
   #sendHead(): void {

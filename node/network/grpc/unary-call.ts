@@ -20,6 +20,7 @@ import { isKnownEncoding, unknownEncoding } from "./compression.ts";
 import type { Mortal } from "./deadlines.ts";
 import type { GrpcHead, Target } from "./head.ts";
 import type { Connection } from "./http2/connection.ts";
+import type { DeferredRead } from "./http2/deferred-reads.ts";
 import { okTrailers } from "./http2/sender.ts";
 import type { Stream, StreamOwner } from "./http2/stream.ts";
 import { isWholeMessage, type Message, MessageQueue, messageIn } from "./message-queue.ts";
@@ -28,7 +29,7 @@ import { answerBytesMax, answerTooLarge } from "./status.ts";
 /** Reads whose answers are no larger are answered even behind a long list. */
 const smallAnswerBytes = 64 * 1024;
 
-export class UnaryCall implements Call, Answer<unknown>, StreamOwner, Mortal {
+export class UnaryCall implements Call, Answer<unknown>, StreamOwner, Mortal, DeferredRead {
   readonly #host: CallHost;
   readonly #connection: Connection;
   readonly #streamId: number;
@@ -43,6 +44,7 @@ export class UnaryCall implements Call, Answer<unknown>, StreamOwner, Mortal {
   /** The decoded request, for a line about a call that took long. */
   #request: unknown;
   #isCancelled = false;
+  #wasDeferred = false;
   /** True when the call has its outcome: it was answered, or the client or the transport ended it. */
   #isEnded = false;
   #listeners: CancelListeners | undefined;
@@ -136,8 +138,12 @@ export class UnaryCall implements Call, Answer<unknown>, StreamOwner, Mortal {
       if (length > answerBytesMax) throw answerTooLarge(length);
       if (pieces !== undefined || !isUsual || !connection.answer(this.#streamId, this.#stream, bytes)) {
         // Other calls may have changed something, and their clients have to hear of it, whatever else waits for them.
-        if (length > smallAnswerBytes && connection.owesTooMuch && this.#isRead)
-          throw apiError("tooManyRequests");
+        if (length > smallAnswerBytes && connection.owesTooMuch && this.#isRead) {
+          release?.();
+          this.#wasDeferred = true;
+          connection.deferredReads.add(this);
+          return;
+        }
         if (pieces !== undefined) {
           this.#queue((stream) => connection.sendBodyFrom(stream, framedPieces(pieces, release)));
         } else if (release !== undefined) {
@@ -151,6 +157,14 @@ export class UnaryCall implements Call, Answer<unknown>, StreamOwner, Mortal {
       return;
     }
     this.#answered(response, length);
+  }
+
+  resume(): void {
+    try {
+      this.#handle(this.#request);
+    } catch (error) {
+      this.fail(error);
+    }
   }
 
   get #isRead(): boolean {
@@ -281,6 +295,7 @@ export class UnaryCall implements Call, Answer<unknown>, StreamOwner, Mortal {
     this.#isEnded = true;
     this.#listeners = undefined;
     this.#incoming = undefined;
+    if (this.#wasDeferred) this.#connection.deferredReads.remove(this);
     if (this.#stream !== undefined && this.deadlineMs !== Number.POSITIVE_INFINITY) {
       this.#host.deadlines.delete(this);
     }

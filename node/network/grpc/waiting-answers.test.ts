@@ -7,7 +7,7 @@ import { test } from "node:test";
 import { codecs } from "../../wire/codecs.ts";
 import { services } from "../../wire/services.ts";
 import { PackedKvs, SharedRange } from "../../wire/shared-range.ts";
-import { FrameType } from "./http2/protocol.ts";
+import { ErrorCode, FrameType } from "./http2/protocol.ts";
 import { direct } from "./routes.ts";
 import type { GrpcServer } from "./server.ts";
 import { message, RawClient, uint32 } from "./testing/raw-client.ts";
@@ -98,11 +98,45 @@ test("a put that was applied is answered, whatever long range is on its way to t
   for (const stream of [0, 3]) client.frame(FrameType.windowUpdate, 0, stream, uint32(100_000_000));
   assert.equal((await client.answer(3)).fields["grpc-status"], "0");
   assert.equal(applied, 1);
-  // A second one would take memory that others need.
-  await ask(client, 5, range.path, request);
-  assert.equal((await client.answer(5)).fields["grpc-status"], exhausted);
   client.frame(FrameType.windowUpdate, 0, 1, uint32(100_000_000));
   assert.equal((await client.answer(1)).fields["grpc-status"], "0");
+  client.close();
+  await close();
+});
+
+test("long ranges beyond what a connection may owe hold no memory, and are answered in turn as the client reads", async () => {
+  const kvs = PackedKvs.of(Array.from({ length: 60 }, () => kv));
+  const answers = { read: 0, held: 0 };
+  const server = startGrpcServer({
+    routes: [
+      direct(
+        range,
+        (_request, _call, answer) => {
+          answers.read++;
+          answers.held++;
+          const response = {
+            header: codecs.ResponseHeader.create(),
+            shared: new SharedRange(kvs, false, 60),
+          };
+          answer.succeed(response, () => answers.held--);
+        },
+        () => true,
+      ),
+    ],
+    onUnexpected: (error) => assert.fail(String(error)),
+  });
+  const { open, close } = await connect(server);
+  const client = await open();
+  for (const stream of [1, 3, 5, 7]) await ask(client, stream, range.path, request);
+  assert.deepEqual(answers, { read: 4, held: 1 });
+  // A read that is given up is not read again, and an answer that is given up makes room.
+  for (const stream of [3, 1]) client.frame(FrameType.rstStream, 0, stream, uint32(ErrorCode.cancel));
+  client.frame(FrameType.windowUpdate, 0, 0, uint32(200_000_000));
+  for (const stream of [5, 7]) {
+    client.frame(FrameType.windowUpdate, 0, stream, uint32(100_000_000));
+    assert.equal((await client.answer(stream)).fields["grpc-status"], "0");
+  }
+  assert.deepEqual(answers, { read: 6, held: 0 });
   client.close();
   await close();
 });

@@ -3,6 +3,7 @@
 
 import type { Socket } from "node:net";
 import { hostPort, remoteAddressOf } from "../../../lib/ip-address.ts";
+import { DeferredReads } from "./deferred-reads.ts";
 import type { Flushable, FlushQueue } from "./flush-queue.ts";
 import { FrameReader } from "./frame-reader.ts";
 import { Keepalive, type KeepaliveOptions } from "./keepalive.ts";
@@ -71,6 +72,7 @@ export class Connection implements Flushable {
   readonly #pings: PingPolicy;
   readonly #reader: FrameReader;
   readonly #receiver: StreamReceiver;
+  #deferredReads: DeferredReads | undefined;
   #phase: Phase = "open";
   #isFlushDue = false;
   /** True after a GOAWAY, the client's or ours. The connection closes when its last stream is over. */
@@ -104,7 +106,10 @@ export class Connection implements Flushable {
       nowMs: options.nowMs,
       onWhole: (id, head, bytes, start, end) => host.onWhole(this, id, head, bytes, start, end),
       onRequest: (id, head, isRemoteOpen) => host.onRequest(this, id, head, isRemoteOpen),
-      onStreamOver: () => this.#closeIfDone(),
+      onStreamOver: () => {
+        this.#deferredReads?.resumeNext();
+        this.#closeIfDone();
+      },
     });
     this.#reader = new FrameReader({
       onData: (id, bytes, start, end, isEnd, frameBytes) =>
@@ -149,11 +154,17 @@ export class Connection implements Flushable {
   }
 
   /**
-   * True while the client gets no more long answers that it can ask for again. The rest of those that it gets counts here,
+   * True while reads with long answers have to wait. The rest of those that it gets counts here,
    * too, even if they share their memory.
    */
   get owesTooMuch(): boolean {
     return this.sender.unsentBytes > queuedBytesMax;
+  }
+
+  /** The reads that wait while the connection owes too much. Few connections ever have any. */
+  get deferredReads(): DeferredReads {
+    this.#deferredReads ??= new DeferredReads(() => !this.owesTooMuch);
+    return this.#deferredReads;
   }
 
   /** Host and port of the client; `@` on a unix socket, where clients have none. */
@@ -243,6 +254,15 @@ export class Connection implements Flushable {
     this.sender.body(stream, bytes);
   }
 
+  /** Encodes a message of a stream into the output, without a copy. Returns false when it has to be queued instead. */
+  sendEncoded<T>(stream: Stream, encoding: MessageWriter<T>, message: T, messageBytes: number): boolean {
+    if (!stream.isLocalOpen || !this.isOpen) return true;
+    const at = this.sender.messageRoom(stream, messageBytes);
+    if (at < 0) return false;
+    encoding.writeTo(this.sender.output.target, at, message);
+    return true;
+  }
+
   /** Sends a body whose pieces are made when it is their turn. */
   sendBodyFrom(stream: Stream, source: Source): void {
     if (!stream.isLocalOpen || !this.isOpen) {
@@ -307,6 +327,7 @@ export class Connection implements Flushable {
     this.#isFlushDue = false;
     if (this.#phase === "closed") return;
     this.sender.pump();
+    this.#deferredReads?.resumeNext();
     const parts = this.sender.output.take();
     if (parts.length === 0) return;
     let hasRoom = true;

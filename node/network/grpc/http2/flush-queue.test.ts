@@ -47,3 +47,15 @@ test("a connection writes once a turn, and early when much waits and another one
   await delay(0);
   assert.deepEqual(a.writes, [1000, 100, 10]);
 });
+
+test("what promises of the same turn send leaves in the same write", async () => {
+  const connection = new FakeConnection(new FlushQueue());
+  setImmediate(async () => {
+    for (let i = 0; i < 5; i++) {
+      connection.send(10);
+      await Promise.resolve();
+    }
+  });
+  await delay(5);
+  assert.deepEqual(connection.writes, [50]);
+});

@@ -11,6 +11,8 @@ export interface Flushable {
 /** Fewer bytes than this wait for the end of the turn, because they are not worth a write of their own. */
 const earlyBytesMin = 512;
 
+const settled = Promise.resolve();
+
 export class FlushQueue {
   #due: Flushable[] = [];
   #isPlanned = false;
@@ -25,8 +27,14 @@ export class FlushQueue {
     this.#due.push(connection);
     if (this.#isPlanned) return;
     this.#isPlanned = true;
-    process.nextTick(() => this.#run());
+    void settled.then(this.#runAfterPromises);
   }
+
+  /**
+   * Streams answer through promises. Node runs a tick that a promise asks for after all other promises, so the event of a
+   * write leaves together with its answer.
+   */
+  readonly #runAfterPromises = (): void => process.nextTick(() => this.#run());
 
   #run(): void {
     this.#isPlanned = false;

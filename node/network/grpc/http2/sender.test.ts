@@ -68,3 +68,23 @@ test("so they are where the pieces are made while the body leaves", () => {
   assert.deepEqual(sent, [stream]);
   assert.equal(sender.queuedBytes, 0);
 });
+
+test("a message of a stream is written at once only within the windows, and never ahead of queued bytes", () => {
+  const sender = new Sender({ waiting: { bytes: 0 }, onDirty: () => {}, onSent: () => {} });
+  const stream = openStream();
+  const at = sender.messageRoom(stream, 2);
+  sender.output.target.set([7, 8], at);
+  assert.deepEqual(dataIn(sender), [Buffer.from([0, 0, 0, 0, 2, 7, 8])]);
+  assert.equal(sender.messageRoom(stream, 16_380), -1, "more than a frame");
+  let count = 0;
+  while (sender.messageRoom(stream, 9_995) >= 0) count++;
+  assert.equal(count, 6);
+  assert.equal(stream.sendWindow, windowBytes - 60_007);
+  sender.addStreamWindow(stream, 10_000);
+  assert.equal(sender.messageRoom(stream, 9_995), -1, "the window of the connection");
+  sender.addWindow(10_000);
+  sender.body(stream, Buffer.from("queued"));
+  assert.equal(sender.messageRoom(stream, 2), -1, "bytes are queued");
+  assert.deepEqual(dataIn(sender).at(-1), Buffer.from("queued"));
+  assert.ok(sender.messageRoom(stream, 9_995) >= 0);
+});

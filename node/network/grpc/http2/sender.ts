@@ -121,8 +121,7 @@ export class Sender {
    */
   unaryRoom(streamId: number, streamWindow: number, messageBytes: number): number {
     const bodyBytes = messageHeadBytes + messageBytes;
-    const isRoomy = bodyBytes <= this.#window && bodyBytes <= streamWindow && bodyBytes <= frameBytesMax;
-    if (!isRoomy || this.isCongested || this.#first < this.#scheduled.length) return -1;
+    if (!this.#maySendAtOnce(bodyBytes, streamWindow)) return -1;
     this.#window -= bodyBytes;
     this.hasAnswered = true;
     const head = this.encoder.grpcHead();
@@ -140,6 +139,27 @@ export class Sender {
     for (let i = 0; i < trailers.length; i++) target[at + i] = trailers[i] as number;
     this.#options.onDirty();
     return messageAt;
+  }
+
+  /** Does the same for one message of a stream. A stream gets no room while it has bytes queued, or the turn is used up. */
+  messageRoom(stream: Stream, messageBytes: number): number {
+    const bodyBytes = messageHeadBytes + messageBytes;
+    const { output } = this;
+    if (stream.queuedBytes > 0 || output.size >= turnBytesMax) return -1;
+    if (!this.#maySendAtOnce(bodyBytes, stream.sendWindow)) return -1;
+    this.#window -= bodyBytes;
+    stream.sendWindow -= bodyBytes;
+    this.hasAnswered = true;
+    const at = output.reserve(frameHead + bodyBytes);
+    const bodyAt = writeFrameHead(output.target, at, bodyBytes, FrameType.data, 0, stream.id);
+    this.#options.onDirty();
+    return writeMessageHead(output.target, bodyAt, messageBytes);
+  }
+
+  /** True when a body fits into one frame and both windows, and no other stream waits for its turn. */
+  #maySendAtOnce(bodyBytes: number, streamWindow: number): boolean {
+    const isRoomy = bodyBytes <= this.#window && bodyBytes <= streamWindow && bodyBytes <= frameBytesMax;
+    return isRoomy && !this.isCongested && this.#first === this.#scheduled.length;
   }
 
   /** Queues body bytes, which must not be changed until they were sent. */
