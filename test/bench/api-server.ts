@@ -60,11 +60,11 @@ async function measureConfigMaps(member: Member, client: ApiClient, count: numbe
       objects.write(i, { data: { text } }),
     )),
     ...(await measure(member, "update them", load, (i) => objects.write(i, { data: { text, more: "y" } }))),
-    ...(await measure(member, "create as many more", load, (i) =>
+    ...(await measure(member, "create four times as many more", { count: 4 * count, inFlight }, (i) =>
       objects.write(count + i, { data: { text } }),
     )),
   ];
-  await eventually(() => watch.eventCount === 3 * count);
+  await eventually(() => watch.eventCount === 6 * count);
   const lists = { count: listCount, inFlight: 1 };
   return [
     ...figures,
