@@ -93,7 +93,6 @@ export function spaceFullCollections(load: keyof typeof growingPercents): void {
 /**
  * V8 doubles the young generation up to 64 MiB for objects, and as much again to copy them to. It begins a full collection when
  * the old generation could not take them all, so beside a small old generation it then collects everything five times a second.
- * Beyond this size no load was faster.
  */
 const youngCapacityBytesMax = 16 * mebibyte;
 
@@ -127,8 +126,8 @@ export function configureCollector(): void {
   // Little is alive in the young generation, so waking V8's helper threads costs more than their share of the work.
   setFlagsFromString("--no-parallel-scavenge");
   setFlagsFromString("--no-concurrent-array-buffer-sweeping");
-  // After one moment in which many requests waited, V8 would make all later ones in the old generation, where they keep their
-  // buffers until a full collection. That cost a fifth of the processor time of transactions.
+  // Where it has seen objects survive, V8 would make later ones in the old generation, which only a full collection frees.
+  // Transactions take about a fifth less processor time without that.
   setFlagsFromString("--no-allocation-site-pretenuring");
 }
 

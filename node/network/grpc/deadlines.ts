@@ -9,7 +9,7 @@ export interface Mortal {
 
 /** Every look visits all waiting calls, so deadlines that are closer together than this share one. */
 const delayMsMin = 5;
-/** Timers take no delay beyond 24 days. */
+/** A deadline may be years away, and a timer takes no delay beyond 24 days. */
 const delayMsMax = 60_000;
 
 export class Deadlines {

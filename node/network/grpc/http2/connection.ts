@@ -154,8 +154,8 @@ export class Connection implements Flushable {
   }
 
   /**
-   * True while reads with long answers have to wait. The rest of those that it gets counts here,
-   * too, even if they share their memory.
+   * True while reads with long answers have to wait. The rest of the answers under way counts here, too, even if they
+   * share their memory.
    */
   get owesTooMuch(): boolean {
     return this.sender.unsentBytes > queuedBytesMax;
