@@ -9,6 +9,7 @@ import type { Members } from "../membership/members.ts";
 import type { MemoryStorage } from "../raft/memory-storage.ts";
 import { RawNode } from "../raft/raw-node.ts";
 import type { Ready, SoftState } from "../raft/ready.ts";
+import { Acknowledgements, areAcknowledgements } from "./acknowledgements.ts";
 import type { ApplyLoop } from "./apply-loop.ts";
 import { hastenFirstElection } from "./first-election.ts";
 import { LateHeartbeats } from "./late-heartbeats.ts";
@@ -62,8 +63,7 @@ export class RaftLoop {
   readonly #barrier: ReadBarrier;
   readonly #heartbeats: LateHeartbeats;
   readonly #stalledLeader: StalledLeader;
-  /** The appends of Raft that were given to the log, and those of them that are durable. */
-  readonly #appends = { submitted: 0, synced: 0 };
+  readonly #acknowledgements = new Acknowledgements((responses) => this.#answerAppend(responses));
   #softState: SoftState = { lead: noNode, state: "StateFollower" };
   #leaderElectedMs = Number.NEGATIVE_INFINITY;
   // Invariant: the applied index is at most #hardState.commit.
@@ -121,8 +121,7 @@ export class RaftLoop {
 
   /** As `Replica.markLog`. */
   markLog(): () => boolean {
-    const { submitted } = this.#appends;
-    return () => this.#appends.synced >= submitted;
+    return this.#acknowledgements.mark();
   }
 
   /** Calls `done` once the first entries of a new cluster and their commit are on disk, since Raft counts on them. */
@@ -288,12 +287,10 @@ export class RaftLoop {
     }
     const { entries } = message;
     const responses = votes.length === 0 ? message.responses : [...message.responses, ...votes];
-    // Where only the commit moved, entries under way are answered for by the append that carries them, in this term.
-    const isCommitOnly =
-      entries.length === 0 && responses.every((one) => one.type === "MsgStorageAppendResp");
-    if (!ready.mustSync && isCommitOnly) {
+    if (!ready.mustSync && areAcknowledgements(responses)) {
       if (this.#hardState.commit > this.#writtenCommit)
         this.#options.log.append({ hardState: this.#stateForLog(), entries });
+      this.#acknowledgements.withoutSync(responses, ready.hardState !== undefined);
       return;
     }
     const isCommitted = entries.length > 0 && this.rawNode.commitsAlone;
@@ -302,12 +299,11 @@ export class RaftLoop {
         ? this.#stateForLog(isCommitted ? entries.at(-1)?.index : undefined)
         : undefined;
     const commit = this.#writtenCommit;
-    this.#appends.submitted++;
+    const answer = this.#acknowledgements.afterSync(responses);
     this.#options.log.append({ hardState, entries }, () => {
-      this.#appends.synced++;
       this.#storage.append(entries);
       this.onLogged(commit);
-      this.#answerAppend(responses);
+      answer();
     });
   }
 

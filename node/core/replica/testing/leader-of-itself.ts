@@ -1,9 +1,10 @@
-// A replica that is alone in its cluster and leads it, on a log that the test syncs.
+// A replica on a log that the test syncs: one that is alone in its cluster and leads it, or one of several.
 
 import assert from "node:assert/strict";
 import { emptyBytes } from "../../../lib/bytes.ts";
-import { nodeId, noNode } from "../../../lib/ids.ts";
+import { type NodeId, nodeId, noNode } from "../../../lib/ids.ts";
 import { MemoryEngine } from "../../../storage/testing/memory-engine.ts";
+import type { Entry } from "../../../wire/raft.ts";
 import { raftCodecs } from "../../../wire/raft-codec.ts";
 import { confChangeOf } from "../../membership/change.ts";
 import type { LogAppend, LogStore } from "../log-store.ts";
@@ -12,7 +13,7 @@ import { Replica } from "../replica.ts";
 import { quietOptions } from "./options.ts";
 import type { TurnClock } from "./turn-clock.ts";
 
-const self = nodeId(1n);
+export const self = nodeId(1n);
 
 /** Notes what it is given, and syncs when it is told to. */
 export class HeldLog implements LogStore {
@@ -28,10 +29,14 @@ export class HeldLog implements LogStore {
     if (done !== undefined) this.#waiting.push(done);
   }
 
-  sync(): void {
-    const waiting = this.#waiting;
-    this.#waiting = [];
-    for (const done of waiting) done();
+  /** How many calls wait for a sync. */
+  get waitingCount(): number {
+    return this.#waiting.length;
+  }
+
+  /** Answers the first `count` calls that wait. */
+  sync(count = this.#waiting.length): void {
+    for (const done of this.#waiting.splice(0, count)) done();
   }
 
   saveSnapshot(): void {}
@@ -43,13 +48,18 @@ export class HeldLog implements LogStore {
   }
 }
 
-export function leaderOfItself(
+/** Starts the replica `self` in term 1, with a committed entry for each of the voters. */
+export function startedAmong(
+  voters: readonly NodeId[],
   clock: TurnClock,
   log: HeldLog,
   changes: Partial<ReplicaOptions> = {},
 ): Replica {
-  const member = { id: self, name: "", peerUrls: ["http://m1:2380"], clientUrls: [], isLearner: false };
-  const data = raftCodecs.ConfChange.encode(confChangeOf({ kind: "add", member }, 1n));
+  const entries = voters.map((id, i): Entry => {
+    const member = { id, name: "", peerUrls: [`http://m${id}:2380`], clientUrls: [], isLearner: false };
+    const data = raftCodecs.ConfChange.encode(confChangeOf({ kind: "add", member }, BigInt(i + 1)));
+    return { type: "EntryConfChange", term: 1, index: i + 1, data };
+  });
   const confState = { voters: [], learners: [], votersOutgoing: [], learnersNext: [], autoLeave: false };
   const replica = new Replica({
     ...quietOptions(),
@@ -57,9 +67,9 @@ export function leaderOfItself(
     contents: {
       nodeId: self,
       clusterId: 7n,
-      hardState: { term: 1, vote: noNode, commit: 1 },
+      hardState: { term: 1, vote: noNode, commit: entries.length },
       snapshot: { index: 0, term: 0, confState, data: emptyBytes },
-      entries: [{ type: "EntryConfChange", term: 1, index: 1, data }],
+      entries,
     },
     log,
     engine: new MemoryEngine(),
@@ -79,6 +89,15 @@ export function leaderOfItself(
     log.sync();
     clock.endTurn();
   }
+  return replica;
+}
+
+export function leaderOfItself(
+  clock: TurnClock,
+  log: HeldLog,
+  changes: Partial<ReplicaOptions> = {},
+): Replica {
+  const replica = startedAmong([self], clock, log, changes);
   assert.ok(replica.isLeader, "a member alone leads");
   return replica;
 }
