@@ -52,12 +52,17 @@ export class CancelListeners {
 }
 
 /** Decompresses and decodes a request. Throws ApiError. */
-export function decodeRequest(
+export function decodeRequest(host: CallHost, head: GrpcHead, target: Target, message: Message): unknown {
+  return decodedBy(target.route, plainRequest(host, head, target, message));
+}
+
+/** Decompresses a request, and counts it. Throws ApiError. */
+export function plainRequest(
   host: CallHost,
   head: GrpcHead,
-  { route, metrics }: Target,
+  { metrics }: Target,
   message: Message,
-): unknown {
+): Uint8Array {
   let { bytes } = message;
   if (message.format > 1) {
     throw new ApiError("Internal", `grpc: received unexpected payload format ${message.format}`);
@@ -67,7 +72,7 @@ export function decodeRequest(
     bytes = inflate(bytes, head.encoding, host.messageBytesMax);
   }
   metrics.received(bytes.length);
-  return decodedBy(route, bytes);
+  return bytes;
 }
 
 /** Decodes a request. Throws ApiError. */

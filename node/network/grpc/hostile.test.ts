@@ -210,17 +210,18 @@ test("a client without a window costs its answers, and no more than a bound of t
         client.headers(2 * i + 1, path);
         client.data(2 * i + 1, message(empty));
       }
-      // Answers of a megabyte each: what is beyond the bound is refused, which needs no window.
-      const refused = () =>
-        client.frames.filter(({ type, flags }) => type === FrameType.headers && (flags & 1) !== 0);
-      await client.until(() => client.isClosed || refused().length >= 30);
+      await client.settle();
+      // Answers of a megabyte each: the calls beyond the bound wait before they begin. A head needs no window.
+      const begunCount = client.frames.filter(({ type }) => type === FrameType.headers).length;
+      assert.ok(begunCount > 60 && begunCount <= 70, `${begunCount} calls have begun`);
       assert.equal(client.frames.filter(({ type }) => type === FrameType.data).length, 0);
-      assert.ok(refused().length < 40, `${refused().length} were refused`);
       client.frame(FrameType.settings, 0, 0, setting(Setting.initialWindowSize, 0x7fff_ffff));
       client.frame(FrameType.windowUpdate, 0, 0, uint32(0x7000_0000));
-      const answer = await client.answer(1);
-      assert.equal(answer.fields["grpc-status"], "0");
-      assert.ok(answer.body.length > 1024 * 1024);
+      for (const stream of [1, 2 * count - 1]) {
+        const answer = await client.answer(stream);
+        assert.equal(answer.fields["grpc-status"], "0");
+        assert.ok(answer.body.length > 1024 * 1024);
+      }
     },
     { settings: setting(Setting.initialWindowSize, 0) },
   );

@@ -10,17 +10,18 @@ import {
   type CallHost,
   CancelListeners,
   deadlineExceeded,
-  decodeRequest,
+  decodedBy,
   framedPieces,
   frameOf,
   headBlock,
+  plainRequest,
 } from "./call.ts";
 import { commonNameOf } from "./common-name.ts";
 import { isKnownEncoding, unknownEncoding } from "./compression.ts";
 import type { Mortal } from "./deadlines.ts";
 import type { GrpcHead, Target } from "./head.ts";
 import type { Connection } from "./http2/connection.ts";
-import type { DeferredRead } from "./http2/deferred-reads.ts";
+import type { DeferredCall } from "./http2/deferred-calls.ts";
 import { okTrailers } from "./http2/sender.ts";
 import type { Stream, StreamOwner } from "./http2/stream.ts";
 import { isWholeMessage, type Message, MessageQueue, messageIn } from "./message-queue.ts";
@@ -29,7 +30,7 @@ import { answerBytesMax, answerTooLarge } from "./status.ts";
 /** Reads whose answers are no larger are answered even behind a long list. */
 const smallAnswerBytes = 64 * 1024;
 
-export class UnaryCall implements Call, Answer<unknown>, StreamOwner, Mortal, DeferredRead {
+export class UnaryCall implements Call, Answer<unknown>, StreamOwner, Mortal, DeferredCall {
   readonly #host: CallHost;
   readonly #connection: Connection;
   readonly #streamId: number;
@@ -41,6 +42,7 @@ export class UnaryCall implements Call, Answer<unknown>, StreamOwner, Mortal, De
   /** Collects a request that comes in pieces. */
   #incoming: MessageQueue | undefined;
   #hasRequest = false;
+  #plainRequest: Uint8Array = noBytes;
   /** The decoded request, for a line about a call that took long. */
   #request: unknown;
   #isCancelled = false;
@@ -69,14 +71,14 @@ export class UnaryCall implements Call, Answer<unknown>, StreamOwner, Mortal, De
   /** Handles a request that has arrived completely. Its bytes must not be changed later. */
   run(message: Message): void {
     try {
-      // Nothing has been done yet, so the client can ask again later without harm.
-      if (this.#connection.isOverloaded) throw apiError("tooManyRequests");
       if (!isKnownEncoding(this.#head.encoding)) throw unknownEncoding(this.#head.encoding);
       if (this.deadlineMs <= this.#startMs) throw deadlineExceeded();
-      const request = decodeRequest(this.#host, this.#head, this.#target, message);
+      this.#plainRequest = plainRequest(this.#host, this.#head, this.#target, message);
+      const request = decodedBy(this.#target.route, this.#plainRequest);
       this.#host.admit(this.#head, "unary");
       this.#request = request;
-      this.#handle(request);
+      if (this.#connection.isOverloaded) this.#defer();
+      else this.#handle(request);
     } catch (error) {
       this.fail(error);
     }
@@ -140,8 +142,7 @@ export class UnaryCall implements Call, Answer<unknown>, StreamOwner, Mortal, De
         // Other calls may have changed something, and their clients have to hear of it, whatever else waits for them.
         if (length > smallAnswerBytes && connection.owesTooMuch && this.#isRead) {
           release?.();
-          this.#wasDeferred = true;
-          connection.deferredReads.add(this);
+          this.#defer();
           return;
         }
         if (pieces !== undefined) {
@@ -159,12 +160,29 @@ export class UnaryCall implements Call, Answer<unknown>, StreamOwner, Mortal, De
     this.#answered(response, length);
   }
 
+  get requestBytes(): number {
+    return this.#plainRequest.length;
+  }
+
   resume(): void {
+    // These bytes were decoded before, so this does not fail.
+    this.#request = decodedBy(this.#target.route, this.#plainRequest);
+    const isRead = this.#isRead;
     try {
       this.#handle(this.#request);
     } catch (error) {
       this.fail(error);
     }
+    // Other calls run only once, and may take for ever, as one that waits for a lock does.
+    if (!isRead) this.#connection.deferredCalls.remove(this);
+  }
+
+  #defer(): void {
+    this.#wasDeferred = true;
+    // Decoded, a request can take many times its bytes.
+    if (this.#connection.deferredCalls.add(this)) this.#request = undefined;
+    // Nothing has been changed, so the client can ask again later without harm.
+    else this.fail(apiError("tooManyRequests"));
   }
 
   get #isRead(): boolean {
@@ -295,7 +313,7 @@ export class UnaryCall implements Call, Answer<unknown>, StreamOwner, Mortal, De
     this.#isEnded = true;
     this.#listeners = undefined;
     this.#incoming = undefined;
-    if (this.#wasDeferred) this.#connection.deferredReads.remove(this);
+    if (this.#wasDeferred) this.#connection.deferredCalls.remove(this);
     if (this.#stream !== undefined && this.deadlineMs !== Number.POSITIVE_INFINITY) {
       this.#host.deadlines.delete(this);
     }

@@ -3,7 +3,7 @@
 
 import type { Socket } from "node:net";
 import { hostPort, remoteAddressOf } from "../../../lib/ip-address.ts";
-import { DeferredReads } from "./deferred-reads.ts";
+import { DeferredCalls } from "./deferred-calls.ts";
 import type { Flushable, FlushQueue } from "./flush-queue.ts";
 import { FrameReader } from "./frame-reader.ts";
 import { Keepalive, type KeepaliveOptions } from "./keepalive.ts";
@@ -72,7 +72,7 @@ export class Connection implements Flushable {
   readonly #pings: PingPolicy;
   readonly #reader: FrameReader;
   readonly #receiver: StreamReceiver;
-  #deferredReads: DeferredReads | undefined;
+  #deferredCalls: DeferredCalls | undefined;
   #phase: Phase = "open";
   #isFlushDue = false;
   /** True after a GOAWAY, the client's or ours. The connection closes when its last stream is over. */
@@ -107,7 +107,7 @@ export class Connection implements Flushable {
       onWhole: (id, head, bytes, start, end) => host.onWhole(this, id, head, bytes, start, end),
       onRequest: (id, head, isRemoteOpen) => host.onRequest(this, id, head, isRemoteOpen),
       onStreamOver: () => {
-        this.#deferredReads?.resumeNext();
+        this.#deferredCalls?.resumeNext();
         this.#closeIfDone();
       },
     });
@@ -147,24 +147,29 @@ export class Connection implements Flushable {
     return this.#phase === "open";
   }
 
-  /** True while so much waits for the client that it may ask for nothing more. */
+  /** True while so much waits for the client that no new call begins. */
   get isOverloaded(): boolean {
-    const { waiting } = this.#options;
-    return this.sender.queuedBytes > (waiting.bytes > waiting.bytesMax ? tightBytesMax : queuedBytesMax);
+    return this.sender.queuedBytes > this.#queuedBytesMax;
   }
 
   /**
-   * True while reads with long answers have to wait. The rest of the answers under way counts here, too, even if they
-   * share their memory.
+   * True while reads with long answers have to wait. They leave half of the room to other calls, which then pass them. The
+   * rest of the answers under way counts here, too, even if they share their memory.
    */
   get owesTooMuch(): boolean {
-    return this.sender.unsentBytes > queuedBytesMax;
+    const { queuedBytes, unsentBytes } = this.sender;
+    return queuedBytes > this.#queuedBytesMax / 2 || unsentBytes > queuedBytesMax;
   }
 
-  /** The reads that wait while the connection owes too much. Few connections ever have any. */
-  get deferredReads(): DeferredReads {
-    this.#deferredReads ??= new DeferredReads(() => !this.owesTooMuch);
-    return this.#deferredReads;
+  get #queuedBytesMax(): number {
+    const { waiting } = this.#options;
+    return waiting.bytes > waiting.bytesMax ? tightBytesMax : queuedBytesMax;
+  }
+
+  /** The calls that wait while the connection owes too much. Few connections ever have any. */
+  get deferredCalls(): DeferredCalls {
+    this.#deferredCalls ??= new DeferredCalls(() => !this.owesTooMuch);
+    return this.#deferredCalls;
   }
 
   /** Host and port of the client; `@` on a unix socket, where clients have none. */
@@ -327,7 +332,7 @@ export class Connection implements Flushable {
     this.#isFlushDue = false;
     if (this.#phase === "closed") return;
     this.sender.pump();
-    this.#deferredReads?.resumeNext();
+    this.#deferredCalls?.resumeNext();
     const parts = this.sender.output.take();
     if (parts.length === 0) return;
     let hasRoom = true;
