@@ -14,6 +14,7 @@ import { realClock } from "../observe/real-clock.ts";
 import { returnFreedMemory, returnLargeBuffersAtOnce } from "./allocator.ts";
 import { busyShareMeter, HeapShrinker } from "./heap-shrinker.ts";
 import { MappedPages } from "./mapped-pages.ts";
+import { PacedChecks } from "./paced-checks.ts";
 import { dropProgramPages } from "./program-pages.ts";
 import { YoungCollector } from "./young-collector.ts";
 
@@ -21,8 +22,10 @@ import { YoungCollector } from "./young-collector.ts";
 const shortMemoryBytes = 1024 * mebibyte;
 /** From this limit on, some tens of megabytes of dead objects are worth the collections that they save. */
 const spacedMemoryBytes = 512 * mebibyte;
-/** A busy member drops a few megabytes of buffers in this time. */
-const garbageCheckMs = 10;
+/** A busy member drops a few megabytes of buffers between two checks. One that was idle has room for a late first check. */
+const garbageCheckMs = { busy: 10, idle: 50 } as const;
+/** A member whose buffers change by less than this between two checks is idle. */
+const idleBufferBytesMax = 128 * 1024;
 const spacingCheckMs = 500;
 const pagesCheckMs = 1_000;
 /** The C library would keep what the compiler and the busiest moment have left, which is tens of megabytes. */
@@ -56,8 +59,13 @@ interface Stoppable {
 function limitGarbage(): readonly Stoppable[] {
   returnLargeBuffersAtOnce();
   const limit = new GarbageLimit();
-  const limiting = every(garbageCheckMs, () => {
+  let lastBytes = 0;
+  const limiting = new PacedChecks(realClock, garbageCheckMs.busy, () => {
+    const bytes = bufferBytes();
+    const isIdle = Math.abs(bytes - lastBytes) < idleBufferBytesMax;
+    lastBytes = bytes;
     if (limit.check()) returnFreedMemory();
+    return isIdle ? garbageCheckMs.idle : garbageCheckMs.busy;
   });
   if (memoryLimitBytes() < spacedMemoryBytes) return [limiting];
   return [limiting, every(spacingCheckMs, () => spaceFullCollections("light"))];

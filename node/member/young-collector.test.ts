@@ -47,5 +47,5 @@ test("objects are collected early only while there is time to spare", () => {
 });
 
 test("an idle member is checked seldom, and never collected", () => {
-  assert.deepEqual(run({ isBusy: false }), { checks: 200, collections: 0, mostDropped: 0 });
+  assert.deepEqual(run({ isBusy: false }), { checks: 52, collections: 0, mostDropped: 0 });
 });

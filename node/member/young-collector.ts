@@ -2,8 +2,9 @@
 // dead objects wait as long. When these have grown by some tens of megabytes it collects the whole heap instead, at about
 // fifty times the cost: a third of the processor time of a member that answers lists.
 
-import type { Clock, Timer } from "../lib/clock.ts";
+import type { Clock } from "../lib/clock.ts";
 import { mebibyte } from "../lib/memory-limit.ts";
+import { PacedChecks } from "./paced-checks.ts";
 
 /** The collector's access to the heap; tests replace it. */
 export interface YoungHeap {
@@ -20,49 +21,46 @@ export interface YoungHeap {
 const newBufferBytesMax = 8 * mebibyte;
 /** This bound saves memory and no time, so it holds only while there is time to spare. */
 const youngBytesMax = 4 * mebibyte;
-const checkMsMin = 4;
-const checkMsMax = 50;
+/** A member that allocates less than this between two checks is idle. */
+const idleBytesMax = 256 * 1024;
+/** The time between two checks, by how fast buffers are made. */
+const checkMs = { fast: 4, slow: 50, idle: 200 } as const;
 
 export class YoungCollector {
-  readonly #clock: Clock;
   readonly #heap: YoungHeap;
-  #timer: Timer;
+  readonly #checks: PacedChecks;
   /** The memory of buffers after the last check, and the least since the last collection. */
   #lastBytes = 0;
   #leastBytes = 0;
+  #lastObjectBytes = 0;
 
   constructor(clock: Clock, heap: YoungHeap) {
-    this.#clock = clock;
     this.#heap = heap;
-    this.#timer = this.#checkAfter(checkMsMax);
+    this.#checks = new PacedChecks(clock, checkMs.slow, () => this.#check());
   }
 
   stop(): void {
-    this.#timer.cancel();
+    this.#checks.stop();
   }
 
-  /** Checks the more often, the faster buffers are made. */
-  #checkAfter(delayMs: number): Timer {
-    return this.#clock.after(delayMs, () => {
-      const isFast = this.#check() > newBufferBytesMax / 4;
-      this.#timer = this.#checkAfter(isFast ? checkMsMin : Math.min(2 * delayMs, checkMsMax));
-    });
-  }
-
-  /** Returns by how much buffers have grown since the last check. */
+  /** Returns the most milliseconds until the next check. */
   #check(): number {
     const { bufferBytes, youngBytes, isBusy, collect } = this.#heap;
     const bytes = bufferBytes();
-    const grownBytes = bytes - this.#lastBytes;
-    this.#lastBytes = bytes;
-    this.#leastBytes = Math.min(this.#leastBytes, bytes);
     const objectBytes = youngBytes();
+    const grownBytes = bytes - this.#lastBytes;
+    const isIdle = Math.abs(grownBytes) + Math.abs(objectBytes - this.#lastObjectBytes) < idleBytesMax;
+    this.#lastBytes = bytes;
+    this.#lastObjectBytes = objectBytes;
+    this.#leastBytes = Math.min(this.#leastBytes, bytes);
     // Where objects come faster than buffers, V8 collects soon enough, and more of them are dead by then.
     const isForBuffers = bytes - this.#leastBytes > Math.max(newBufferBytesMax, objectBytes);
     if (isForBuffers || (!isBusy() && objectBytes > youngBytesMax)) {
       collect(isForBuffers);
       this.#lastBytes = this.#leastBytes = bufferBytes();
+      this.#lastObjectBytes = 0;
     }
-    return grownBytes;
+    if (grownBytes > newBufferBytesMax / 4) return checkMs.fast;
+    return isIdle ? checkMs.idle : checkMs.slow;
   }
 }

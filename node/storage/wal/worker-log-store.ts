@@ -77,7 +77,7 @@ const queueBytesMaxDefault = 1 << 30;
 const roomBytesMin = 256 * 1024;
 
 /** How long a commit index may wait for the next append. */
-const wakeDelayMs = 1;
+const wakeDelayMs = 5;
 
 const workerModule = siblingModule(import.meta.url, "log-worker");
 
