@@ -9,22 +9,23 @@ test("pages of a store that were read leave the resident memory, and read the sa
   const folder = scratchFolder(t);
   const environment = new Environment(folder, { syncs: false });
   const database = environment.database("key");
-  const keys = Array.from({ length: 20_000 }, (_, i) => Buffer.from(String(i).padStart(5, "0")));
+  const keys = Array.from({ length: 50_000 }, (_, i) => Buffer.from(String(i).padStart(5, "0")));
   environment.write(() => {
     for (const [i, key] of keys.entries()) database.putSync(key, Buffer.alloc(3_000, i));
   });
   const transaction = environment.beginRead();
-  const readAll = () => {
-    for (const [i, key] of keys.entries())
-      assert.equal(database.getBinaryFast(key, { transaction })?.[2_999], i % 256);
-  };
   const pages = new MappedPages();
-  readAll();
-  const before = residentFileBytes();
-  for (let step = 0; step < 20; step++) pages.step(`${folder}/${dataFileName}`);
-  const dropped = before - residentFileBytes();
-  assert.ok(dropped > 40 * mebibyte, `${dropped} bytes`);
-  readAll();
+  /** Reads so many keys, and returns the MiB that are dropped then. */
+  const droppedAfter = (count: number, load: "idle" | "busy"): number => {
+    for (const [i, key] of keys.slice(0, count).entries())
+      assert.equal(database.getBinaryFast(key, { transaction })?.[2_999], i % 256);
+    const before = residentFileBytes();
+    for (let step = 0; step < 20; step++) pages.step(`${folder}/${dataFileName}`, load);
+    return (before - residentFileBytes()) / mebibyte;
+  };
+  assert.ok(droppedAfter(10_000, "busy") < 10, "a busy member keeps some tens of megabytes");
+  assert.ok(droppedAfter(10_000, "idle") > 20);
+  assert.ok(droppedAfter(keys.length, "busy") > 100);
   transaction.done();
   await new Promise<void>((done) => environment.close(done));
 });

@@ -6,8 +6,11 @@ import { readFileSync, realpathSync, statSync } from "node:fs";
 import { mebibyte } from "../lib/memory-limit.ts";
 import { dropPages, type Mapping } from "./allocator.ts";
 
-/** A round through the file begins when this much more of files is resident than after the last one. */
-const newBytesMax = 16 * mebibyte;
+/**
+ * A round through the file begins when this much more of files is resident than after the last one. A busy member keeps more,
+ * so that it does not look the same pages up again every second.
+ */
+const newBytesMax = { idle: 16 * mebibyte, busy: 128 * mebibyte } as const;
 /** Dropping this much takes up to a millisecond. */
 const partBytes = 16 * mebibyte;
 const stepMs = 5;
@@ -21,11 +24,11 @@ export class MappedPages {
    * Works for some milliseconds at most. This thread must have the store at `path` open: LMDB then keeps all its mappings,
    * so that their addresses cannot come to mean other memory meanwhile.
    */
-  step(path: string): void {
+  step(path: string, load: keyof typeof newBytesMax): void {
     if (this.#offset === 0) {
       const bytes = residentFileBytes();
       this.#bytesAfterRound = Math.min(this.#bytesAfterRound, bytes);
-      if (bytes - this.#bytesAfterRound <= newBytesMax) return;
+      if (bytes - this.#bytesAfterRound <= newBytesMax[load]) return;
     }
     const mappings = mappingsOf(path);
     const endMs = performance.now() + stepMs;

@@ -38,12 +38,13 @@ const busyShareMax = 0.75;
 /** `storePath` returns the file of the live store. Call the returned function before that store is closed. */
 export function keepMemoryLow(storePath: () => string): () => void {
   const pages = new MappedPages();
+  const isBusy = busyMeter();
   const afterStart = setTimeout(dropProgramPages, pagesCheckMs).unref();
   const parts: readonly Stoppable[] = [
     { stop: () => clearTimeout(afterStart) },
     unlessBusy(programPagesMs, dropProgramPages),
     new HeapShrinker(realClock),
-    unlessBusy(pagesCheckMs, () => pages.step(storePath())),
+    every(pagesCheckMs, () => pages.step(storePath(), isBusy() ? "busy" : "idle")),
     unlessBusy(returnFreedMs, returnFreedMemory),
     ...(memoryLimitBytes() < shortMemoryBytes ? limitGarbage() : collectEarly()),
   ];

@@ -35,12 +35,13 @@ export async function measureSteady(contender: Contender, seconds: number): Prom
     const size = ["--total", String(calls), "--key-space-size", String(calls), "--val-size", "1000"];
     const args = ["put", ...size, "--rate", String(putsPerSecond)];
     const { callsPerSecond, p99Ms } = await benchmark(member, args, calls, { connections: 4, streams: 10 });
-    const { residentMib, anonymousMib } = await memoryOf(member);
+    const { residentMib, anonymousMib, peakMib } = await memoryOf(member);
     return figuresOf(`${putsPerSecond} puts of 1 kB a second for ${seconds} s`, {
       "calls/s": callsPerSecond,
       "p99 ms": p99Ms,
       "CPU us/call": ((await preciseCpuSecondsOf(member.pid)) * 1e6) / calls,
       "resident MiB": residentMib,
+      "most resident MiB": peakMib,
       "private MiB": anonymousMib,
     });
   } finally {
