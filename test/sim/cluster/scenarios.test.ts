@@ -52,7 +52,8 @@ test("a candidate whose term is not on disk is elected by nobody, and does not l
   const leader = stage.awaitLeader();
   const slow = othersThan(stage, leader.nodeId)[0] as NodeId;
   stage.write(leader.nodeId, "k", "v");
-  stage.awaitAgreement();
+  // A leader hands over only to a member that has all entries, and new members still publish themselves.
+  stage.runFor(1_000);
   stage.member(slow).diskStalledUntilMs = stage.nowMs + 600_000;
   stage.replica(leader.nodeId).transferLeadership(slow);
   stage.runFor(300);
