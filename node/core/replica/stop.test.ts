@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { AutoCompaction } from "./auto-compactor.ts";
-import { HeldLog, leaderOfItself } from "./testing/leader-of-itself.ts";
+import { HeldLog, leaderOfItself } from "./testing/held-replica.ts";
 import { TurnClock } from "./testing/turn-clock.ts";
 
 const hourMs = 3_600_000;

@@ -6,7 +6,7 @@ import { utf8 } from "../../lib/bytes.ts";
 import { noLease } from "../../lib/ids.ts";
 import type { Outcome } from "../apply/outcome.ts";
 import type { Operation } from "./proposer.ts";
-import { HeldLog, leaderOfItself } from "./testing/leader-of-itself.ts";
+import { HeldLog, leaderOfItself } from "./testing/held-replica.ts";
 import { TurnClock } from "./testing/turn-clock.ts";
 
 function putOf(number: number): Operation {

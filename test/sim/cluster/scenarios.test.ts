@@ -54,6 +54,7 @@ test("a candidate whose term is not on disk is elected by nobody, and does not l
   stage.write(leader.nodeId, "k", "v");
   // A leader hands over only to a member that has all entries, and new members still publish themselves.
   stage.runFor(1_000);
+  stage.awaitAgreement();
   stage.member(slow).diskStalledUntilMs = stage.nowMs + 600_000;
   stage.replica(leader.nodeId).transferLeadership(slow);
   stage.runFor(300);

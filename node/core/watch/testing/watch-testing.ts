@@ -208,3 +208,7 @@ function describeEvent(bytes: Uint8Array): string {
   const change = event.type === 0 ? `PUT ${textOf(kv.key)}=${textOf(kv.value)}` : `DELETE ${textOf(kv.key)}`;
   return event.prevKv === undefined ? change : `${change} (was ${textOf(event.prevKv.value)})`;
 }
+
+export function open(bed: WatchBed, onReadable = () => {}): WatchStream {
+  return bed.hub.openStream(onReadable, 0);
+}
