@@ -14,7 +14,7 @@ import {
   readFresh,
   readRemains,
 } from "./clusters/readers.ts";
-import { secretReader } from "./clusters/secret-reader.ts";
+import { SecretReader } from "./clusters/secret-reader.ts";
 import { clusterFigures, scheduleFigures, snapshotFigures } from "./figures.ts";
 import type { ApiAccess } from "./kube/access.ts";
 import type { KubeClient } from "./kube/client.ts";
@@ -186,7 +186,7 @@ export async function runOperator(
         pki: createPki(),
         // 32 characters, of which none has a meaning in URLs, shells or YAML.
         makePassword: () => randomBytes(24).toString("base64url"),
-        readSecret: secretReader(client, clock),
+        secrets: new SecretReader(client, clock),
         clock,
         holder: identity,
         settings: memberSettings,

@@ -170,6 +170,17 @@ test("a changed password of root is followed; a lost one is told and stays", asy
   await run.until(() => users.get("root")?.password === "new" && run.isReady());
 });
 
+test("a Secret that is changed and deleted soon after it was made does not bring its first password back", async () => {
+  // The copy of a new Secret comes late, so the operator asks for it by name.
+  const run = await runWithAuth({ staleness: () => 1 });
+  const { users } = run.world.accounts;
+  await writeSecret(run, "c-root-login", "changed");
+  await run.until(() => users.get("root")?.password === "changed");
+  run.world.api.erase("secrets", "c-root-login");
+  await run.until(() => authReady(run)?.reason === "SecretMissing");
+  assert.equal(users.get("root")?.password, "changed");
+});
+
 test("the operator's own password is made again when it is lost, with the help of root's", async () => {
   const run = await runWithAuth();
   run.world.api.erase("secrets", "c-operator-login");

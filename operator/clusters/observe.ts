@@ -17,6 +17,7 @@ import { endpointOf } from "./endpoint.ts";
 import type { Memory } from "./memory.ts";
 import { orphansOf } from "./orphans.ts";
 import { loginType, readPasswords } from "./passwords.ts";
+import type { SecretReader } from "./secret-reader.ts";
 import { accessOf, givenSecretFactOf, givenSecretNamesOf, type Secret, secretFactOf } from "./secrets.ts";
 import { type ClusterState, objectFactOf, podFactOf, volumeFactOf } from "./state.ts";
 import {
@@ -34,8 +35,7 @@ export interface ObservePorts {
   readonly holder: string;
   readonly settings: Settings;
   readonly memory: Memory;
-  /** A Secret that somebody else writes; undefined when it is not there. */
-  readonly readSecret: (namespace: string, name: string) => Promise<Secret | undefined>;
+  readonly secrets: SecretReader;
 }
 
 export async function observe(ports: ObservePorts, state: ClusterState): Promise<Observation> {
@@ -49,7 +49,8 @@ export async function observe(ports: ObservePorts, state: ClusterState): Promise
     ...state.pods.filter(isMemberPod).map(podFactOf),
     ...(await unlabelledPods(ports.client, state, members)),
   ];
-  const authorities = await unlabelledAuthorities(ports.readSecret, state, cluster);
+  for (const { metadata } of state.secrets) ports.secrets.forget(cluster.metadata.namespace, metadata.name);
+  const authorities = await unlabelledAuthorities(ports.secrets, state, cluster);
   const made = [...state.secrets, ...authorities]
     .filter(isOf(cluster, members))
     .filter(({ type }) => type !== loginType);
@@ -64,7 +65,7 @@ export async function observe(ports: ObservePorts, state: ClusterState): Promise
     async ({ secret: name, isMade, owner }) => {
       const copy = state.secrets.find(({ metadata }) => metadata.name === name);
       if (copy !== undefined) return copy;
-      const found = await ports.readSecret(cluster.metadata.namespace, name);
+      const found = await ports.secrets.read(cluster.metadata.namespace, name);
       if (isMade && found !== undefined && hasLostLabel(found, owner ?? cluster))
         unlabelledSecrets.push(name);
       return found;
@@ -190,7 +191,7 @@ function isOf(cluster: Cluster, members: readonly Member[]): (secret: Secret) =>
 
 async function givenSecrets(ports: ObservePorts, cluster: Cluster): Promise<readonly Secret[]> {
   const names = givenSecretNamesOf(cluster);
-  const found = await Promise.all(names.map((name) => ports.readSecret(cluster.metadata.namespace, name)));
+  const found = await Promise.all(names.map((name) => ports.secrets.read(cluster.metadata.namespace, name)));
   return found.filter((secret) => secret !== undefined);
 }
 

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ApiError, type KubeClient } from "../kube/client.ts";
 import { ManualClock } from "../runtime/testing/manual-clock.ts";
-import { secretReader } from "./secret-reader.ts";
+import { SecretReader } from "./secret-reader.ts";
 
 test("an answer serves for half a minute, and what is not there is asked for every time", async () => {
   let [requests, isThere] = [0, false];
@@ -16,8 +16,8 @@ test("an answer serves for half a minute, and what is not there is asked for eve
     watch: () => Promise.reject(new Error("nothing is watched")),
   };
   const clock = new ManualClock();
-  const read = secretReader(client, clock);
-  const version = async () => (await read("apps", "given"))?.metadata.resourceVersion;
+  const reader = new SecretReader(client, clock);
+  const version = async () => (await reader.read("apps", "given"))?.metadata.resourceVersion;
   assert.deepEqual([await version(), await version()], [undefined, undefined]);
   isThere = true;
   assert.deepEqual([await version(), await version()], ["3", "3"]);
@@ -30,5 +30,5 @@ test("an API server that refuses is an error, not a Secret that is not there", a
     request: () => Promise.reject(new ApiError({ status: 403, reason: "Forbidden", message: "no" })),
     watch: () => Promise.reject(new Error("nothing is watched")),
   };
-  await assert.rejects(secretReader(client, new ManualClock())("apps", "given"), { status: 403 });
+  await assert.rejects(new SecretReader(client, new ManualClock()).read("apps", "given"), { status: 403 });
 });

@@ -8,19 +8,27 @@ import type { Secret } from "./secrets.ts";
 const freshMs = 30_000;
 const answersMax = 1_000;
 
-export function secretReader(
-  client: KubeClient,
-  clock: Clock,
-): (namespace: string, name: string) => Promise<Secret | undefined> {
-  const answers = new Map<string, { readonly atMs: number; readonly secret: Secret }>();
-  return async (namespace, name) => {
+export class SecretReader {
+  readonly #client: KubeClient;
+  readonly #clock: Pick<Clock, "nowMs">;
+  /** By the path of the Secret. */
+  readonly #answers = new Map<string, { readonly atMs: number; readonly secret: Secret }>();
+
+  constructor(client: KubeClient, clock: Pick<Clock, "nowMs">) {
+    this.#client = client;
+    this.#clock = clock;
+  }
+
+  /** Returns the Secret as it was at most 30 s ago, or undefined when it is not there. Throws what the client throws. */
+  async read(namespace: string, name: string): Promise<Secret | undefined> {
     const path = resourcePath(kinds.secret, { namespace, name });
+    const answers = this.#answers;
     const known = answers.get(path);
-    if (known !== undefined && clock.nowMs() - known.atMs < freshMs) return known.secret;
+    if (known !== undefined && this.#clock.nowMs() - known.atMs < freshMs) return known.secret;
     answers.delete(path);
     try {
-      const secret = (await client.request({ method: "GET", path })) as Secret;
-      answers.set(path, { atMs: clock.nowMs(), secret });
+      const secret = (await this.#client.request({ method: "GET", path })) as Secret;
+      answers.set(path, { atMs: this.#clock.nowMs(), secret });
       for (const oldest of answers.keys()) {
         if (answers.size <= answersMax) break;
         answers.delete(oldest);
@@ -31,5 +39,13 @@ export function secretReader(
       if (isStatus(error, 404)) return undefined;
       throw error;
     }
-  };
+  }
+
+  /**
+   * The caller has seen the Secret by its label, maybe with newer content. An answer that was kept would bring the older
+   * content back once the Secret is deleted or loses the label, and with it a password that was changed.
+   */
+  forget(namespace: string, name: string): void {
+    this.#answers.delete(resourcePath(kinds.secret, { namespace, name }));
+  }
 }

@@ -8,6 +8,7 @@ import type { Cluster, Member, User } from "../model/objects.ts";
 import type { ObjectFact, Observation, PodFact, VolumeFact } from "../model/observation.ts";
 import { authoritySecretNameOf, isAuto, planes } from "../model/tls-names.ts";
 import { objectPlacesOf } from "../render/objects.ts";
+import type { SecretReader } from "./secret-reader.ts";
 import type { Secret } from "./secrets.ts";
 import {
   type ClusterState,
@@ -99,7 +100,7 @@ async function listByName<T>(
 
 /** Another authority would not be trusted by those who hold certificates of this one. */
 export async function unlabelledAuthorities(
-  readSecret: (namespace: string, name: string) => Promise<Secret | undefined>,
+  reader: SecretReader,
   { secrets }: ClusterState,
   cluster: Cluster,
 ): Promise<readonly Secret[]> {
@@ -108,7 +109,7 @@ export async function unlabelledAuthorities(
     .filter((plane) => isAuto(cluster, plane))
     .map((plane) => authoritySecretNameOf(cluster, plane))
     .filter((name) => !known.includes(name));
-  const found = await Promise.all(missing.map((name) => readSecret(cluster.metadata.namespace, name)));
+  const found = await Promise.all(missing.map((name) => reader.read(cluster.metadata.namespace, name)));
   return found.filter((secret) => secret !== undefined).filter((secret) => hasLostLabel(secret, cluster));
 }
 

@@ -112,7 +112,9 @@ test("root's password follows its Secret, whose loss changes nothing", async () 
     return (await etcdctl("root:chosen", "get", "/flags")) === "";
   });
   await kubectl("delete", "secret", "db-root-login");
-  await until("AuthReady=false", "elc/db");
+  // The condition is false while the password changes, too.
+  const reason = 'jsonpath={.status.conditions[?(@.type=="AuthReady")].reason}=SecretMissing';
+  await kubectl("wait", `--for=${reason}`, "elc/db", "--timeout=60s");
   assert.equal(await etcdctl("root:chosen", "get", "/flags"), "");
   const content = ["--from-literal=username=root", "--from-literal=password=again"];
   await kubectl("create", "secret", "generic", "db-root-login", ...content);

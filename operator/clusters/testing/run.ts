@@ -6,6 +6,7 @@ import type { Cluster, Defrag, Member, Role, User } from "../../model/objects.ts
 import type { Restore, Snapshot } from "../../model/snapshot-objects.ts";
 import { Memory } from "../memory.ts";
 import { type PassPorts, pass } from "../pass.ts";
+import { SecretReader } from "../secret-reader.ts";
 import { type Secret, textOf } from "../secrets.ts";
 import type { ClusterState, Pod, VolumeClaim } from "../state.ts";
 import type { StoredObject } from "./memory-api.ts";
@@ -68,6 +69,7 @@ export class Run {
   accountsObstacle: string | undefined;
   readonly #options: RunOptions;
   readonly #memory = new Memory();
+  readonly #secrets = new SecretReader(this.world.api, { nowMs: () => this.world.nowMs });
   readonly #history: ClusterState[] = [];
   #passwords = 0;
 
@@ -281,7 +283,7 @@ export class Run {
       },
       pki,
       makePassword: () => `password-${++this.#passwords}`,
-      readSecret: async (_namespace, name) => api.get("secrets", name) as Secret | undefined,
+      secrets: this.#secrets,
       clock: { nowMs: () => world.nowMs, wallMs: () => world.nowMs, after: () => () => {} },
       holder: `operator-${this.holder}`,
       settings: { memberImageRepository: "etcdlike", operator: "system/operator" },
