@@ -1,7 +1,7 @@
 // Followers at the end of a narrow line: what they lack comes once, on streams that stand.
 import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
-import { test } from "node:test";
+import { type TestContext, test } from "node:test";
 import { must } from "../../node/lib/assert.ts";
 import { eventually } from "../../node/lib/testing/eventually.ts";
 import { subject } from "../e2e/support/mode.ts";
@@ -56,7 +56,8 @@ async function countInLog(member: ClusterMember, text: string): Promise<number> 
   return (await readFile(must(member.process, "the member runs").logFile, "utf8")).split(text).length - 1;
 }
 
-test("a follower whose line takes seconds for a value gets each once, and no stream is lost", async (t) => {
+/** Three members, of which a follower has a line that takes seconds for a value. `id` is that follower's. */
+async function withSlowFollower(t: TestContext) {
   const network = new Network();
   const narrow = { roundTripMs: 20, bytesPerSecond: 300_000, queueBytes: 256 * 1024 };
   const hosts = [await network.addLink(), await network.addLink(), await network.addLink(narrow)];
@@ -72,6 +73,11 @@ test("a follower whose line takes seconds for a value gets each once, and no str
   await eventually(async () => ![id, "0"].includes((await statusOf(cluster.member(0))).leader));
   const leads =
     (await statusOf(cluster.member(0))).leader === near.id ? cluster.member(0) : cluster.member(1);
+  return { cluster, leads, slow, id };
+}
+
+test("a follower whose line takes seconds for a value gets each once, and no stream is lost", async (t) => {
+  const { cluster, leads, slow, id } = await withSlowFollower(t);
   const before = await sentBytes(leads, id);
   const count = 5;
   await fill(leads, count);
@@ -80,6 +86,21 @@ test("a follower whose line takes seconds for a value gets each once, and no str
   const sent = (await sentBytes(leads, id)) - before;
   assert.ok(sent < shareMax * count * valueBytes, `${sent} bytes were sent`);
   for (const member of cluster.members) assert.equal(await countInLog(member, "lost TCP streaming"), 0);
+});
+
+const skip = subject === "etcd" && "etcd sends the first value again after every heartbeat";
+
+test("a follower that returns over such a line gets what it missed once", { skip }, async (t) => {
+  const { cluster, leads, slow, id } = await withSlowFollower(t);
+  await cluster.end(slow);
+  const count = 3;
+  await fill(leads, count);
+  const { revision } = await statusOf(leads);
+  const before = await sentBytes(leads, id);
+  await cluster.run(slow, "existing");
+  await eventually(async () => (await statusOf(slow)).revision >= revision);
+  const sent = (await sentBytes(leads, id)) - before;
+  assert.ok(sent < shareMax * count * valueBytes, `${sent} bytes were sent`);
 });
 
 test("a learner that is too far behind gets the store once, while it is made", async (t) => {

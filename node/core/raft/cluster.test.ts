@@ -89,6 +89,8 @@ class Cluster {
       preVote: this.#options.preVote,
       checkQuorum: this.#options.checkQuorum,
       stepDownOnRemoval: this.#options.stepDownOnRemoval,
+      // Members run with both, and etcd's transcripts with neither.
+      repeatsProbesEmpty: this.#options.async,
     });
   }
 

@@ -45,6 +45,11 @@ export interface RaftConfig {
    */
   readonly inflightBytesMax?: number;
   /**
+   * A leader that repeats a probe leaves its entries out. etcd sends them again after every heartbeat, so a line that
+   * takes seconds for one message is filled with copies of it for minutes.
+   */
+  readonly repeatsProbesEmpty?: boolean;
+  /**
    * A leader steps down when it has not heard from a quorum for an election timeout. Followers that hear from a leader
    * ignore candidates.
    */
@@ -75,6 +80,7 @@ export function completeConfig(config: RaftConfig): CompleteRaftConfig {
     applyingBytesMax: config.messageBytesMax,
     uncommittedBytesMax: noLimit,
     inflightBytesMax: noLimit,
+    repeatsProbesEmpty: false,
     checkQuorum: false,
     preVote: false,
     readOnlyOption: "ReadOnlySafe",

@@ -43,6 +43,7 @@ export class Progress {
   #pendingSnapshot = 0;
   /** No append is sent until a response arrives. This is set after a probe, and while the window is full. */
   #appendsPaused = false;
+  #hasProbedWithEntries = false;
 
   constructor(
     id: NodeId,
@@ -74,6 +75,11 @@ export class Progress {
 
   get windowIsFull(): boolean {
     return this.#inflights.isFull;
+  }
+
+  /** True when the entries from `next` on were sent as a probe, which has no answer yet. */
+  get hasProbedWithEntries(): boolean {
+    return this.#hasProbedWithEntries;
   }
 
   get isPaused(): boolean {
@@ -118,7 +124,8 @@ export class Progress {
         this.#inflights.add(this.#next - 1, bytes);
       }
       this.#appendsPaused = this.#inflights.isFull;
-    } else if (count > 0) {
+    } else if (count > 0 || this.#hasProbedWithEntries) {
+      this.#hasProbedWithEntries = true;
       this.#appendsPaused = true;
     }
   }
@@ -196,6 +203,7 @@ export class Progress {
   #enter(state: ProgressState): void {
     this.state = state;
     this.#appendsPaused = false;
+    this.#hasProbedWithEntries = false;
     this.#pendingSnapshot = 0;
     this.#inflights.clear();
   }
@@ -203,6 +211,7 @@ export class Progress {
   #moveNext(next: number): void {
     assert(this.#match < next, "match reached next", { match: this.#match, next });
     this.#next = next;
+    this.#hasProbedWithEntries = false;
     this.#sentCommit = Math.min(this.#sentCommit, next - 1);
   }
 }

@@ -351,6 +351,22 @@ test("append messages are cut to the size limit and the window", () => {
   assert.equal(member.node.status().progress[1]?.inflightIsFull, true);
 });
 
+test("a probe is repeated without its entries, which follow once the probe is answered", () => {
+  const member = lead([one, two], { repeatsProbesEmpty: true });
+  const { term } = member.node.basicStatus().hardState;
+  for (let beat = 0; beat < 2; beat++) {
+    member.node.step(newMessage({ type: "MsgHeartbeatResp", to: one, from: two, term }));
+    member.node.propose(utf8("a"));
+    run(member);
+  }
+  const counts = (): number[] =>
+    member.sent.filter(({ type }) => type === "MsgApp").map(({ entries }) => entries.length);
+  assert.deepEqual(counts(), [1, 0, 0]);
+  // The first probe was lost, and the member answers a repeated one.
+  acknowledge(member, two, 1);
+  assert.deepEqual(counts(), [1, 0, 0, 3]);
+});
+
 test("a peer that got a later store than it was promised is sent nothing that the store holds", () => {
   const member = lead([one, two, three]);
   member.node.proposeAll(["a", "b", "c", "d"].map(utf8));

@@ -25,7 +25,10 @@ export function maybeSendAppend(raft: Raft, to: Progress, sendIfEmpty: boolean):
   const previousTerm = log.term(previous);
   if (previousTerm === undefined) return sendSnapshot(raft, to);
 
-  const hasRoom = to.state !== "StateReplicate" || !to.windowIsFull;
+  const hasRoom =
+    to.state === "StateReplicate"
+      ? !to.windowIsFull
+      : !(to.hasProbedWithEntries && raft.config.repeatsProbesEmpty);
   const entries = hasRoom ? log.entriesFrom(to.next, raft.config.messageBytesMax) : noEntries;
   if (entries === undefined) return sendIfEmpty ? sendSnapshot(raft, to) : false;
   if (entries.length === 0 && !sendIfEmpty) return false;

@@ -395,6 +395,7 @@ function createRawNode(options: ReplicaOptions, storage: MemoryStorage, applied:
     uncommittedBytesMax,
     inflightMessagesMax,
     inflightBytesMax,
+    repeatsProbesEmpty: true,
     checkQuorum: true,
     preVote,
   });
