@@ -1,10 +1,10 @@
 // Limits the memory that responses to long ranges and large transactions use together. A response counts from the first
 // record that is read until its last byte was sent, or until nobody waits for it. Without a limit, many large ones at once
-// could exhaust the member's memory. One beyond the limit is refused. One that is alone may take more, as far as the
+// could exhaust the member's memory. One beyond the limit is given up. One that is alone may take more, as far as the
 // process can bear it.
 
 import { assert } from "../lib/assert.ts";
-import { ApiError, apiError } from "./errors.ts";
+import { ApiError, apiErrors } from "./errors.ts";
 
 /** Responses take memory in two places, which have limits of their own. */
 export interface AnswerMemories {
@@ -17,8 +17,8 @@ export interface AnswerMemories {
 /** The memory of one response. The caller that opened it releases it; further calls of `release` do nothing. */
 export interface AnswerShare {
   /**
-   * Sets how many bytes the response holds now. Throws an ApiError if there is no room; the response must then be given
-   * up.
+   * Sets how many bytes the response holds now. Throws NoRoom while others take the room, and another ApiError if the
+   * response could never have it. The response must then be given up.
    */
   hold(bytes: number): void;
   release(): void;
@@ -28,6 +28,7 @@ export class AnswerMemory {
   readonly bytesMax: number;
   readonly #loneBytesMax: number;
   #bytes = 0;
+  #onFreed = (): void => {};
 
   /** `loneBytesMax` is the limit of a response while there is no other. */
   constructor(bytesMax: number, loneBytesMax: number) {
@@ -41,22 +42,34 @@ export class AnswerMemory {
     return this.#bytes;
   }
 
+  /** Calls `listener`, in place of an earlier one, whenever a response holds less than before. */
+  onFreed(listener: () => void): void {
+    this.#onFreed = listener;
+  }
+
   open(): AnswerShare {
     let held = 0;
-    return {
-      hold: (bytes) => {
-        if (bytes > this.#loneBytesMax) throw answerTooLarge(this.#loneBytesMax);
-        const grown = this.#bytes + bytes - held;
-        const isAlone = this.#bytes === held;
-        if (bytes > held && grown > this.bytesMax && !isAlone) throw apiError("tooManyRequests");
-        this.#bytes = grown;
-        held = bytes;
-      },
-      release: () => {
-        this.#bytes -= held;
-        held = 0;
-      },
+    const hold = (bytes: number): void => {
+      if (bytes > this.#loneBytesMax) throw answerTooLarge(this.#loneBytesMax);
+      const change = bytes - held;
+      const isAlone = this.#bytes === held;
+      if (change > 0 && this.#bytes + change > this.bytesMax && !isAlone) throw new NoRoom(this, bytes);
+      this.#bytes += change;
+      held = bytes;
+      if (change < 0) this.#onFreed();
     };
+    return { hold, release: () => hold(0) };
+  }
+}
+
+/** Other responses take the memory that this one needs. Clients know it as "too many requests". */
+export class NoRoom extends ApiError {
+  /** Says whether there is room now for as much as the response had come to. It may need more. */
+  readonly hasRoom: () => boolean;
+
+  constructor(memory: AnswerMemory, bytes: number) {
+    super(apiErrors.tooManyRequests.code, apiErrors.tooManyRequests.message);
+    this.hasRoom = () => memory.bytes === 0 || memory.bytes + bytes <= memory.bytesMax;
   }
 }
 

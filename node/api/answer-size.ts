@@ -9,7 +9,7 @@ import { emptyBytes } from "../lib/bytes.ts";
 import { decodeKeyValue } from "../wire/hot-kv.ts";
 import type { DeleteRangeRequest, RequestOp, TxnRequest } from "../wire/rpc.ts";
 
-interface AnsweredRange {
+export interface AnsweredRange {
   readonly key: Uint8Array;
   readonly rangeEnd: Uint8Array;
   /** The most keys that the response can hold. */

@@ -28,16 +28,17 @@ import {
   SortTarget,
   type TxnRequest,
 } from "../wire/rpc.ts";
-import { type AnswerMemories, type AnswerMemory, answerTooLarge } from "./answer-memory.ts";
-import { AnswerSize, answersFewKeys, rangesOfDelete, rangesOfTxn } from "./answer-size.ts";
+import { type AnswerMemories, type AnswerMemory, NoRoom } from "./answer-memory.ts";
+import { answersFewKeys, rangesOfDelete, rangesOfTxn } from "./answer-size.ts";
 import type { Answer, Call } from "./call.ts";
-import type { Callers } from "./callers.ts";
 import { ApiError, apiError } from "./errors.ts";
 import { checkDeleteRange, checkPut, checkRange, checkTxn } from "./kv-checks.ts";
 import { type LongRange, LongRanges } from "./long-ranges.ts";
 import { type MemberApi, readSlice } from "./member-api.ts";
 import { checkQuota, putBytes, txnBytes } from "./quota.ts";
+import { SizeCheck } from "./size-check.ts";
 import { SlowReads } from "./slow-reads.ts";
+import { WaitingForRoom } from "./waiting-for-room.ts";
 
 type PutApplied = Extract<Applied, { readonly case: "put" }>;
 type DeleteApplied = Extract<Applied, { readonly case: "deleteRange" }>;
@@ -67,6 +68,8 @@ const stallSeconds = 60;
 export class KvService {
   readonly #api: MemberApi;
   readonly #longRanges: LongRanges;
+  readonly #waiting: WaitingForRoom;
+  readonly #sizeCheck: SizeCheck;
   /** What transactions read is kept as objects until it is encoded. */
   readonly #objects: AnswerMemory;
   readonly #collectYoungGarbage: () => void;
@@ -79,6 +82,8 @@ export class KvService {
     this.#api = api;
     this.#objects = memories.objects;
     this.#longRanges = new LongRanges(api, memories);
+    this.#waiting = new WaitingForRoom(api.options.clock, memories);
+    this.#sizeCheck = new SizeCheck(api, memories.objects, this.#waiting);
     this.#collectYoungGarbage = collectYoungGarbage;
     this.#slowReads = new SlowReads(api.options);
     this.#keysUnchecked = Math.max(1, Math.floor(memories.objects.bytesMax / api.options.requestBytesMax));
@@ -163,9 +168,11 @@ export class KvService {
     checkDeleteRange(request);
     const who = this.#api.callers.whoIs(call);
     const ranges = request.rangeEnd.length > 0 ? rangesOfDelete(request) : [];
-    this.#afterSizeCheck({ deleteRange: request }, ranges, call, answer, (held) =>
-      this.#api.proposeFor({ deleteRange: request }, "deleteRange", who, held, deleteRangeResponse),
-    );
+    const operation = { deleteRange: request };
+    const propose = (held: typeof answer): void =>
+      this.#api.proposeFor(operation, "deleteRange", who, held, deleteRangeResponse);
+    if (ranges.length === 0) propose(answer);
+    else this.#sizeCheck.run({ request: operation, ranges, call, propose }, answer);
   }
 
   txn(request: TxnRequest, call: Call, answer: Answer<OutgoingTxnResponse>): void {
@@ -174,9 +181,11 @@ export class KvService {
     if (!isReadOnly(request)) {
       const who = this.#api.callers.whoIs(call);
       const ranges = answersFewKeys(request, this.#keysUnchecked) ? [] : rangesOfTxn(request);
-      this.#afterSizeCheck({ txn: request }, ranges, call, answer, (held) =>
-        this.#api.proposeFor({ txn: request }, "txn", who, held, txnResponse),
-      );
+      const operation = { txn: request };
+      const propose = (held: typeof answer): void =>
+        this.#api.proposeFor(operation, "txn", who, held, txnResponse);
+      if (ranges.length === 0) propose(answer);
+      else this.#sizeCheck.run({ request: operation, ranges, call, propose }, answer);
       return;
     }
     const read = this.#timedTxn(request, answer);
@@ -217,50 +226,6 @@ export class KvService {
     return { header };
   }
 
-  /**
-   * Calls `fn`, unless the response with these ranges would exceed the memory that all responses may use together. The
-   * answer that `fn` gets counts among them until it is sent.
-   */
-  #afterSizeCheck<Response>(
-    request: Parameters<Callers["require"]>[0],
-    ranges: ReturnType<typeof rangesOfTxn>,
-    call: Call,
-    answer: Answer<Response>,
-    fn: (answer: Answer<Response>) => void,
-  ): void {
-    if (ranges.length === 0) {
-      fn(answer);
-      return;
-    }
-    const { bytesMax } = this.#objects;
-    const view = this.#api.replica.store.openView();
-    const size = new AnswerSize(view, ranges, bytesMax);
-    const share = this.#objects.open();
-    const step = (): boolean => {
-      const isDone = size.step(readSlice);
-      if (!size.isTooLarge) share.hold(size.bytes);
-      return isDone;
-    };
-    const held: Answer<Response> = {
-      succeed: (response) => answer.succeed(response, share.release),
-      fail(error) {
-        share.release();
-        answer.fail(error);
-      },
-    };
-    const check = this.#api.inSlices(step, call).finally(() => view.close());
-    check
-      .then(() => {
-        if (size.isTooLarge) {
-          // The error tells how much data there is, so it is only for callers that may read it.
-          this.#api.callers.require(request, call);
-          throw answerTooLarge(bytesMax);
-        }
-        fn(held);
-      })
-      .catch((error) => held.fail(error));
-  }
-
   async #readLongTxn(
     request: TxnRequest,
     { call, who }: { readonly call: Call; readonly who: Requester },
@@ -292,11 +257,19 @@ export class KvService {
   }
 
   #readTxn(request: TxnRequest, call: Call, answer: Answer<OutgoingTxnResponse>): void {
-    const who = this.#api.callers.require({ txn: request }, call);
+    const { callers } = this.#api;
     if (isLongTxn(request) || !answersFewKeys(request, this.#keysUnchecked)) {
-      void this.#readLongTxn(request, { call, who }, answer);
+      const attempt = (attempted: Answer<OutgoingTxnResponse>): void => {
+        const who = callers.require({ txn: request }, call);
+        void this.#readLongTxn(request, { call, who }, attempted);
+      };
+      this.#waiting.run(
+        { call, attempt, requestBytes: () => codecs.TxnRequest.encode(request).length },
+        answer,
+      );
       return;
     }
+    callers.require({ txn: request }, call);
     const header = this.#api.header(this.#api.currentRevision);
     const outcome = this.#api.replica.applier.readTxn(request);
     if (!outcome.ok) throw apiError(outcome.refusal);
@@ -309,12 +282,29 @@ export class KvService {
     try {
       if (!barrier.ok) throw apiError(barrier.reason);
       const { request, call } = read;
-      const who = this.#api.callers.require({ range: request }, call);
-      if (request.rangeEnd.length === 0) this.#answerRange(read, this.#readOne(request));
-      else this.#readSeveral(read, who);
+      if (request.rangeEnd.length === 0) {
+        this.#api.callers.require({ range: request }, call);
+        this.#answerRange(read, this.#readOne(request));
+      } else this.#readWithRoom(read);
     } catch (error) {
       this.#failRange(read, error);
     }
+  }
+
+  #readWithRoom(read: Read): void {
+    const { request, call } = read;
+    const attempt = (answer: Read["answer"]): void => {
+      const attempted = { ...read, answer };
+      try {
+        this.#readSeveral(attempted, this.#api.callers.require({ range: request }, call));
+      } catch (error) {
+        this.#failRange(attempted, error);
+      }
+    };
+    this.#waiting.run(
+      { call, attempt, requestBytes: () => codecs.RangeRequest.encode(request).length },
+      read.answer,
+    );
   }
 
   /** Reads one key at once. Throws an ApiError when the revision cannot be read. */
@@ -385,6 +375,11 @@ export class KvService {
         read.answer.succeed(response, leave);
       },
       fail: (error) => {
+        if (error instanceof NoRoom) {
+          // The range is read again, and is measured and logged then.
+          read.answer.fail(error);
+          return;
+        }
         this.#measureRange(startedMs, false);
         this.#failRange(read, error);
       },

@@ -187,12 +187,49 @@ test("a reading goes on while somebody waits, and ends with the last who goes aw
   assert.equal(rig.store.pinCount, 0);
 });
 
-test("all who wait are refused when there is no room", async () => {
+test("ranges without room wait until the answers before them are taken, and come in their order", async () => {
+  const rig = new Rig(keyCount * valueBytes);
+  const alone = rig.ask();
+  await rig.clock.settle();
+  const limits = [3000, 3001, 3002];
+  const later = limits.map((limit) => rig.ask({ limit }));
+  const cancelled = rig.ask({ limit: 2999 });
+  let before = alone;
+  for (const [i, one] of later.entries()) {
+    await rig.clock.settle();
+    assert.deepEqual(one.outcome, {});
+    assert.equal(rig.store.pinCount, 0, "a call that waits holds no view of the store");
+    before.release();
+    await rig.clock.settle();
+    assert.equal(one.outcome.response?.kvs.length, limits[i]);
+    before = one;
+  }
+  cancelled.cancel();
+  before.release();
+  await rig.clock.settle();
+  assert.deepEqual(cancelled.outcome, {});
+  assert.equal(rig.answers.bytes, 0);
+  assert.equal(rig.store.pinCount, 0);
+});
+
+test("ranges that arrive together are all answered, in memory that holds one of them", async () => {
+  const rig = new Rig(keyCount * valueBytes);
+  const asked = Array.from({ length: 20 }, (_, i) => rig.ask({ limit: keyCount - i }));
+  for (let round = 0; round < asked.length; round++) {
+    await rig.clock.settle();
+    assert.ok(rig.answers.bytes < 2 * keyCount * valueBytes, `${rig.answers.bytes} bytes`);
+    for (const one of asked) one.release();
+  }
+  for (const [i, { outcome }] of asked.entries()) assert.equal(outcome.response?.kvs.length, keyCount - i);
+});
+
+test("all who wait are refused when the room stays taken", async () => {
   const rig = new Rig(keyCount * valueBytes);
   const alone = rig.ask();
   await rig.clock.settle();
   const refused = [rig.ask({ limit: 3000 }), rig.ask({ limit: 3000 })];
   await rig.clock.settle();
+  rig.expire();
   for (const { outcome } of refused) {
     assert.ok(outcome.error instanceof ApiError && outcome.error.code === "ResourceExhausted");
   }

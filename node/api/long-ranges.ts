@@ -160,14 +160,11 @@ export class LongRange {
       }
     }
     this.#usersCount++;
-    let isHere = true;
-    const leave = (): void => {
-      if (!isHere) return;
-      isHere = false;
+    const leave = once(() => {
       this.#waiting.delete(waiting);
       if (--this.#usersCount === 0) this.#end();
-    };
-    const waiting = { ...user, leave };
+    });
+    const waiting: Waiting = { ...user, leave };
     if (this.#shared !== undefined) {
       user.succeed(this.#shared, leave);
       return;
@@ -241,6 +238,15 @@ export class LongRange {
     this.#release();
     this.#parts.onUnused();
   }
+}
+
+/** The result lets go of `fn` when it has called it, so that a call which waits for room does not keep what was read. */
+function once(fn: (() => void) | undefined): () => void {
+  return () => {
+    const due = fn;
+    fn = undefined;
+    due?.();
+  };
 }
 
 /** Says whether two requests have equal responses at equal revisions. */

@@ -39,6 +39,11 @@ const steps: Readonly<Record<string, (leader: Member, cluster: Cluster) => Promi
     const request = (i: number) => encode("RangeRequest", { key: keyOf(i * 37), range_end: "l", limit: 500 });
     return call(leader, "Range", { calls: 200, inFlight: 4 }, request);
   },
+  "200 lists of 2,000 keys, 40 in flight": (leader) => {
+    const request = (i: number) =>
+      encode("RangeRequest", { key: keyOf(i * 37), range_end: "l", limit: 2_000 });
+    return call(leader, "Range", { calls: 200, inFlight: 40 }, request);
+  },
   "5,000 puts of 16 kB, 64 in flight": (leader) => put(leader, { calls: 5_000, bytes: 16_000, inFlight: 64 }),
   compact: async (leader) => {
     const client = new TestClient(leader.endpoint);

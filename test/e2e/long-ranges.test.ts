@@ -28,7 +28,9 @@ const streamBytesMax = 16 * mebibyte;
 const rangeFactorMax = 2;
 const warmUpStreams = 3;
 const rangesCount = 64;
-/** Above what answers may hold together, 512 MiB, by what V8 leaves uncollected; all 64 would take 13 GiB. */
+/** Keys of each of the ranges that differ; all their answers take 2.5 GiB. */
+const crowdLimit = 40_000;
+/** Above what answers may hold together, 512 MiB, by what V8 leaves uncollected. */
 const crowdBytesMax = 1024 * mebibyte;
 /** Keys of each of the ranges that are equal; answers of their own would take 1.3 GiB together. */
 const equalLimit = 20_000;
@@ -39,7 +41,6 @@ const stalledCount = 10_000;
 const stalledLimit = 10 * 1024;
 /** A piece of its own for each of them would take 1.2 GiB. */
 const stalledBytesMax = 256 * mebibyte;
-const resourceExhausted = 8;
 
 test("long ranges stay within their memory, and puts go on", async (t) => {
   const member = await start({ kind: "etcdlike" });
@@ -80,10 +81,8 @@ test("long ranges stay within their memory, and puts go on", async (t) => {
 
   await t.test("64 equal ranges at once are all answered with one reading", async (t) => {
     const before = await memoryOf(member.pid);
-    const { served, peak } = await rangesAtOnce(member, () => equalLimit);
-    const rise = peak - before.anonymous;
+    const rise = (await rangesAtOnce(member, () => equalLimit)) - before.anonymous;
     t.diagnostic(`${inMebibytes(equalLimit * valueBytes)} each; memory +${inMebibytes(rise)}`);
-    assert.equal(served, rangesCount);
     assert.ok(rise <= equalBytesMax, inMebibytes(rise));
   });
 
@@ -113,18 +112,18 @@ test("long ranges stay within their memory, and puts go on", async (t) => {
     },
   );
 
-  await t.test("O3: 64 ranges over everything at once are shed, and the member goes on", async (t) => {
-    const before = await memoryOf(member.pid);
-    const { served, refused, peak } = await rangesAtOnce(member, (i) => keyCount - i);
-    const rise = peak - before.anonymous;
-    t.diagnostic(`${served} served, ${refused} refused; memory +${inMebibytes(rise)}`);
-    assert.equal(served + refused, rangesCount);
-    assert.ok(served > 0 && refused > 0);
-    assert.ok(rise <= crowdBytesMax, inMebibytes(rise));
-    // Everything that they held is free again.
-    assert.ok((await read(member, "range")) > keyCount * valueBytes);
-    assert.ok((await client.call("Put", { key: "after", value: "x" })).ok);
-  });
+  await t.test(
+    "O3: 64 different ranges at once take turns in the memory, and all are answered",
+    async (t) => {
+      const before = await memoryOf(member.pid);
+      const rise = (await rangesAtOnce(member, (i) => crowdLimit - i)) - before.anonymous;
+      t.diagnostic(`${inMebibytes(crowdLimit * valueBytes)} each; memory +${inMebibytes(rise)}`);
+      assert.ok(rise <= crowdBytesMax, inMebibytes(rise));
+      // Everything that they held is free again.
+      assert.ok((await read(member, "range")) > keyCount * valueBytes);
+      assert.ok((await client.call("Put", { key: "after", value: "x" })).ok);
+    },
+  );
 
   await t.test("puts are answered while long ranges are read", async (t) => {
     for (const [what, during] of [
@@ -166,16 +165,17 @@ async function read(member: Member, how: "stream" | "range"): Promise<number> {
   return Number(stdout);
 }
 
-/** All of them begin at once, each on a connection of its own and with a limit of its own. */
-async function rangesAtOnce(member: Member, limitOf: (i: number) => number) {
+/**
+ * All of them begin at once, each on a connection of its own and with a limit of its own. Returns the member's most
+ * anonymous memory meanwhile, and rejects if one is refused.
+ */
+async function rangesAtOnce(member: Member, limitOf: (i: number) => number): Promise<number> {
   const readers = Array.from({ length: rangesCount }, () => new RawReader(member.endpoint));
   const ranges = Promise.allSettled(readers.map((reader, i) => reader.range({ limit: limitOf(i) })));
   const peak = await peakAnonymous(member.pid, ranges);
-  const outcomes = await ranges;
   for (const reader of readers) reader.close();
-  const refused = outcomes.filter((outcome) => outcome.status === "rejected");
-  for (const { reason } of refused) assert.equal(reason.code, resourceExhausted, String(reason));
-  return { served: rangesCount - refused.length, refused: refused.length, peak };
+  for (const outcome of await ranges) if (outcome.status === "rejected") throw outcome.reason;
+  return peak;
 }
 
 async function anonymousRise(member: Member, how: "stream" | "range") {

@@ -1,5 +1,4 @@
-// Ranges of 10 MB, all asked for at a time and no two alike: each is answered whole or refused, and what they hold together is
-// bounded.
+// Ranges of 10 MB, all asked for at a time and no two alike: each is answered whole, and what they hold together is bounded.
 import { connect } from "node:http2";
 import { encode } from "../../conformance/messages.ts";
 import { fill, keyOf } from "../bulk.ts";
@@ -9,7 +8,6 @@ const valueBytes = 10_000;
 const keysPerRange = 1_000;
 const rangesPerConnection = 50;
 const windowBytes = 1024 * 1024;
-const resourceExhausted = "8";
 
 export const ranges: Row = {
   name: "ranges",
@@ -26,10 +24,8 @@ export const ranges: Row = {
         asking.push(ask(member.clientUrl, first, Math.min(first + rangesPerConnection, scene.size)));
       return (await Promise.all(asking)).flat();
     });
-    const whole = answers.filter(({ bytes }) => bytes > keysPerRange * valueBytes).length;
-    const refused = answers.filter(({ status }) => status === resourceExhausted).length;
-    hold(whole > 0, "some are answered");
-    hold(whole + refused === scene.size, `${whole} whole answers and ${refused} refusals are ${scene.size}`);
+    const whole = answers.filter(({ bytes, status }) => status === "0" && bytes > keysPerRange * valueBytes);
+    hold(whole.length === scene.size, `${whole.length} of ${scene.size} answers are whole`);
   },
 };
 
