@@ -24,10 +24,10 @@ const fewKeys = 1_000;
 const valueBytes = 100;
 const startsEach = isFull ? 9 : 3;
 const memoryDifferenceMax = 64 * mebibyte;
-/** The log that is read again ends anywhere in a segment; the store of many keys has 20 MB. */
+/** One log may have kept a segment or two more than the other; the store of many keys has 20 MB. */
 const readDifferenceMax = 4 * mebibyte;
 const flags = [
-  ...["--snapshot-count", "1000", "--snapshot-catchup-entries", "100", "--wal-segment-bytes", "4000000"],
+  ...["--snapshot-count", "1000", "--snapshot-catchup-entries", "100", "--wal-segment-bytes", "500000"],
 ];
 const lastPuts = 1500;
 
