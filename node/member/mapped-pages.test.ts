@@ -15,17 +15,21 @@ test("pages of a store that were read leave the resident memory, and read the sa
   });
   const transaction = environment.beginRead();
   const pages = new MappedPages();
-  /** Reads so many keys, and returns the MiB that are dropped then. */
-  const droppedAfter = (count: number, load: "idle" | "busy"): number => {
+  /** Reads so many keys. Returns the MiB that are dropped then, and whether the first and the last step were urgent. */
+  const after = (count: number, load: "idle" | "busy") => {
     for (const [i, key] of keys.slice(0, count).entries())
       assert.equal(database.getBinaryFast(key, { transaction })?.[2_999], i % 256);
     const before = residentFileBytes();
-    for (let step = 0; step < 20; step++) pages.step(`${folder}/${dataFileName}`, load);
-    return (before - residentFileBytes()) / mebibyte;
+    const steps = Array.from({ length: 100 }, () => pages.step(`${folder}/${dataFileName}`, load));
+    return { droppedMib: (before - residentFileBytes()) / mebibyte, urgent: [steps[0], steps.at(-1)] };
   };
-  assert.ok(droppedAfter(10_000, "busy") < 10, "a busy member keeps some tens of megabytes");
-  assert.ok(droppedAfter(10_000, "idle") > 20);
-  assert.ok(droppedAfter(keys.length, "busy") > 100);
+  assert.ok(after(10_000, "busy").droppedMib < 10, "a busy member keeps some tens of megabytes");
+  const some = after(10_000, "idle");
+  assert.ok(some.droppedMib > 20);
+  assert.deepEqual(some.urgent, [false, false]);
+  const all = after(keys.length, "busy");
+  assert.ok(all.droppedMib > 100);
+  assert.deepEqual(all.urgent, [true, false]);
   transaction.done();
   await new Promise<void>((done) => environment.close(done));
 });

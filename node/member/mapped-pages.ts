@@ -13,27 +13,32 @@ import { dropPages, type Mapping } from "./allocator.ts";
 const newBytesMax = { idle: 16 * mebibyte, busy: 128 * mebibyte } as const;
 /** Dropping this much takes up to a millisecond. */
 const partBytes = 16 * mebibyte;
-const stepMs = 5;
+/** Urgent steps are frequent, so that many calls meet one. */
+const stepMs = { seldom: 5, urgent: 1 } as const;
 
 export class MappedPages {
   #bytesAfterRound = residentFileBytes();
   /** Where in the file the round goes on; 0 between two rounds. */
   #offset = 0;
+  /** True when the round began with more than even a busy member keeps. */
+  #isUrgent = false;
 
   /**
-   * Works for some milliseconds at most. This thread must have the store at `path` open: LMDB then keeps all its mappings,
-   * so that their addresses cannot come to mean other memory meanwhile.
+   * Works for some milliseconds at most. Returns true while so many pages come that the next step should follow soon.
+   * This thread must have the store at `path` open: LMDB then keeps all its mappings, so that their addresses cannot come
+   * to mean other memory meanwhile.
    */
-  step(path: string, load: keyof typeof newBytesMax): void {
+  step(path: string, load: keyof typeof newBytesMax): boolean {
     if (this.#offset === 0) {
       const bytes = residentFileBytes();
       this.#bytesAfterRound = Math.min(this.#bytesAfterRound, bytes);
-      if (bytes - this.#bytesAfterRound <= newBytesMax[load]) return;
+      this.#isUrgent = bytes - this.#bytesAfterRound > newBytesMax.busy;
+      if (bytes - this.#bytesAfterRound <= newBytesMax[load]) return false;
     }
     const mappings = mappingsOf(path);
-    const endMs = performance.now() + stepMs;
+    const endMs = performance.now() + stepMs[this.#isUrgent ? "urgent" : "seldom"];
     while (mappings.some(({ bytes }) => bytes > this.#offset)) {
-      if (performance.now() > endMs) return;
+      if (performance.now() > endMs) return this.#isUrgent;
       for (const { address, bytes } of mappings) {
         if (bytes > this.#offset)
           dropPages(address + this.#offset, Math.min(partBytes, bytes - this.#offset));
@@ -42,6 +47,7 @@ export class MappedPages {
     }
     this.#offset = 0;
     this.#bytesAfterRound = residentFileBytes();
+    return this.#isUrgent;
   }
 }
 

@@ -28,6 +28,8 @@ const garbageCheckMs = { busy: 10, idle: 50 } as const;
 const idleBufferBytesMax = 128 * 1024;
 const spacingCheckMs = 500;
 const pagesCheckMs = 1_000;
+/** Writes to keys in no order map hundreds of megabytes a second. At this pace dropping takes about a tenth of the time at most. */
+const urgentPagesCheckMs = 20;
 /** The C library would keep what the compiler and the busiest moment have left, which is tens of megabytes. */
 const returnFreedMs = 3_000;
 /** The pages of the program that are in use come back at a cost, so this is seldom done. */
@@ -44,7 +46,9 @@ export function keepMemoryLow(storePath: () => string): () => void {
     { stop: () => clearTimeout(afterStart) },
     unlessBusy(programPagesMs, dropProgramPages),
     new HeapShrinker(realClock),
-    every(pagesCheckMs, () => pages.step(storePath(), isBusy() ? "busy" : "idle")),
+    new PacedChecks(realClock, pagesCheckMs, () =>
+      pages.step(storePath(), isBusy() ? "busy" : "idle") ? urgentPagesCheckMs : pagesCheckMs,
+    ),
     unlessBusy(returnFreedMs, returnFreedMemory),
     ...(memoryLimitBytes() < shortMemoryBytes ? limitGarbage() : collectEarly()),
   ];
