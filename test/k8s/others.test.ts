@@ -293,6 +293,12 @@ test("a cluster that is applied on the server's side, as Flux does, shows no dri
     const [declared, seen] = (await kubectl("get", "elc", "flux", "-o", path)).split(" ");
     return declared === seen;
   });
-  const drift = await kubectl.withInput(text, "diff", ...flags);
+  // kubectl reads the object twice, and also shows a status that the operator wrote in between.
+  const drift = await eventually("the object stays as it is while it is compared", async () => {
+    const version = () => kubectl("get", "elc", "flux", "-o", "jsonpath={.metadata.resourceVersion}");
+    const before = await version();
+    const found = await kubectl.withInput(text, "diff", ...flags);
+    return before === (await version()) && found;
+  });
   assert.deepEqual([drift.code, drift.stdout], [0, ""]);
 });
