@@ -6,12 +6,14 @@
 // RangeStream: V8 lets garbage grow to limits of its own before it collects, once in the life of a process, and keeps
 // that room. So the stream is read until the process has its size; then the kernel's high-water mark of all resident
 // memory begins anew (clear_refs), which misses no peak between samples, and one more stream may raise it by 16 MiB.
-// Three are read, and the middle one counts. What the very first stream costs is printed.
+// Three are read, and the middle one counts. They follow without a pause, in which the member would give that room
+// back. What the very first stream costs is printed.
 // Range: the first one of the process, sampled every 5 ms, garbage and all.
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
+import { eventually } from "../../node/lib/testing/eventually.ts";
 import { FrameType, Setting } from "../../node/network/grpc/http2/protocol.ts";
 import { message, RawClient, setting, uint32 } from "../../node/network/grpc/testing/raw-client.ts";
 import { TestClient } from "../conformance/client.ts";
@@ -41,6 +43,7 @@ const stalledCount = 10_000;
 const stalledLimit = 10 * 1024;
 /** A piece of its own for each of them would take 1.2 GiB. */
 const stalledBytesMax = 256 * mebibyte;
+const resourceExhausted = "8";
 
 test("long ranges stay within their memory, and puts go on", async (t) => {
   const member = await start({ kind: "etcdlike" });
@@ -58,7 +61,6 @@ test("long ranges stay within their memory, and puts go on", async (t) => {
     for (let i = 1; i < warmUpStreams; i++) await read(member, "stream");
     const rises: number[] = [];
     for (let i = 0; i < 3; i++) {
-      await delay(500);
       await resetPeak(member.pid);
       const before = await memoryOf(member.pid);
       const bytes = await read(member, "stream");
@@ -125,6 +127,26 @@ test("long ranges stay within their memory, and puts go on", async (t) => {
     },
   );
 
+  await t.test(
+    "O3: 64 ranges over everything that nobody reads are shed, and the member goes on",
+    async (t) => {
+      const before = await memoryOf(member.pid);
+      const clients = await Promise.all(
+        Array.from({ length: rangesCount }, () => RawClient.open(member.ports.client)),
+      );
+      const outcomes = Promise.all(clients.map((raw, i) => firstOfRange(raw, keyCount - i)));
+      const rise = (await peakAnonymous(member.pid, outcomes)) - before.anonymous;
+      const served = (await outcomes).filter((one) => one === "body").length;
+      const refused = (await outcomes).filter((one) => one === resourceExhausted).length;
+      t.diagnostic(`${served} served, ${refused} refused; memory +${inMebibytes(rise)}`);
+      assert.equal(served + refused, rangesCount);
+      assert.ok(served > 0 && refused > 0);
+      assert.ok(rise <= crowdBytesMax, inMebibytes(rise));
+      for (const raw of clients) raw.close();
+      assert.ok((await read(member, "range")) > keyCount * valueBytes);
+    },
+  );
+
   await t.test("puts are answered while long ranges are read", async (t) => {
     for (const [what, during] of [
       ["alone", () => delay(2000)],
@@ -154,6 +176,18 @@ async function stall(clients: readonly RawClient[]): Promise<void> {
     raw.frames.some(({ streamId, flags, type }) => streamId > 0 && type === 1 && (flags & 1) !== 0);
   await Promise.all(clients.map((raw) => raw.until(() => isOver(raw) || bodyBytes(raw) === 65_535)));
   assert.equal(clients.filter(isOver).length, 0, "none is refused");
+}
+
+/** Asks for a range. Returns "body" when its answer begins, which nobody takes, or else its status. */
+async function firstOfRange(raw: RawClient, limit: number): Promise<string | undefined> {
+  raw.headers(1, "/etcdserverpb.KV/Range");
+  raw.data(1, message(encode("RangeRequest", { ...wholeBulk, limit })));
+  const first = () =>
+    raw.frames.find(
+      ({ streamId, type, flags }) => streamId === 1 && (type === FrameType.data || (flags & 1) !== 0),
+    );
+  const { type } = await eventually("the range is answered or refused", first);
+  return type === FrameType.data ? "body" : (await raw.answer(1)).fields["grpc-status"];
 }
 
 async function read(member: Member, how: "stream" | "range"): Promise<number> {
