@@ -28,7 +28,7 @@ const garbageCheckMs = { busy: 10, idle: 50 } as const;
 const idleBufferBytesMax = 128 * 1024;
 const spacingCheckMs = 500;
 const pagesCheckMs = 1_000;
-/** Writes to keys in no order map hundreds of megabytes a second. At this pace dropping takes about a tenth of the time at most. */
+/** Writes to keys in no order map hundreds of megabytes a second. */
 const urgentPagesCheckMs = 20;
 /** The C library would keep what the compiler and the busiest moment have left, which is tens of megabytes. */
 const returnFreedMs = 3_000;

@@ -155,31 +155,27 @@ test("a running cluster gets authentication and loses it again, and no Pod is to
   assert.equal(run.world.accounts.users.get("root")?.password, passwordIn(run, "c-root-login"));
 });
 
-test("a changed password of root is followed; a lost one is told and stays", async () => {
-  const run = await runWithAuth();
-  const { users } = run.world.accounts;
-  await writeSecret(run, "c-root-login", "changed");
-  await run.until(() => users.get("root")?.password === "changed");
-  run.world.api.erase("secrets", "c-root-login");
-  await run.until(() => authReady(run)?.reason === "SecretMissing");
-  assert.equal(users.get("root")?.password, "changed");
-  assert.equal(run.world.api.get("secrets", "c-root-login"), undefined, "another one would lock people out");
-  run.set({ replicas: 5 });
-  await run.until(() => run.world.entries.length === 5);
-  await writeSecret(run, "c-root-login", "new");
-  await run.until(() => users.get("root")?.password === "new" && run.isReady());
-});
-
-test("a Secret that is changed and deleted soon after it was made does not bring its first password back", async () => {
-  // The copy of a new Secret comes late, so the operator asks for it by name.
-  const run = await runWithAuth({ staleness: () => 1 });
-  const { users } = run.world.accounts;
-  await writeSecret(run, "c-root-login", "changed");
-  await run.until(() => users.get("root")?.password === "changed");
-  run.world.api.erase("secrets", "c-root-login");
-  await run.until(() => authReady(run)?.reason === "SecretMissing");
-  assert.equal(users.get("root")?.password, "changed");
-});
+// While the copy of a new Secret is late, the operator asks for it by name, and must not go back to that answer.
+for (const lag of [0, 1]) {
+  test(`a changed password of root is followed; a lost one is told and stays (copies ${lag} passes behind)`, async () => {
+    const run = await runWithAuth({ staleness: () => lag });
+    const { users } = run.world.accounts;
+    await writeSecret(run, "c-root-login", "changed");
+    await run.until(() => users.get("root")?.password === "changed");
+    run.world.api.erase("secrets", "c-root-login");
+    await run.until(() => authReady(run)?.reason === "SecretMissing");
+    assert.equal(users.get("root")?.password, "changed");
+    assert.equal(
+      run.world.api.get("secrets", "c-root-login"),
+      undefined,
+      "another one would lock people out",
+    );
+    run.set({ replicas: 5 });
+    await run.until(() => run.world.entries.length === 5);
+    await writeSecret(run, "c-root-login", "new");
+    await run.until(() => users.get("root")?.password === "new" && run.isReady());
+  });
+}
 
 test("the operator's own password is made again when it is lost, with the help of root's", async () => {
   const run = await runWithAuth();

@@ -89,7 +89,7 @@ class Cluster {
       preVote: this.#options.preVote,
       checkQuorum: this.#options.checkQuorum,
       stepDownOnRemoval: this.#options.stepDownOnRemoval,
-      // Members run with both, and etcd's transcripts with neither.
+      // Members set both of these options.
       repeatsProbesEmpty: this.#options.async,
     });
   }

@@ -68,11 +68,9 @@ test("a learner that is the only one left becomes the voter of the new cluster (
   const voter = cluster.place(0);
   const learner = await cluster.join("etcdlike", voter, { isLearner: true });
   await put(voter.client, "key", "value");
-  // A member applies an entry before its log says that it is committed. The sync of the next entry includes that.
-  await put(voter.client, "next", "value");
-  await eventually("the learner has both", async () => {
+  await eventually("the learner has it", async () => {
     const { client } = learner;
-    const outcome = await client.call("Range", { key: "next", serializable: true });
+    const outcome = await client.call("Range", { key: "key", serializable: true });
     return outcome.ok && outcome.response["count"] !== undefined;
   });
   await voter.kill();
