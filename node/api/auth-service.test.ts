@@ -92,3 +92,11 @@ test("a hash is made only for who may give a password", async () => {
   );
   assert.equal(member.api.callers.whoIs(new FakeCall()), nobody);
 });
+
+test("a user without a password gets none, and the one that was sent stays out of the Raft log", async (t) => {
+  const propose = t.mock.method(member.api, "propose");
+  await userAdd({ name: "both", password: "sent", hashedPassword: "!", options: { noPassword: true } });
+  const { password, hashedPassword } = propose.mock.calls[0]?.arguments[0].authUserAdd ?? {};
+  assert.deepEqual([password, hashedPassword], ["", ""]);
+  assert.equal(member.api.replica.applier.auth.records.user("both")?.password.length, 0);
+});

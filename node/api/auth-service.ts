@@ -111,7 +111,10 @@ export class AuthService {
   async userAdd(request: AuthUserAddRequest, call: Call): Promise<AuthUserAddResponse> {
     checkName(request);
     const hasPassword = request.options?.noPassword !== true;
-    const hashed = hasPassword ? await this.#hashed(request, { authUserAdd: request }, call) : request;
+    // An unused password stays out of the Raft log: it is a secret, and members of release 0.1.0 exit on such an entry.
+    const hashed = hasPassword
+      ? await this.#hashed(request, { authUserAdd: request }, call)
+      : { password: "", hashedPassword: "" };
     return this.#change({ authUserAdd: { ...request, ...hashed } }, call);
   }
 

@@ -98,6 +98,11 @@ test("a password in clear text stops the member, which would make another hash o
   assert.equal(endOf(encode({ authUserAdd: { ...authUserAdd, hashedPassword: "aGFzaA==" } })), "read");
 });
 
+test("the password of a user without one is ignored, since etcd proposes it as the client sent it", () => {
+  const authUserAdd = { name: "u", password: "a", hashedPassword: "", options: { noPassword: true } };
+  assert.equal(read(encode({ authUserAdd })).authUserAdd?.name, "u");
+});
+
 test("a cluster version above our own stops the member, one at or below it does not", () => {
   assert.match(endOf(encode({ clusterVersionSet: { ver: "3.7.0" } })), /to 3\.7\.0, above 3\.6\.0/);
   assert.match(endOf(encode({ clusterVersionSet: { ver: "4.0.0" } })), /to 4\.0\.0/);

@@ -102,8 +102,9 @@ function fromV2({ ID, Method, Path, Val }: Request, index: number): InternalRaft
 /** Returns which part of a well-formed request this version cannot do, or undefined when it can do all of it. */
 function refusalOf(request: InternalRaftRequest): string | undefined {
   const { clusterVersionSet, downgradeInfoSet, authUserAdd, authUserChangePassword } = request;
-  // Every member would compute a different hash of the password.
-  if (hasClearPassword(authUserAdd) || hasClearPassword(authUserChangePassword)) {
+  // Every member would compute a different hash of the password. For a user without a password, none is computed.
+  const needsHash = authUserAdd?.options?.noPassword !== true && hasClearPassword(authUserAdd);
+  if (needsHash || hasClearPassword(authUserChangePassword)) {
     return "holds a password in clear text, as etcd before 3.5 wrote it";
   }
   if (clusterVersionSet !== undefined) return refusalOfVersion(clusterVersionSet.ver);
