@@ -49,7 +49,7 @@ export function faultOf(message: Message, self: NodeId): MessageFault | undefine
   // Raft accepts a message without a term in any term, because messages that a member sends to itself have none.
   if ((message.term === 0) !== isOfAnyTerm(message.type)) return "malformed";
   if (message.type === "MsgProp" && message.entries.length === 0) return "malformed";
-  if ((message.type === "MsgSnap") !== (message.snapshot !== undefined)) return "malformed";
+  if ((message.type === "MsgSnap") !== hasSnapshot(message)) return "malformed";
   if (message.snapshot !== undefined && message.snapshot.metadata.term > message.term) return "malformed";
   if (message.type === "MsgApp" && !isContiguous(message)) return "malformed";
   return undefined;
@@ -59,6 +59,11 @@ export function faultOf(message: Message, self: NodeId): MessageFault | undefine
 function isOutOfBounds({ term, logTerm, index, commit, rejectHint, snapshot }: Message): boolean {
   const { index: snapshotIndex, term: snapshotTerm } = snapshot?.metadata ?? { index: 0, term: 0 };
   return Math.max(term, logTerm, index, commit, rejectHint, snapshotIndex, snapshotTerm) > counterMax;
+}
+
+/** etcd 3.5 puts an empty snapshot, with index 0, into every message. */
+function hasSnapshot({ snapshot }: Message): boolean {
+  return snapshot !== undefined && snapshot.metadata.index > 0;
 }
 
 function isOfAnyTerm(type: MessageType): boolean {
