@@ -2,8 +2,8 @@ apiVersion: v2
 name: etcdlike
 description: Operator for etcdlike, a key-value cluster that stands wherever etcd stands.
 type: application
-version: 0.1.0
-appVersion: "0.1.0"
+version: 0.2.0
+appVersion: "0.2.0"
 kubeVersion: ">=1.29.0-0"
 keywords: [etcd, database, operator]
 annotations:

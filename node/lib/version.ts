@@ -10,5 +10,5 @@ export const compatibleClusterVersion = "3.6.0";
 /** The version of the store's layout, as Status and /version report it. */
 export const storageVersion = "3.6.0";
 
-/** The version of this program. A test checks that it equals the one in package.json. */
-export const buildVersion = "0.1.0";
+/** The version of this program. `npm version` copies it here from package.json. */
+export const buildVersion = "0.2.0";

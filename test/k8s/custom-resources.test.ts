@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
+import { packageVersion } from "../release/version.ts";
 import { type ControlPlane, startControlPlane } from "./support/control-plane.ts";
 import { apply, type Cli, kubectlFor } from "./support/kubectl.ts";
 
@@ -51,7 +52,7 @@ test("an empty spec gets the documented defaults", async () => {
   assert.equal((await apply(kubectl, cluster("defaults"))).code, 0);
   assert.deepEqual((await get("defaults")).spec, {
     replicas: 3,
-    version: "0.1.0",
+    version: packageVersion(),
     image: { pullPolicy: "IfNotPresent" },
     storage: { size: "8Gi", accessMode: "ReadWriteOnce", reclaimPolicy: "Retain" },
     template: { terminationGracePeriodSeconds: 30 },

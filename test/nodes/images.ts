@@ -13,18 +13,19 @@ import {
   writeFile,
 } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import { compatibleVersion } from "../../node/lib/version.ts";
+import { buildVersion, compatibleVersion } from "../../node/lib/version.ts";
 import { debianTool } from "../tools/debian.ts";
 import { exclusively, toolCache } from "../tools/lock.ts";
 import { run } from "./shell.ts";
 
 const root = join(import.meta.dirname, "..", "..");
+const nextPatchVersion = buildVersion.replace(/\d+$/, (patch) => String(Number(patch) + 1));
 export const images = {
   pause: "localhost/etcdlike-bed/pause:1",
-  member: "localhost/etcdlike:0.1.0",
-  operator: "localhost/etcdlike-operator:0.1.0",
+  member: `localhost/etcdlike:${buildVersion}`,
+  operator: `localhost/etcdlike-operator:${buildVersion}`,
   /** A member that tells another version of itself. */
-  nextMember: "localhost/etcdlike:0.1.1",
+  nextMember: `localhost/etcdlike:${nextPatchVersion}`,
 } as const;
 export const memberVersions = { member: compatibleVersion, nextMember: `${compatibleVersion}1` } as const;
 

@@ -67,7 +67,7 @@ spec:
                 version:
                   type: string
                   description: "Version of the members, x.y.z: the tag of their image."
-                  default: 0.1.0
+                  default: 0.2.0
                   maxLength: 32
                   minLength: 5
                   pattern: ^(0|[1-9][0-9]{0,5})\.(0|[1-9][0-9]{0,5})\.(0|[1-9][0-9]{0,5})$

@@ -1,0 +1,25 @@
+// package.json is the source of the project's version. This file lists the places that repeat it, and
+// `npm version X.Y.Z --no-git-tag-version` rewrites them through write-version.ts.
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+
+export const checkout = join(import.meta.dirname, "..", "..");
+
+/** Every release so far. A release adds its row, which makes the next change raise the version. */
+export const releases: readonly { readonly commit: string; readonly version: string }[] = [
+  { commit: "82b1ff0", version: "0.1.0" },
+  { commit: "2a818f9", version: "0.1.0" },
+];
+
+/** Each pattern matches the version itself, wherever the file has it. The CRDs are generated from the operator's. */
+export const versionPlaces: readonly { readonly file: string; readonly pattern: RegExp }[] = [
+  { file: "node/lib/version.ts", pattern: /(?<=buildVersion = ")[^"]+/g },
+  { file: "operator/api/cluster-spec.ts", pattern: /(?<=defaultVersion = ")[^"]+/g },
+  { file: "charts/etcdlike/Chart.yaml", pattern: /(?<=^version: )\S+/gm },
+  { file: "charts/etcdlike/Chart.yaml", pattern: /(?<=^appVersion: ")[^"]+/gm },
+  { file: "docs/kubernetes/quickstart.md", pattern: /(?<=REGISTRY\/etcdlike(?:-operator)?:)\S+/g },
+];
+
+export function packageVersion(): string {
+  return (JSON.parse(readFileSync(join(checkout, "package.json"), "utf8")) as { version: string }).version;
+}
