@@ -61,8 +61,6 @@ export class SimCluster {
   readonly members = new Map<NodeId, SimMember>();
   readonly happened = new Map<string, number>();
   readonly #options: SimClusterOptions;
-  /** Indexes of the membership changes that a member's log was given. */
-  readonly #changesInLog = new Map<NodeId, readonly number[]>();
   readonly #memberOfLife = new Map<number, SimMember>();
   /** Has met a damaged record of its store. */
   #damaged: SimMember | undefined;
@@ -148,10 +146,8 @@ export class SimCluster {
       bootstrap,
       defect,
       send: (message, store) => this.#send(message, store),
-      onAppend: (one, entry) => {
-        this.history.logMatching(one.id, entry);
-        if (entry.type === "EntryConfChange") this.#onChangeAppended(one, entry);
-      },
+      onLogOpened: (one, entries) => this.history.logOpened(one.id, entries),
+      onAppend: (one, entry) => this.#onAppend(one, entry),
       onReplica: (one, replica) => this.#observe(one, replica),
       onRemoved: (one) => {
         this.note("removals");
@@ -234,14 +230,10 @@ export class SimCluster {
     this.history.leaderCompleteness(nodeId, term, member.lastIndex);
   }
 
-  /** Members append what a leader sends whatever it is; the rule is the leader's. */
-  #onChangeAppended(member: SimMember, { index, term }: Entry): void {
-    const changes = (this.#changesInLog.get(member.id) ?? []).filter((change) => change < index);
-    const { replica } = member;
-    if (replica?.isLeader === true && replica.term === term) {
-      this.history.oneChangeAtATime(member.id, changes.at(-1), replica.appliedIndex);
-    }
-    this.#changesInLog.set(member.id, [...changes, index]);
+  #onAppend({ id, replica }: SimMember, entry: Entry): void {
+    this.history.logMatching(id, entry);
+    const isOwn = replica?.isLeader === true && replica.term === entry.term;
+    this.history.oneChangeAtATime(id, entry, isOwn ? replica.appliedIndex : undefined);
   }
 
   #observe(member: SimMember, replica: Replica): void {

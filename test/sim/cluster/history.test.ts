@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { utf8 } from "../../../node/lib/bytes.ts";
 import { nodeId, noLease } from "../../../node/lib/ids.ts";
 import { encodeKeyValue } from "../../../node/wire/hot-kv.ts";
+import type { Entry } from "../../../node/wire/raft.ts";
 import { History } from "./history.ts";
 import { RuleBook } from "./rules.ts";
 
@@ -46,4 +47,34 @@ test("a leader that is elected after one of a later term is held to what was ack
   acknowledge(20);
   lead(three, 4, 8);
   assert.throws(() => lead(three, 3, 7), /leaderCompleteness/);
+});
+
+function entry(index: number, type: Entry["type"]): Entry {
+  return { index, term: 1, type, data: utf8("x") };
+}
+
+test("a leader must not append a membership change while its log has one that is not applied", () => {
+  const { history } = historyOf();
+  history.logOpened(one, []);
+  history.oneChangeAtATime(one, entry(5, "EntryConfChange"), undefined);
+  history.oneChangeAtATime(one, entry(6, "EntryNormal"), 4);
+  assert.throws(() => history.oneChangeAtATime(one, entry(7, "EntryConfChange"), 4), /oneChangeAtATime/);
+});
+
+test("a membership change that was overwritten by another entry is not pending", () => {
+  const { history } = historyOf();
+  history.logOpened(one, [entry(5, "EntryConfChange")]);
+  history.oneChangeAtATime(one, entry(5, "EntryNormal"), undefined);
+  history.oneChangeAtATime(one, entry(6, "EntryConfChange"), 4);
+});
+
+test("after a crash, the pending membership changes are those in the recovered log", () => {
+  const { history } = historyOf();
+  history.logOpened(one, []);
+  history.oneChangeAtATime(one, entry(5, "EntryConfChange"), undefined);
+  history.logOpened(one, [entry(5, "EntryNormal")]);
+  history.oneChangeAtATime(one, entry(6, "EntryConfChange"), 4);
+  history.oneChangeAtATime(one, entry(6, "EntryNormal"), undefined);
+  history.logOpened(one, [entry(5, "EntryNormal"), entry(6, "EntryConfChange")]);
+  assert.throws(() => history.oneChangeAtATime(one, entry(7, "EntryConfChange"), 4), /oneChangeAtATime/);
 });

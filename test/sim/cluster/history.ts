@@ -3,6 +3,7 @@
 
 import { createHash } from "node:crypto";
 import type { RevisionEvents } from "../../../node/core/watch/watch-event.ts";
+import { must } from "../../../node/lib/assert.ts";
 import { textOf } from "../../../node/lib/bytes.ts";
 import { hexId, type LeaseId, type NodeId } from "../../../node/lib/ids.ts";
 import { KeyValueScan } from "../../../node/wire/hot-kv.ts";
@@ -21,6 +22,8 @@ export class History {
   /** By member and term. */
   readonly #votes = new Map<string, NodeId>();
   readonly #entries = new Map<string, string>();
+  /** The indexes of the membership changes in each member's log, in ascending order. */
+  readonly #changesInLog = new Map<NodeId, number[]>();
   readonly #applied = new Map<number, string>();
   readonly #revisions = new Map<number, string>();
   readonly #versions = new Map<string, Version[]>();
@@ -85,8 +88,24 @@ export class History {
     }
   }
 
-  /** A leader begins a change of the membership when it has applied the one before. */
-  oneChangeAtATime(id: NodeId, before: number | undefined, appliedIndex: number): void {
+  /** A member has started with these entries. A crash may have lost some, and restored some that were overwritten. */
+  logOpened(id: NodeId, entries: readonly Entry[]): void {
+    const changes = entries.filter(({ type }) => type === "EntryConfChange").map(({ index }) => index);
+    this.#changesInLog.set(id, changes);
+  }
+
+  /**
+   * A leader appends a membership change only after it has applied the previous one in its log. The caller reports
+   * every appended entry, because each one replaces the log from its index on. `appliedIndex` is undefined for an entry
+   * that the member received from a leader.
+   */
+  oneChangeAtATime(id: NodeId, { index, type }: Entry, appliedIndex: number | undefined): void {
+    const changes = must(this.#changesInLog.get(id), "a member appends to a log that it has opened");
+    while ((changes.at(-1) ?? 0) >= index) changes.pop();
+    if (type !== "EntryConfChange") return;
+    const before = changes.at(-1);
+    changes.push(index);
+    if (appliedIndex === undefined) return;
     this.rules.ask("oneChangeAtATime");
     if (before === undefined || before <= appliedIndex) return;
     throw new RuleBroken(

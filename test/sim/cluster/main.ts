@@ -1,9 +1,11 @@
 // The command of the cluster simulator:
 //   npm run test:sim                                  2,000 seeds, the seeds that once failed, and every mutant
 //   npm run test:sim -- --seed N --seeds M [--events K] [--trace]
+//   npm run test:sim -- --fresh [--seeds M]           seeds from a random first one on
 //   npm run test:sim -- --mutants [--mutant NAME] [--seeds M]
 // Exits 1 when a rule was broken, a mutant survived, or something that has to happen never did.
 
+import { randomInt } from "node:crypto";
 import { parseArgs } from "node:util";
 import { clusterMutants } from "./mutants.ts";
 import { runTasks } from "./pool.ts";
@@ -23,10 +25,14 @@ const seedsDefault = 2_000;
 const mutantSeedsMax = 1_000;
 /** Seeds that one task holds. */
 const pieceSeeds = 50;
+/** Fresh seeds start above those that run by default. From 2^28 on, seeds repeat the runs of lower ones. */
+const freshSeedMin = 1_000_000;
+const freshSeedMax = 250_000_000;
 
 const { values } = parseArgs({
   options: {
-    seed: { type: "string", default: "1" },
+    seed: { type: "string" },
+    fresh: { type: "boolean", default: false },
     seeds: { type: "string" },
     events: { type: "string", default: String(clusterEventsDefault) },
     workers: { type: "string", default: "2" },
@@ -65,24 +71,34 @@ function print(counts: Counts, cpuSeconds: number): void {
   for (const rule of rules) console.log(`  ${`rule ${rule}`.padEnd(28)} ${counts.asked.get(rule) ?? 0}`);
   const { seeds, events, virtualMs } = counts;
   console.log(
-    `seeds ${seeds}, ${events} events, ${Math.round(virtualMs / 3_600_000)} h of cluster time; on one core ` +
+    `passed seeds: ${events} events, ${Math.round(virtualMs / 3_600_000)} h of cluster time; on one core ` +
       `${(seeds / cpuSeconds).toFixed(1)} seeds/s, ${Math.round(events / cpuSeconds)} events/s, ` +
       `${Math.round(virtualMs / 1000 / cpuSeconds)} times real time`,
   );
 }
 
-const first = number(values.seed, "seed");
+function printSummary(failedCount: number): void {
+  console.log(`seeds ${seeds} from seed ${first}: ${seeds - failedCount} passed, ${failedCount} failed`);
+}
+
+if (values.fresh && values.seed !== undefined)
+  throw new Error("--fresh chooses the first seed: leave out --seed");
+const first = values.fresh ? randomInt(freshSeedMin, freshSeedMax) : number(values.seed ?? "1", "seed");
 const events = number(values.events, "events");
-const isEverything = values.seeds === undefined && !values.mutants && values.mutant === undefined;
+const isEverything =
+  values.seeds === undefined && !values.fresh && !values.mutants && values.mutant === undefined;
 const wantsMutants = values.mutants || values.mutant !== undefined || isEverything;
 const seeds = number(
   values.seeds ?? String(wantsMutants && !isEverything ? mutantSeedsMax : seedsDefault),
   "seeds",
 );
 
+// A run that is interrupted can be repeated, too.
+if (values.fresh) console.log(`first seed ${first}`);
 if (values.trace) {
   const { failures } = runClusters({ first, seeds, events, print: (line) => console.log(line) });
   for (const failure of failures) console.log(failure);
+  printSummary(failures.length);
   if (failures.length > 0) process.exitCode = 1;
 } else {
   const tasks = isEverything
@@ -92,6 +108,7 @@ if (values.trace) {
       : seedTasks(first, seeds, events);
   let counts = noCounts;
   let badCount = 0;
+  let failedCount = 0;
   let killedCount = 0;
   let seedsCpu = 0;
   let cpu = process.cpuUsage();
@@ -102,7 +119,7 @@ if (values.trace) {
       seedsCpu += (used.user + used.system) / 1e6;
       counts = sum(counts, answer.counts);
       for (const failure of answer.failures) console.log(failure);
-      badCount += answer.failures.length;
+      failedCount += answer.failures.length;
     } else {
       console.log(answer.line);
       if (answer.isKilled) killedCount++;
@@ -116,5 +133,6 @@ if (values.trace) {
     badCount += zeros.length;
     print(counts, seedsCpu);
   }
-  if (badCount > 0) process.exitCode = 1;
+  if (counts.seeds + failedCount > 0) printSummary(failedCount);
+  if (badCount + failedCount > 0) process.exitCode = 1;
 }

@@ -76,6 +76,7 @@ export interface SimMemberPorts {
   readonly bootstrap: readonly Entry[];
   readonly defect: MemberDefect | undefined;
   readonly send: (message: Message, store: MemoryImage | undefined) => void;
+  readonly onLogOpened?: (member: SimMember, entries: readonly Entry[]) => void;
   readonly onAppend: (member: SimMember, entry: Entry) => void;
   readonly onReplica: (member: SimMember, replica: Replica) => void;
   readonly onRemoved: (member: SimMember) => void;
@@ -168,6 +169,7 @@ export class SimMember {
     const contents = defect?.recall?.(opened.contents) ?? opened.contents;
     const { snapshot, entries, hardState } = contents;
     this.lastIndex = snapshot.index + entries.length;
+    this.#ports.onLogOpened?.(this, entries);
     const isNew = hardState.term === 0 && this.lastIndex === 0;
     const log = new ObservedLog(stepped, (entry) => {
       this.lastIndex = entry.index;
