@@ -96,19 +96,10 @@ export class LogFold {
    */
   entriesFrom(index: number, load: (segment: number) => Uint8Array): Entry[] {
     const entries: Entry[] = [];
-    let loaded = -1;
-    let segment = emptyBytes;
     let block = emptyBytes;
     let used = 0;
-    const first = Math.max(0, index - this.baseIndex - 1);
     const newBlockBytes = this.bytesFrom(index) > longLogBytes ? blockBytes.ofLongLog : blockBytes.usual;
-    for (let i = first; i < this.#terms.length; i++) {
-      const position = must(this.#segments[i], "an entry has no segment");
-      if (position !== loaded) {
-        segment = load(position);
-        loaded = position;
-      }
-      const entry = raftCodecs.Entry.decode(segment.subarray(this.#starts[i], this.#ends[i]));
+    for (const entry of this.scan(index, this.lastIndex + 1, load)) {
       const { length } = entry.data;
       if (used + length > block.length) {
         block = new Uint8Array(Math.max(newBlockBytes, length));
@@ -120,6 +111,21 @@ export class LogFold {
       entries.push({ ...entry, data });
     }
     return entries;
+  }
+
+  /** Yields the entries in `[start, end)` that the log has. Their data are views, valid until the next one is taken. */
+  *scan(start: number, end: number, load: (segment: number) => Uint8Array): Generator<Entry> {
+    let loaded = -1;
+    let segment = emptyBytes;
+    const count = Math.min(this.#terms.length, end - this.baseIndex - 1);
+    for (let i = Math.max(0, start - this.baseIndex - 1); i < count; i++) {
+      const position = must(this.#segments[i], "an entry has no segment");
+      if (position !== loaded) {
+        segment = load(position);
+        loaded = position;
+      }
+      yield raftCodecs.Entry.decode(segment.subarray(this.#starts[i], this.#ends[i]));
+    }
   }
 
   /** Returns the size of the entries from `index` on. */

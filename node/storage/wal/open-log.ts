@@ -61,11 +61,15 @@ export function createLog(options: LogOptions, metadata: WalMetadata): OpenedLog
 /**
  * Reads and checks the log, and prepares it for writing. Throws FatalError, and has then changed nothing. `appliedIndex` is
  * an entry that the store is known to hold: the data up to there may be left out, see `LogContents.omittedIndex`.
+ * A caller that has read the log already passes its `reading`.
  */
-export function openLog(options: LogOptions, appliedIndex = 0): OpenedLog {
+export function openLog(
+  options: LogOptions,
+  appliedIndex = 0,
+  reading = readWal(options.disk, walDirectory(options)),
+): OpenedLog {
   const { disk, memberDir } = options;
   const directory = walDirectory(options);
-  const reading = readWal(disk, directory);
   const contents = contentsOf(disk, memberDir, reading, appliedIndex);
   makeSnapDirectory(options);
   removeTemporarySnapFiles(disk, snapDirectory(memberDir));
@@ -95,6 +99,19 @@ export function contentsOf(
   appliedIndex = 0,
 ): LogContents {
   const { hardState, metadata, lastIndex } = reading;
+  const snapshot = startOfLog(disk, memberDir, reading);
+  return {
+    clusterId: metadata.clusterId,
+    nodeId: metadata.nodeId,
+    hardState,
+    snapshot,
+    ...entriesOf(reading, snapshot.index + 1, Math.min(appliedIndex, lastIndex)),
+  };
+}
+
+/** Returns the snapshot that the log starts from, and checks that no committed entry is missing. Throws FatalError. */
+export function startOfLog(disk: Disk, memberDir: string, reading: WalReading): LogSnapshot {
+  const { hardState, lastIndex } = reading;
   const snapshot = newestSnapshot(disk, memberDir, reading);
   if (hardState.commit > Math.max(lastIndex, snapshot.index)) {
     throw new FatalError(
@@ -103,13 +120,7 @@ export function contentsOf(
       { file: reading.end.file, offset: reading.end.offset, index: lastIndex },
     );
   }
-  return {
-    clusterId: metadata.clusterId,
-    nodeId: metadata.nodeId,
-    hardState,
-    snapshot,
-    ...entriesOf(reading, snapshot.index + 1, Math.min(appliedIndex, lastIndex)),
-  };
+  return snapshot;
 }
 
 /** A real etcd takes snapshots by the number of entries alone, so gigabytes of applied ones may follow its last. */

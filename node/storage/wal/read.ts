@@ -28,6 +28,8 @@ export interface WalReading extends WalFacts {
   readonly segments: readonly Segment[];
   /** Returns all entries from `index` on, which must be at least `firstIndex`. Their data are copies. */
   entriesFrom(index: number): Entry[];
+  /** As in LogFold. At most one segment is in memory, however many entries there are. */
+  scan(start: number, end: number): Iterable<Entry>;
   /** As in LogFold; neither reads a file. */
   bytesFrom(index: number): number;
   termOf(index: number): number | undefined;
@@ -69,6 +71,7 @@ export function readWal(disk: Disk, directory: string): WalReading {
     ...factsOf(fold),
     bytesFrom: (index) => fold.bytesFrom(index),
     termOf: (index) => fold.termOf(index),
+    scan: (start, end) => fold.scan(start, end, load),
     entriesFrom(index) {
       const entries = fold.entriesFrom(index, load);
       loader.free();
