@@ -65,6 +65,12 @@ const families: Readonly<Record<string, Family>> = {
     renames: {},
     tools: ["h2spec"],
   },
+  actionlint: {
+    source: "go/actionlint",
+    packages: ["github.com/rhysd/actionlint/cmd/actionlint"],
+    renames: {},
+    tools: ["actionlint"],
+  },
   // A server that speaks S3.
   minio: {
     source: "go/minio",

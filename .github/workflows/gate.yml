@@ -1,0 +1,37 @@
+name: gate
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: gate-${{ github.ref }}
+  cancel-in-progress: true
+
+jobs:
+  gate:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0
+          persist-credentials: false
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 24
+          cache: npm
+      - uses: actions/setup-go@v5
+        with:
+          go-version: "1.26"
+          cache: false
+      - uses: actions/cache@v4
+        with:
+          path: ~/.cache/etcdlike-tools
+          key: tools-${{ runner.arch }}-${{ hashFiles('test/tools/go/**', 'test/tools/toolchain.ts') }}
+          restore-keys: tools-${{ runner.arch }}-
+      - run: .ci/run

@@ -1,0 +1,42 @@
+// Data directories that released commits wrote open whole. Each archive holds history, a compaction, a lease, and long
+// and large keys. The expected values are what etcdctl reported of the released member.
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { join } from "node:path";
+import { test } from "node:test";
+import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
+import { startOn } from "../datadir/support.ts";
+import { etcdctl } from "../snapshot/support.ts";
+
+const directories = [
+  { name: "82b1ff0-stopped", hash: 1372285259, revision: 348, lease: "02e96e4c91262a64" },
+  { name: "2a818f9-stopped", hash: 2862894772, revision: 265, lease: "492637ac40ad8e7d" },
+  {
+    name: "2a818f9-killed",
+    hash: 342599962,
+    revision: 265,
+    lease: "214772396fab48bc",
+    user: "root:root-password",
+  },
+];
+
+for (const { name, hash, revision, lease, user } of directories) {
+  test(`the data directory ${name} has its hash and lease, takes a write, and starts again`, async (t) => {
+    const dataDir = scratchFolder(t);
+    execFileSync("tar", ["-xJf", join(import.meta.dirname, `${name}.tar.xz`), "-C", dataDir]);
+    const login = user === undefined ? [] : ["--user", user];
+    for (const before of ["", "first\n"]) {
+      const member = await startOn(t, { kind: "etcdlike", dataDir });
+      const run = (...args: readonly string[]) => etcdctl(member, "--command-timeout=60s", ...login, ...args);
+      assert.match(
+        await run("endpoint", "hashkv", "--rev", `${revision}`),
+        RegExp(`, ${hash}, ${revision}\n`),
+      );
+      assert.match(await run("lease", "timetolive", "--keys", lease), /attached keys\(\[.+\]\)/);
+      assert.equal(await run("get", "written later", "--print-value-only"), before);
+      await run("put", "written later", "first");
+      if (user !== undefined) await assert.rejects(etcdctl(member, "get", "a"), /user name is empty/);
+      await member.stop();
+    }
+  });
+}

@@ -1,0 +1,27 @@
+// The parts of the release suite: every test that is too long for the gate, or needs root or a quiet machine.
+
+export interface Part {
+  readonly name: string;
+  /** The arguments of `npm run`. */
+  readonly script: readonly string[];
+  /** The part fails when it runs longer. The limits leave time to build its tools. */
+  readonly limitMinutes: number;
+}
+
+/** The short parts come first. */
+export const parts: readonly Part[] = [
+  { name: "h2", script: ["test:h2"], limitMinutes: 20 },
+  { name: "conformance", script: ["test:conformance", "--", "--ci"], limitMinutes: 45 },
+  { name: "e2e", script: ["test:e2e"], limitMinutes: 75 },
+  { name: "cases", script: ["test:cases"], limitMinutes: 45 },
+  { name: "network", script: ["test:network"], limitMinutes: 20 },
+  { name: "power", script: ["test:power"], limitMinutes: 60 },
+  { name: "chaos", script: ["test:chaos"], limitMinutes: 30 },
+  { name: "memory-limit", script: ["bench:limit"], limitMinutes: 30 },
+  { name: "scale", script: ["test:scale", "--", "--factor", "0.002"], limitMinutes: 30 },
+  { name: "operator", script: ["test:operator"], limitMinutes: 60 },
+  { name: "k8s", script: ["test:k8s"], limitMinutes: 45 },
+  { name: "etcd-suites", script: ["test:suites"], limitMinutes: 90 },
+  { name: "robustness", script: ["test:robustness"], limitMinutes: 60 },
+  { name: "nodes", script: ["test:nodes"], limitMinutes: 180 },
+];
