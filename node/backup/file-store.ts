@@ -3,6 +3,7 @@
 import { createReadStream } from "node:fs";
 import { link, mkdir, open, readdir, rename, stat, unlink } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
+import { nodeDisk, syncParent } from "../storage/disk.ts";
 import type { ArtifactStore } from "./store.ts";
 
 const partSuffix = ".part";
@@ -60,12 +61,7 @@ export class FileStore implements ArtifactStore {
       if (await this.exists()) return false;
       await rename(part, this.#path);
     }
-    const folder = await open(dirname(this.#path), "r");
-    try {
-      await folder.sync();
-    } finally {
-      await folder.close();
-    }
+    syncParent(nodeDisk, this.#path);
     return true;
   }
 
@@ -73,7 +69,8 @@ export class FileStore implements ArtifactStore {
   async #removeParts(): Promise<void> {
     const folder = dirname(this.#path);
     const names = await readdir(folder).catch((error: unknown) => {
-      ignoreMissing(error);
+      // A drop folder lets this user create files, but not list them.
+      if (!isCode(error, "EACCES")) ignoreMissing(error);
       return [];
     });
     const own = names.filter(

@@ -4,9 +4,11 @@
 
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { cp } from "node:fs/promises";
+import { createReadStream, createWriteStream } from "node:fs";
+import { mkdir, readdir, stat } from "node:fs/promises";
 import { createServer } from "node:net";
 import { join } from "node:path";
+import { pipeline } from "node:stream/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Logger } from "../lib/log.ts";
 import { commitLog } from "../migrate/commit-log.ts";
@@ -35,13 +37,27 @@ const pollMs = 200;
 export function salvage(options: SalvageOptions): Promise<Bootstrapped> {
   return formFirstMember(options, async (folder) => {
     const data = join(folder, "data");
-    await cp(options.from, data, { recursive: true, errorOnExist: true });
+    await copyFolder(options.from, data);
     const location = { disk: nodeDisk, memberDir: dataDirPaths(data).member };
     const count = logExists(location) ? commitLog(location) : 0;
     options.log.info("treating every entry of the survivor's log as committed", { "added-entries": count });
     const path = join(folder, "snapshot.db");
     return { path, digest: await snapshotOf(data, path, options), skipHashCheck: false };
   });
+}
+
+/** Copies contents only. Node's own copy also sets modes, which some volumes do not permit. */
+async function copyFolder(from: string, to: string): Promise<void> {
+  await mkdir(to, { mode: 0o700 });
+  // At the root of a volume, lost+found is readable for root only.
+  for (const name of (await readdir(from)).filter((name) => name !== "lost+found")) {
+    const [source, target] = [join(from, name), join(to, name)];
+    if ((await stat(source)).isDirectory()) await copyFolder(source, target);
+    else {
+      const contents = createReadStream(source, { highWaterMark: 1 << 20 });
+      await pipeline(contents, createWriteStream(target, { flags: "wx", mode: 0o600 }));
+    }
+  }
 }
 
 async function snapshotOf(data: string, file: string, { from, command, login, log }: SalvageOptions) {

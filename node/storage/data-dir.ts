@@ -10,7 +10,7 @@
 // empty. Closing any other descriptor of this file in the same process would release the lock, so nothing else may open
 // it.
 
-import { chmodSync, existsSync, statSync } from "node:fs";
+import { existsSync, statSync } from "node:fs";
 import type { DatabaseSync } from "node:sqlite";
 import { FatalError, fatalOfSystemError } from "../lib/fatal.ts";
 import type { Logger } from "../lib/log.ts";
@@ -44,16 +44,17 @@ const held = new Set<DatabaseSync>();
 /** Creates missing folders and takes the lock. Throws FatalError LOCKED when another process holds it. */
 export function openDataDir(dataDir: string, log: Logger): DataDir {
   const paths = dataDirPaths(dataDir);
+  const lockFile = `${paths.member}/lock`;
   refuseHalfRestored(dataDir);
   try {
     if (existsSync(dataDir)) warnIfWide(dataDir, log);
     for (const path of [dataDir, paths.member, paths.snap]) makeDirectory(nodeDisk, path);
-    // An interrupted start may have created the folders without making their names durable.
-    for (const path of [dataDir, paths.member]) nodeDisk.fsyncDir(path);
+    // SQLite would create the file readable for everybody. An existing one may belong to another user of the group.
+    if (!existsSync(lockFile)) nodeDisk.close(nodeDisk.create(lockFile));
   } catch (error) {
     throw fatalOfSystemError(error as NodeJS.ErrnoException, dataDir);
   }
-  const lock = takeLock(`${paths.member}/lock`);
+  const lock = takeLock(lockFile);
   held.add(lock);
   const unlock = (): void => {
     held.delete(lock);
@@ -100,6 +101,5 @@ function takeLock(path: string): DatabaseSync {
       error,
     );
   }
-  chmodSync(path, 0o600);
   return database;
 }

@@ -103,6 +103,9 @@ export const nodeDisk: Disk = {
     const directory = openSync(path, constants.O_RDONLY | constants.O_DIRECTORY);
     try {
       fsyncSync(directory);
+    } catch (error) {
+      // Some file systems, such as SMB shares and shared folders of virtual machines, cannot sync a directory.
+      if (!hasCode(error, ["EINVAL", "ENOTSUP", "ENOSYS"])) throw error;
     } finally {
       closeSync(directory);
     }
@@ -127,20 +130,27 @@ export function fatalOfDisk(error: unknown, path: string): FatalError {
  * because the run that created it was interrupted. So its parent is synced in any case.
  */
 export function makeDirectory(disk: Disk, path: string): void {
-  const parent = dirname(path);
   if (disk.stat(path) === undefined) {
-    makeDirectory(disk, parent);
+    makeDirectory(disk, dirname(path));
     disk.mkdir(path);
-    disk.fsyncDir(parent);
-    return;
   }
+  syncParent(disk, path);
+}
+
+/**
+ * Makes the name of `path` durable where the system allows it. The parent may belong to another user, who lets this
+ * process enter but not read it, or lie on a read-only file system above a mount point. Errors of the disk are thrown.
+ */
+export function syncParent(disk: Disk, path: string): void {
   try {
-    disk.fsyncDir(parent);
+    disk.fsyncDir(dirname(path));
   } catch (error) {
-    // A process that may not open the parent directory cannot have created this one.
-    const isForbidden = error instanceof Error && "code" in error && error.code === "EACCES";
-    if (!isForbidden) throw error;
+    if (!hasCode(error, ["EACCES", "EPERM", "EROFS"])) throw error;
   }
+}
+
+function hasCode(error: unknown, codes: readonly string[]): boolean {
+  return codes.includes((error as NodeJS.ErrnoException).code ?? "");
 }
 
 /** Returns the content of a file, or undefined when there is no such file. */

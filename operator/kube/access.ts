@@ -23,13 +23,22 @@ const plainPorts = ["80", "8080", "8001"];
 
 /** Returns the access that KUBECONFIG names, else the user's own, else that of the Pod's service account. */
 export async function defaultAccess(): Promise<ApiAccess> {
-  const hasOwn = (process.env["KUBECONFIG"] ?? "") !== "" || existsSync(join(homedir(), ".kube", "config"));
+  const hasOwn = (process.env["KUBECONFIG"] ?? "") !== "" || hasKubeconfigAtHome();
   if (!hasOwn && existsSync(join(serviceAccountFolder, "token"))) return new ServiceAccount();
   // It takes 15 MB of memory, mostly for every kind of object there is. An operator in a Pod does without.
   const { KubeConfig } = await import("@kubernetes/client-node");
   const config = new KubeConfig();
   config.loadFromDefault();
   return config;
+}
+
+function hasKubeconfigAtHome(): boolean {
+  try {
+    return existsSync(join(homedir(), ".kube", "config"));
+  } catch {
+    // An arbitrary uid, as OpenShift assigns it, has no home directory unless HOME is set.
+    return false;
+  }
 }
 
 export class ServiceAccount implements ApiAccess {

@@ -1,0 +1,54 @@
+// Volumes differ in what they permit. These tests need root, to run members as other users.
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { chmodSync, mkdirSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
+import { TestClient } from "../../conformance/client.ts";
+import { start } from "../../tools/member.ts";
+import { binPath, nodePath, Running } from "../support/command.ts";
+import { keyValue, put, succeed } from "../support/kv.ts";
+
+const group = 41000;
+const asUser = (uid: number) => ["setpriv", `--reuid=${uid}`, `--regid=${group}`, "--clear-groups"] as const;
+
+test("another user of the group serves and defragments the data, as with fsGroup", async (t) => {
+  const volume = scratchFolder(t);
+  const dataDir = join(volume, "data");
+  const first = await start({ kind: "etcdlike", dataDir });
+  const writer = new TestClient(first.endpoint);
+  await put(writer, "a", "b");
+  writer.close();
+  await first.stop();
+  execFileSync("chown", ["-R", `41001:${group}`, volume]);
+  execFileSync("chmod", ["-R", "g+rwX", volume]);
+
+  const second = await start({ kind: "etcdlike", dataDir, prefix: ["env", "-C", "/", ...asUser(41002)] });
+  t.after(() => second.stop());
+  const client = new TestClient(second.endpoint);
+  t.after(() => client.close());
+  await succeed(client, "Defragment", {});
+  assert.equal(await keyValue(client, "a"), "b");
+});
+
+test("a snapshot is saved and restored below a directory that can be written but not read", async (t) => {
+  const member = await start({ kind: "etcdlike" });
+  t.after(() => member.stop());
+  const scratch = scratchFolder(t);
+  const drop = join(scratch, "drop");
+  mkdirSync(drop);
+  for (const folder of [scratch, drop]) chmodSync(folder, 0o733);
+  const file = join(drop, "snapshot.db");
+  for (const words of [
+    ["upload", file, "--endpoints", member.clientUrl],
+    ["restore", file, "--data-dir", join(drop, "data")],
+  ]) {
+    const command = new Running([...asUser(41002), nodePath, binPath, "snapshot", ...words], {
+      cwd: "/",
+      timeoutMs: 120_000,
+    });
+    const { code, stderr } = await command.finished;
+    assert.equal(code, 0, stderr);
+  }
+});
