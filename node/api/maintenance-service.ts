@@ -22,6 +22,7 @@ import {
 import { alarmText } from "./alarm-text.ts";
 import type { Call } from "./call.ts";
 import { ApiError, apiError, apiErrors } from "./errors.ts";
+import { turnToHold } from "./hold-turn.ts";
 import { revisionError } from "./kv-service.ts";
 import { moveLeadership } from "./leadership.ts";
 import { type MemberApi, readSlice } from "./member-api.ts";
@@ -60,6 +61,7 @@ export class MaintenanceService {
   async hash(_request: HashRequest, call: Call): Promise<HashResponse> {
     const { clock, metrics } = this.#api.options;
     const startedMs = clock.nowMs();
+    await turnToHold(this.#api, call);
     const job = this.#api.replica.store.startHashAll();
     try {
       await this.#api.inSlices(() => job.step(readSlice), call);

@@ -10,14 +10,16 @@ import { FakeCall, ManualClock, memberApiOf } from "./testing/member.ts";
 interface Setup {
   readonly service: SnapshotService;
   readonly clock: ManualClock;
+  readonly compaction: { heldRevision: number | undefined };
   /** How many snapshots of the replica, and how many files of them, are open. */
   readonly open: { snapshots: number; files: number };
 }
 
 function setUp({ pieces = [new Uint8Array(300_000).fill(7)], isInstalling = false } = {}): Setup {
   const open = { snapshots: 0, files: 0 };
+  const compaction: Setup["compaction"] = { heldRevision: undefined };
   const replica = {
-    store: { replacements: 0 },
+    store: { replacements: 0, compaction },
     applier: { storageVersion: "3.6.0" },
     isInstalling,
     flush: (done: () => void) => done(),
@@ -42,7 +44,7 @@ function setUp({ pieces = [new Uint8Array(300_000).fill(7)], isInstalling = fals
   };
   const clock = new ManualClock();
   const service = new SnapshotService({ api: memberApiOf(replica, clock), files, log: silentLogger });
-  return { service, clock, open };
+  return { service, clock, compaction, open };
 }
 
 test("the pieces of the file are followed by its SHA-256, with what remains counted down", async () => {
@@ -83,6 +85,37 @@ test("a client that takes nothing for 60 s is cut off", async () => {
   assert.match(call.aborted?.message ?? "", /took nothing of the snapshot for 60s/);
   await pieces.return?.();
   assert.equal(clock.timers.size, 0);
+});
+
+test("a client that reads a piece every 10 s is cut off only while a compaction waits for it", async () => {
+  const { service, clock, compaction, open } = setUp({ pieces: [new Uint8Array(1000 * chunkBytes)] });
+  let nowMs = 0;
+  clock.nowMs = () => nowMs;
+  const call = new FakeCall();
+  const pieces = service.snapshot({}, call)[Symbol.asyncIterator]();
+  const read = async (everyMs: number): Promise<string | undefined> => {
+    for (let i = 0; i < 30; i++, nowMs += everyMs) await pieces.next();
+    return call.aborted?.message;
+  };
+  assert.equal(await read(10_000), undefined);
+  await read(3_000);
+  compaction.heldRevision = 5;
+  assert.equal(await read(3_000), undefined);
+  assert.match((await read(10_000)) ?? "", /took too little of the snapshot for 60s/);
+  assert.deepEqual(open, { snapshots: 0, files: 0 });
+});
+
+test("a snapshot waits for a compaction that an earlier one has paused", async () => {
+  const { service, clock, compaction, open } = setUp();
+  compaction.heldRevision = 5;
+  const pieces = service.snapshot({}, new FakeCall())[Symbol.asyncIterator]();
+  const first = pieces.next();
+  await new Promise((resolve) => setImmediate(resolve));
+  assert.equal(open.snapshots, 0);
+  compaction.heldRevision = undefined;
+  for (const { fn } of [...clock.timers]) fn();
+  assert.equal((await first).done, false);
+  await pieces.return?.();
 });
 
 test("a client that leaves before the file has begun ends it, and compactions go on", async () => {

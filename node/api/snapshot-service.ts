@@ -11,6 +11,7 @@ import { codecs } from "../wire/codecs.ts";
 import type { SnapshotRequest, SnapshotResponse } from "../wire/rpc.ts";
 import type { Call } from "./call.ts";
 import { ApiError, apiError } from "./errors.ts";
+import { turnToHold } from "./hold-turn.ts";
 import type { MemberApi } from "./member-api.ts";
 import { openSnapshot } from "./open-snapshot.ts";
 import type { SnapshotFile, SnapshotFiles } from "./snapshot-port.ts";
@@ -21,6 +22,8 @@ export const chunkBytes = 32 * 1024;
 const runningMax = 4;
 const waitingMax = 16;
 const stallSeconds = 60;
+/** While a compaction or another snapshot waits, a client has to read this share of its file within `stallSeconds`. */
+const contendedShareMin = 0.01;
 
 export interface SnapshotServiceOptions {
   readonly api: MemberApi;
@@ -44,6 +47,7 @@ export class SnapshotService {
   async *snapshot(_request: SnapshotRequest, call: Call): AsyncIterable<SnapshotResponse> {
     await this.#enter();
     try {
+      await turnToHold(this.#api, call);
       const opened = await openSnapshot(this.#api, this.#files, () => call.isCancelled);
       if (opened === undefined) return;
       try {
@@ -69,22 +73,32 @@ export class SnapshotService {
     let position = 0;
     const piece = (blob: Uint8Array, remainingBytes: number): SnapshotResponse =>
       codecs.SnapshotResponse.create({ blob, remainingBytes, version: storageVersion });
-    // While this generator waits at a yield, only the timer runs.
-    const stalled = (): void => {
-      this.#log.warn("cut off a client that takes nothing of its snapshot", { ...fields, sent: position });
-      const text = `etcdserver: the client took nothing of the snapshot for ${stallSeconds}s`;
+    const cutOff = (amount: "nothing" | "too little"): void => {
+      this.#log.warn(`cut off a client that takes ${amount} of its snapshot`, { ...fields, sent: position });
+      const text = `etcdserver: the client took ${amount} of the snapshot for ${stallSeconds}s`;
       call.abort(new ApiError("Aborted", text));
     };
+    // Only the time at a yield counts, because the rest is the member's own.
+    let period = { start: 0, waitedMs: 0 };
     for (let block = await file.next(); block !== undefined; block = await file.next()) {
       for (let at = 0; at < block.length; at += chunkBytes) {
         const blob = block.subarray(at, at + chunkBytes);
         position += blob.length;
-        const timer = clock.after(stallSeconds * 1000, stalled);
+        const yieldedMs = clock.nowMs();
+        // While this generator waits at a yield, only the timer runs.
+        const timer = clock.after(stallSeconds * 1000, () => cutOff("nothing"));
         try {
           yield piece(blob, file.bytes - position);
         } finally {
           timer.cancel();
         }
+        period.waitedMs += clock.nowMs() - yieldedMs;
+        if (period.waitedMs < stallSeconds * 1000) continue;
+        if (this.#isContended && position - period.start < contendedShareMin * file.bytes) {
+          cutOff("too little");
+          return;
+        }
+        period = { start: position, waitedMs: 0 };
       }
     }
     const { digest } = file;
@@ -95,6 +109,10 @@ export class SnapshotService {
     yield piece(digest, 0);
     const took = formatDuration(clock.nowMs() - startedMs);
     this.#log.info("successfully sent database snapshot to client", { ...fields, took });
+  }
+
+  get #isContended(): boolean {
+    return this.#waiting.length > 0 || this.#api.replica.store.compaction.heldRevision !== undefined;
   }
 
   async #enter(): Promise<void> {

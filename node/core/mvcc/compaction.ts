@@ -55,6 +55,8 @@ interface Scrub {
   /** The finished hash. It is published after all removals. From then on, the next compaction computes a hash, too. */
   taken: HashKv | undefined;
   next: Uint8Array;
+  /** True once a hold has paused the removals. */
+  wasHeld: boolean;
 }
 
 interface Waiter {
@@ -75,6 +77,7 @@ export class Compaction {
   #hashes: HashKv[] = [];
   #waiters: Waiter[] = [];
   #removed = 0;
+  #holdCount = 0;
 
   constructor(
     backend: Backend,
@@ -123,6 +126,26 @@ export class Compaction {
     return this.#hashes;
   }
 
+  /** The number of holds that were not released yet. */
+  get holdCount(): number {
+    return this.#holdCount;
+  }
+
+  /** The revision of the running compaction, if a hold has paused it. Further holds should wait until it has finished. */
+  get heldRevision(): Revision | undefined {
+    return this.#running?.wasHeld === true ? this.#running.target : undefined;
+  }
+
+  /** Pauses all removals until the returned function is called. Further calls do nothing. */
+  hold(): () => void {
+    this.#holdCount++;
+    let isHeld = true;
+    return () => {
+      if (isHeld) this.#holdCount--;
+      isHeld = false;
+    };
+  }
+
   /** Returns the hash of this revision, if a compaction computed one. */
   hashAt(revision: Revision): HashKv | undefined {
     return this.#hashes.find(({ hashRevision }) => hashRevision === revision);
@@ -159,7 +182,8 @@ export class Compaction {
       }
       return "hashing";
     }
-    if (this.#pins.lowest() < scrub.target) return "waiting for readers";
+    if (this.#holdCount > 0) scrub.wasHeld = true;
+    if (this.#holdCount > 0 || this.#pins.lowest() < scrub.target) return "waiting for readers";
     if (this.#scrub(scrub, limits)) this.#finish(scrub);
     return "removing";
   }
@@ -175,7 +199,7 @@ export class Compaction {
         : new HashKvJob(this.#backend, { compactRevision: hashFrom, revision: target, isOfCompaction: true });
     // Tombstones at exactly the revision of the last compaction still exist, so this one starts at that revision.
     const from = Math.max(this.#finished, 0);
-    return { target, from, hash, taken: undefined, next: recordKey(from, 0, false) };
+    return { target, from, hash, taken: undefined, next: recordKey(from, 0, false), wasHeld: false };
   }
 
   /** Visits the next records. Returns true when all records up to the target were visited. */

@@ -142,7 +142,7 @@ export class Store {
 
   /** The number of jobs and other pins that keep compactions from removing records. */
   get pinCount(): number {
-    return this.#pins.count;
+    return this.#pins.count + this.compaction.holdCount;
   }
 
   /** True when a crash interrupted a transaction, which the first `beginWrite` continues. */
@@ -215,7 +215,8 @@ export class Store {
   }
 
   /**
-   * Opens a view of the store as it is now. The caller must close it, because compactions remove no records until then.
+   * Opens a view of the store as it is now. The caller must close it, because later compactions remove no records until
+   * then. A compaction that was already decided goes on, since the view reads nothing below its revision.
    */
   openView(): FixedView {
     return new FixedView({
@@ -224,7 +225,7 @@ export class Store {
       compactRevision: this.compactRevision,
       memo: this.#memo,
       startCount: this.#startCount,
-      release: this.holdRemovals(),
+      release: this.#pins.pin(this.compactRevision),
     });
   }
 
@@ -233,7 +234,7 @@ export class Store {
    * started wait, too. Otherwise a reader of the raw records could see a put without the deletion that follows it.
    */
   holdRemovals(): () => void {
-    return this.#pins.pin(this.compaction.finishedRevision);
+    return this.compaction.hold();
   }
 
   /** Decides a compaction. `compaction.step` then removes the records. */
