@@ -67,12 +67,32 @@ export class LeaderAsker {
       const { leader } = replica;
       const urls = leader === noNode ? [] : (replica.members.get(leader)?.peerUrls ?? []);
       for (const url of urls) {
-        const answer = await ask(new URL(url)).catch(noAnswer);
+        const answer = await this.#unlessReplaced(leader, ask(new URL(url)).catch(noAnswer));
         if (answer !== undefined) return answer;
+        if (replica.leader !== leader) break;
       }
       await new Promise<void>((resolve) => clock.after(retryMs, resolve));
     }
     throw apiError(replica.leader === noNode ? "noLeader" : "timeout");
+  }
+
+  /**
+   * Resolves with the response, or with undefined once another member leads. A leader that hangs would otherwise hold a
+   * renewal until the call times out, while the lease expires at the next leader.
+   */
+  #unlessReplaced<T>(leader: NodeId, answer: Promise<T | undefined>): Promise<T | undefined> {
+    const { replica, clock } = this.#options;
+    return new Promise((resolve) => {
+      const check = (): void => {
+        if (replica.leader !== leader && replica.leader !== noNode) resolve(undefined);
+        else timer = clock.after(retryMs, check);
+      };
+      let timer = clock.after(retryMs, check);
+      void answer.then((one) => {
+        timer.cancel();
+        resolve(one);
+      });
+    });
   }
 }
 

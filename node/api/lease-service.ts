@@ -1,6 +1,7 @@
 // Serves leases. Grants and revocations go through the log. Keepalives do not, because only the leader tracks expiry.
 
 import { nobody, type Requester } from "../core/auth/requester.ts";
+import type { ReadOutcome } from "../core/replica/read-barrier.ts";
 import { type Failpoints, failpoints } from "../lib/failpoints.ts";
 import { type LeaseId, leaseId } from "../lib/ids.ts";
 import { sortKeyOf } from "../lib/sorted-map.ts";
@@ -200,12 +201,14 @@ export class LeaseService {
    * leads. `check` throws an ApiError if the caller may not renew the lease.
    */
   async renewHere(id: LeaseId, check?: () => Promise<unknown>): Promise<number | undefined> {
-    const { lessor } = this.#api.replica;
+    const { lessor, renewals } = this.#api.replica;
     const { clock } = this.#api.options;
     const deadlineMs = clock.nowMs() + expiredWaitMs;
     while (true) {
       // The barrier proves that this member still leads, and that every acknowledged grant is applied here.
-      await this.#api.readBarrier();
+      const barrier = await new Promise<ReadOutcome>((resolve) => renewals.barrier(resolve));
+      if (!barrier.ok && barrier.reason === "leaderChanged") return undefined;
+      if (!barrier.ok) throw apiError(barrier.reason);
       await check?.();
       if (failpoints.active !== undefined) await this.#pause(failpoints.active);
       const outcome = lessor.renew(id, clock.nowMs());

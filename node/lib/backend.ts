@@ -100,13 +100,12 @@ export interface EngineSize {
 /**
  * A complete and durable store that was built beside the live one, from a snapshot of another member. It fits only the
  * kind of engine that it was built for. The owner ends it with either `Engine.install` or `discard`.
+ *
+ * It is announced: the disk records that this store becomes the live one if the log's newest snapshot has its index.
+ * After a crash the member then starts with either the old or the new store, and never with one that is older than its
+ * log. Only one store is announced at a time, so none may be announced while another is being installed.
  */
 export interface StoreGeneration {
-  /**
-   * Durably records that this store becomes the live one as soon as the log holds the snapshot of this index. After a
-   * crash the member then starts with either the old or the new store, and never with one that is older than its log.
-   */
-  announce(index: number): void;
   discard(): void;
 }
 

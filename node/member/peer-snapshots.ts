@@ -97,14 +97,11 @@ export class PeerSnapshots implements SnapshotPort {
       write: (bytes) => file.write(bytes),
       finish: async () => {
         try {
-          await file.finish();
-          const builtMs = realClock.nowMs();
-          this.#ready = { message, generation: await this.#build(message, file.path) };
-          metrics.snapDbSyncSeconds.observe((realClock.nowMs() - builtMs) / 1000);
+          const folder = await this.#build(message, file).finally(() => file.remove());
+          this.#ready = { message, generation: await this.#announce(message, folder) };
           metrics.snapDbSaveTotalSeconds.observe((realClock.nowMs() - startMs) / 1000);
         } finally {
           this.#isReceiving = false;
-          await file.remove();
         }
       },
       abort: () => {
@@ -123,16 +120,33 @@ export class PeerSnapshots implements SnapshotPort {
     return ready.generation;
   }
 
-  async #build(message: Message, file: string): Promise<StoreGeneration> {
-    const { engine, memberPath } = this.#options;
+  /** Builds a generation from the file, and returns its folder. */
+  async #build(message: Message, file: ReceivedFile): Promise<string> {
+    const { engine, memberPath, metrics } = this.#options;
     const { metadata } = must(message.snapshot, "a snapshot message has no snapshot");
-    const generation = engine.beginGeneration();
+    await file.finish();
+    const startMs = realClock.nowMs();
+    const generation = await engine.beginGeneration();
     try {
-      await buildReceivedStore({ file, memberPath, generation, ...metadata });
-      return engine.sealGeneration(generation);
+      await buildReceivedStore({ file: file.path, memberPath, generation, ...metadata });
     } catch (error) {
       engine.discardGeneration(generation);
       if (error instanceof FatalError) this.#options.onFatal(error);
+      throw error;
+    }
+    metrics.snapDbSyncSeconds.observe((realClock.nowMs() - startMs) / 1000);
+    return generation;
+  }
+
+  /** Raft gets the message right after this, so no other installation can begin in between. */
+  async #announce(message: Message, folder: string): Promise<StoreGeneration> {
+    const { engine } = this.#options;
+    const { index } = must(message.snapshot, "a snapshot message has no snapshot").metadata;
+    try {
+      if (this.#api?.replica.isInstalling === true) throw new Error("another snapshot is being installed");
+      return await engine.announceGeneration(folder, index);
+    } catch (error) {
+      engine.discardGeneration(folder);
       throw error;
     }
   }

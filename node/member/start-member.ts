@@ -96,9 +96,9 @@ export async function startMember(options: MemberOptions): Promise<RunningMember
     })),
   });
   // Replaced when there is a replica, which needs the log first.
-  let leadsOthers = (): boolean => false;
+  let isAlone = (): boolean => false;
   const logStore = new WorkerLogStore({
-    leadsOthers: () => leadsOthers(),
+    isAlone: () => isAlone(),
     memberDir: dataDir.member,
     walDir: config.walDir,
     segmentBytes: config.walSegmentBytes,
@@ -108,7 +108,6 @@ export async function startMember(options: MemberOptions): Promise<RunningMember
     onFatal: options.onFatal,
   });
   const engine = new LmdbEngine({
-    leadsOthers: () => leadsOthers(),
     memberPath: dataDir.member,
     syncs: config.syncs,
     onFatal: options.onFatal,
@@ -119,6 +118,8 @@ export async function startMember(options: MemberOptions): Promise<RunningMember
       write.observe(writeMs / 1000);
     },
   });
+  // A thread that starts when load arrives delays that load, by seconds on a busy host.
+  const threadsStarted = Promise.all([logStore.started, engine.start()]);
   const { contents } = opened;
   const snapshotFiles = new StoreFiles(() => engine.pages);
   const snapshots = new PeerSnapshots({
@@ -151,7 +152,7 @@ export async function startMember(options: MemberOptions): Promise<RunningMember
     engine: options.wrapEngine?.(engine) ?? engine,
     network: peers.transport,
   });
-  leadsOthers = () => replica.isLeader && peers.transport.activePeerCount > 0;
+  isAlone = () => replica.isLeader && replica.members.count === 1;
   logIdentity(config, replica, log);
   const api = new MemberApi({
     replica,
@@ -169,6 +170,7 @@ export async function startMember(options: MemberOptions): Promise<RunningMember
   const passwords = new BcryptPasswords(config.bcryptCost, log);
   const services = createServices({ api, calls: peers.calls, config, log, snapshotFiles, passwords });
   snapshots.attach(api);
+  await threadsStarted;
   await peers.listen({ replica, member: peerAnswers({ api, ...services }) });
   for (const { id, peerUrls } of existing) peers.transport.addRemote(id, peerUrls);
   const hashes = new HashMonitor({ api, maintenance: services.maintenance, calls: peers.calls, config, log });

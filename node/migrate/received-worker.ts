@@ -12,7 +12,6 @@ import { BoltReader } from "../storage/bbolt/reader.ts";
 import { StoredSnapshot } from "../storage/bbolt/snapshot-file.ts";
 import { nodeDisk } from "../storage/disk.ts";
 import { LmdbEngine } from "../storage/lmdb/engine.ts";
-import { yieldToOtherThreads } from "../storage/yielding-thread.ts";
 import type { ConfState } from "../wire/raft.ts";
 import { checkTakeover, readEtcdStore } from "./etcd-store.ts";
 import { fillStore } from "./fill-store.ts";
@@ -35,8 +34,6 @@ export type ReceivedWorkerAnswer =
   | { readonly ok: false; readonly text: string; readonly reason: FatalReason | undefined };
 
 const port = must(parentPort ?? undefined, "this file must run as a worker thread");
-
-yieldToOtherThreads();
 
 build(workerData as ReceivedWorkerData).then(
   () => port.postMessage({ ok: true } satisfies ReceivedWorkerAnswer),

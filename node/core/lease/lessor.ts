@@ -3,7 +3,7 @@
 // Leases and attachments are replicated: they change only when log entries are applied, and are the same on every
 // member. Expiry is not replicated. Only the primary, which is the leader's lessor, has deadlines. It counts them on
 // its own monotonic clock, and the revocations that follow go through the log. The caller passes in all times, and none
-// is ever stored.
+// is ever stored. Deadlines are in lease time (lease-clock.ts), to which the public methods convert.
 // The lessor does not know Raft or who proposes, and of revisions it only knows the bytes. Leases are in memory, their
 // attachments only in the backend. It is tested by tables, and by random histories against a plain model.
 
@@ -12,6 +12,7 @@ import type { Backend, Cursor } from "../../lib/backend.ts";
 import { successor } from "../../lib/bytes.ts";
 import { type LeaseId, noLease } from "../../lib/ids.ts";
 import { type Deadline, DeadlineHeap, newDeadline } from "./deadline-heap.ts";
+import { LeaseClock } from "./lease-clock.ts";
 import { attachmentKey, attachmentRange, decodeLease, encodeLease, leaseKey } from "./record.ts";
 
 /** The longest TTL. A grant with a longer one is refused. */
@@ -89,6 +90,7 @@ export interface LeaseCheckpoint {
 }
 
 export class Lessor {
+  readonly clock = new LeaseClock();
   readonly #backend: Backend;
   readonly #options: LessorOptions;
   readonly #leases = new Map<LeaseId, Lease>();
@@ -116,13 +118,14 @@ export class Lessor {
   }
 
   /** Applies a grant. If the client left the id to the server, the caller has chosen one. */
-  grant(id: LeaseId, ttlSeconds: number, nowMs: number): GrantOutcome {
+  grant(id: LeaseId, ttlSeconds: number, memberNowMs: number): GrantOutcome {
     if (id === noLease) return { ok: false, reason: "no id" };
     if (ttlSeconds > ttlMaxSeconds) return { ok: false, reason: "ttl too large" };
     if (this.#leases.has(id)) return { ok: false, reason: "exists" };
     const lease = newLease(id, Math.max(ttlSeconds, this.#options.minTtlSeconds), 0);
     this.#leases.set(id, lease);
     this.#persist(lease);
+    const nowMs = this.clock.at(memberNowMs);
     if (this.#isPrimary) this.#setExpiry(lease, nowMs + lease.ttlSeconds * 1000, nowMs);
     return { ok: true, ttlSeconds: lease.ttlSeconds };
   }
@@ -178,7 +181,8 @@ export class Lessor {
   }
 
   /** Renews a lease for its full TTL. Only the primary can, and the caller has confirmed before that it still leads. */
-  renew(id: LeaseId, nowMs: number): RenewOutcome {
+  renew(id: LeaseId, memberNowMs: number): RenewOutcome {
+    const nowMs = this.clock.at(memberNowMs);
     if (!this.#isPrimary) return { ok: false, reason: "not primary" };
     const lease = this.#leases.get(id);
     if (lease === undefined) return { ok: false, reason: "not found" };
@@ -192,7 +196,8 @@ export class Lessor {
     return { ok: true, ttlSeconds: lease.ttlSeconds, hasCheckpoint: lease.remainingTtlSeconds > 0 };
   }
 
-  status(id: LeaseId, nowMs: number): LeaseStatus | undefined {
+  status(id: LeaseId, memberNowMs: number): LeaseStatus | undefined {
+    const nowMs = this.clock.at(memberNowMs);
     const lease = this.#leases.get(id);
     if (lease === undefined) return undefined;
     const { ttlSeconds, expiryMs } = lease;
@@ -212,7 +217,8 @@ export class Lessor {
    * checkpoint, plus `extendMs` for the time in which nobody could renew it. If too many leases would expire within one
    * second, some get more time.
    */
-  promote(nowMs: number, extendMs: number): void {
+  promote(memberNowMs: number, extendMs: number): void {
+    const nowMs = this.clock.at(memberNowMs);
     this.#isPrimary = true;
     this.#expiries.clear();
     this.#checkpoints.clear();
@@ -246,7 +252,8 @@ export class Lessor {
    * Returns up to `max` leases to revoke, those that expired first at the front. A lease that is not revoked is
    * returned again after a while. The caller asks `isExpired` again right before it proposes the revocation.
    */
-  expired(nowMs: number, max: number): LeaseId[] {
+  expired(memberNowMs: number, max: number): LeaseId[] {
+    const nowMs = this.clock.at(memberNowMs);
     const ids: LeaseId[] = [];
     for (;;) {
       const first = this.#expiries.first();
@@ -265,15 +272,16 @@ export class Lessor {
    * Says whether the lease has expired. Always false unless this lessor is the primary, even for a lease that it
    * reported before.
    */
-  isExpired(id: LeaseId, nowMs: number): boolean {
+  isExpired(id: LeaseId, memberNowMs: number): boolean {
     const lease = this.#leases.get(id);
-    return lease !== undefined && lease.expiryMs <= nowMs;
+    return lease !== undefined && lease.expiryMs <= this.clock.at(memberNowMs);
   }
 
   /**
    * Returns up to `max` checkpoints to propose. If checkpoints are switched on, the caller asks about twice a second.
    */
-  checkpointsDue(nowMs: number, max = 500): LeaseCheckpoint[] {
+  checkpointsDue(memberNowMs: number, max = 500): LeaseCheckpoint[] {
+    const nowMs = this.clock.at(memberNowMs);
     const due: LeaseCheckpoint[] = [];
     for (;;) {
       const first = this.#checkpoints.first();

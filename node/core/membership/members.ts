@@ -49,6 +49,11 @@ export class Members {
     return [...this.#members.values()].sort((a, b) => (a.id < b.id ? -1 : a.id > b.id ? 1 : 0));
   }
 
+  /** The number of members, learners included. */
+  get count(): number {
+    return this.#members.size;
+  }
+
   get(id: NodeId): Member | undefined {
     return this.#members.get(id);
   }

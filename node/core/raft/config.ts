@@ -28,6 +28,11 @@ export interface RaftConfig {
   readonly applied?: number;
   /** Raft hands out storage work as messages, and does not expect calls of `advance`. See Ready. */
   readonly asyncStorageWrites?: boolean;
+  /**
+   * With async storage writes, committed entries are handed out before this member's own log has them on disk. A quorum
+   * has them, but the state machine must not persist their effects ahead of the local log.
+   */
+  readonly appliesUnstable?: boolean;
   /** The largest total of encoded entries in one append message, in bytes. Zero means one entry per message. */
   readonly messageBytesMax: number;
   /**
@@ -77,6 +82,7 @@ export function completeConfig(config: RaftConfig): CompleteRaftConfig {
     logger: silentLogger,
     applied: 0,
     asyncStorageWrites: false,
+    appliesUnstable: false,
     applyingBytesMax: config.messageBytesMax,
     uncommittedBytesMax: noLimit,
     inflightBytesMax: noLimit,

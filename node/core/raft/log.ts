@@ -195,8 +195,8 @@ export class RaftLog {
   }
 
   /**
-   * Returns the next committed entries to apply. `allowUnstable` is only true if the driver writes entries before it
-   * applies them.
+   * Returns the next committed entries to apply. `allowUnstable` is true if the driver writes entries before it
+   * applies them, or has set `appliesUnstable`.
    */
   nextCommitted(allowUnstable: boolean): readonly Entry[] {
     if (!this.hasNextCommitted(allowUnstable)) return noEntries;

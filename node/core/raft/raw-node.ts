@@ -211,7 +211,7 @@ export class RawNode {
       raft.messagesAfterAppend.length > 0 ||
       raft.readStates.length > 0 ||
       raft.log.hasNextUnstable() ||
-      raft.log.hasNextCommitted(!this.#asyncStorageWrites) ||
+      raft.log.hasNextCommitted(this.#appliesUnstable) ||
       raft.log.nextSnapshot() !== undefined ||
       this.#softStateChanged() ||
       this.#hardStateChanged()
@@ -228,7 +228,7 @@ export class RawNode {
     const hardState = this.#hardStateChanged() ? raft.hardState() : undefined;
     const entries = log.nextUnstable();
     const snapshot = log.nextSnapshot();
-    const committedEntries = log.nextCommitted(!isAsync);
+    const committedEntries = log.nextCommitted(this.#appliesUnstable);
     const hasAppend =
       entries.length > 0 ||
       hardState !== undefined ||
@@ -277,7 +277,11 @@ export class RawNode {
     raft.log.acceptUnstable();
     const last = ready.committedEntries.at(-1);
     if (last === undefined) return;
-    raft.log.acceptApplying(last.index, encodedBytesOf(ready.committedEntries), !this.#asyncStorageWrites);
+    raft.log.acceptApplying(last.index, encodedBytesOf(ready.committedEntries), this.#appliesUnstable);
+  }
+
+  get #appliesUnstable(): boolean {
+    return !this.#asyncStorageWrites || this.#raft.config.appliesUnstable;
   }
 
   /** Reports that the last round of `ready` was written and applied. Used only without async storage writes. */

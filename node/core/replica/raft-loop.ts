@@ -391,6 +391,8 @@ function createRawNode(options: ReplicaOptions, storage: MemoryStorage, applied:
     logger: raftLines(logger),
     applied,
     asyncStorageWrites: true,
+    // A member whose disk stalls goes on serving what the others commit. Flushes wait for the log (flusher.ts).
+    appliesUnstable: true,
     messageBytesMax,
     uncommittedBytesMax,
     inflightMessagesMax,

@@ -29,7 +29,7 @@ import { type DurableState, readDurableState, writeConfState } from "./durable-s
 import { Flusher } from "./flusher.ts";
 import { Inbox } from "./inbox.ts";
 import { createMachines, type Machines } from "./machines.ts";
-import { electionTimeoutMs, type ReplicaOptions, requestTimeoutMs } from "./options.ts";
+import { type ReplicaOptions, requestTimeoutMs } from "./options.ts";
 import { OwnProposals } from "./own-proposals.ts";
 import { PeerReports } from "./peer-reports.ts";
 import type { ProposalDone } from "./proposals.ts";
@@ -37,6 +37,7 @@ import { type Operation, Proposer } from "./proposer.ts";
 import { RaftLoop } from "./raft-loop.ts";
 import type { ReadDone } from "./read-barrier.ts";
 import { type Recovered, recover } from "./recover.ts";
+import { Renewals } from "./renewals.ts";
 import { RequestIds } from "./request-ids.ts";
 import { SnapshotSource } from "./snapshot-source.ts";
 import { type AppliedState, Snapshotter } from "./snapshotter.ts";
@@ -50,6 +51,7 @@ type Lifecycle = "created" | "running" | "stopping" | "stopped";
 export class Replica {
   readonly store: Store;
   readonly lessor: Lessor;
+  readonly renewals: Renewals;
   readonly members: Members;
   readonly hub: WatchHub;
   readonly applier: Applier;
@@ -85,6 +87,11 @@ export class Replica {
     this.applier = machines.applier;
 
     // The parts call each other. Those made first reach the later ones through functions, which run only after `start`.
+    this.renewals = new Renewals(options, {
+      lessor: this.lessor,
+      isLeader: () => this.isLeader,
+      readBarrier: (done) => this.readBarrier(done),
+    });
     const requestIds = new RequestIds(options.nodeId, options.startMs);
     this.#applyLoop = this.#createApplyLoop(recovered.applied);
     this.#snapshotter = this.#createSnapshotter();
@@ -288,10 +295,7 @@ export class Replica {
     else done({ ok: false, reason: "stopped" });
   }
 
-  /**
-   * A snapshot from another member: the message, and the store that its bytes were made into. It takes the place of
-   * what this member has when it is ahead, and is discarded otherwise.
-   */
+  /** Takes a MsgSnap and the store built from it. The store is installed if it is ahead, and discarded otherwise. */
   receiveSnapshot(message: Message, generation: StoreGeneration): void {
     if (this.#lifecycle === "running") this.#installation.receive(message, generation);
     else generation.discard();
@@ -343,7 +347,7 @@ export class Replica {
           return applied;
         },
         onConfChanged: (changeId, outcome) => this.#proposer.onChangeApplied(changeId, outcome),
-        onTermBegins: () => this.#onTermBegins(),
+        onTermBegins: () => this.renewals.onTermBegins(),
         afterEntry: () => this.#flusher.onApplied(),
         onMessageDone: (message) => {
           this.#loop.deliver(message.responses);
@@ -443,9 +447,12 @@ export class Replica {
       installation: this.#installation,
       isRunning: this.#isRunning,
       proposeWaiting: () => this.#proposer.proposeWaiting(),
-      onTick: () => this.#proposer.expire(),
+      onTick: () => {
+        this.renewals.onTick();
+        this.#proposer.expire();
+      },
       onDemoted: () => {
-        this.lessor.demote();
+        this.renewals.onDemoted();
         this.#peerReports.onDemoted();
       },
       onLeaderFound: () => this.#ownProposals.publish(),
@@ -481,15 +488,6 @@ export class Replica {
   #appliedState(): AppliedState {
     const { clusterVersion } = this.members;
     return { ...this.#applyLoop.state, members: this.members.list(), clusterVersion };
-  }
-
-  /**
-   * Lets the leader's leases count from now: everything of earlier terms is applied when the first entry of its term
-   * is. A membership change that Raft does not take leaves an empty entry, too, and that begins nothing.
-   */
-  #onTermBegins(): void {
-    if (!this.isLeader || this.lessor.isPrimary) return;
-    this.lessor.promote(this.#options.clock.nowMs(), electionTimeoutMs(this.#options));
   }
 
   #onRemoved(): void {

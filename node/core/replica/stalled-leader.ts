@@ -1,6 +1,6 @@
 // Makes a leader whose disk hangs hand over. Its heartbeats do not wait for the disk, so nobody would replace it. The others
-// go on committing, but this member applies only what its own log holds, so it could renew no lease of the whole cluster any
-// more. etcd's leader falls silent in this case and is voted out (etcd issue 15247). Tested by the simulator.
+// go on committing and this member goes on applying, but only until its overlay is full, because it cannot flush. etcd's
+// leader falls silent in this case and is voted out (etcd issue 15247). Tested by the simulator.
 
 import { hexId, type NodeId } from "../../lib/ids.ts";
 import type { Logger } from "../../lib/log.ts";

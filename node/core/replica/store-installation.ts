@@ -88,7 +88,7 @@ export class StoreInstallation {
 
   /**
    * Raft wants the store of this MsgStorageAppend, whose responses and `votes` leave behind it. The order that is safe at
-   * every crash: the store is there, whole, and named as the one to come; then the log begins anew behind the snapshot;
+   * every crash: the store arrives whole and announced (see StoreGeneration); then the log begins anew behind the snapshot;
    * then the store takes its place, between two entries.
    */
   install(message: Message, hardState: HardState, votes: readonly Message[]): void {
@@ -105,7 +105,6 @@ export class StoreInstallation {
     });
     received.isInstalling = true;
     applyLoop.hold();
-    received.generation.announce(index);
     log.installSnapshot({ index, term, confState, data: snapshot.data }, hardState, () => {
       storage.applySnapshot(snapshot);
       this.#parts.onLogged(index);

@@ -18,7 +18,6 @@ import { fatalOfPage, fatalOfStoreError } from "../lmdb/errors.ts";
 import { valueOfNode } from "../lmdb/node-value.ts";
 import { PageFault } from "../lmdb/page.ts";
 import { BucketTree, TreeFile, type TreeWalk } from "../lmdb/tree.ts";
-import { yieldToOtherThreads } from "../yielding-thread.ts";
 import { defaultPageBytes } from "./format.ts";
 import { PageCounter } from "./page-counter.ts";
 import { BoltWriter, firstPages } from "./writer.ts";
@@ -168,8 +167,6 @@ function* countKeys(walk: KeyWalk, counter: PageCounter): Generator<FromStoreFil
     yield { kind: "counting" };
   }
 }
-
-yieldToOtherThreads();
 
 const garbage = new GarbageLimit();
 let tree: TreeFile | undefined;

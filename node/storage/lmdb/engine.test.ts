@@ -1,48 +1,43 @@
 import assert from "node:assert/strict";
 import { spawn, spawnSync } from "node:child_process";
-import { readFileSync, renameSync, rmSync, statSync } from "node:fs";
+import { readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { createInterface } from "node:readline";
 import { test } from "node:test";
-import { type Bucket, buckets } from "../../lib/backend.ts";
+import { type Bucket, buckets, type DefragmentOutcome, type StoreGeneration } from "../../lib/backend.ts";
 import { textOf, utf8 } from "../../lib/bytes.ts";
 import type { FatalError } from "../../lib/fatal.ts";
 import { flushed, put, recordsOf, testEngineContract } from "../testing/engine-contract.ts";
 import { LmdbEngine } from "./engine.ts";
 import { Environment, lastKeyOf } from "./environment.ts";
 import { emptyStorePages } from "./size.ts";
+import { nodeStoreDisk } from "./store-folder.ts";
 import { closed, newMemberPath, openEngine, walkAndRemove } from "./testing/test-store.ts";
 
-// Small flushes are written on the thread of the engine, or by the worker if there is one.
-for (const [name, slowMsMax] of [
-  ["lmdb", Number.POSITIVE_INFINITY],
-  ["lmdb with a worker", -1],
-] as const) {
-  testEngineContract(name, async () => {
-    const memberPath = newMemberPath();
-    const open = (): LmdbEngine => openEngine(memberPath, undefined, slowMsMax);
-    let engine = open();
-    return {
-      engine,
-      isDeferred: true,
-      reopen: async () => {
-        await closed(engine);
-        engine = open();
-        return engine;
-      },
-      build: async (records) => {
-        const generation = engine.beginGeneration();
-        const building = new LmdbEngine({ memberPath, generation, onFatal: (error) => assert.fail(error) });
-        await flushed(building, records);
-        await closed(building);
-        return engine.sealGeneration(generation);
-      },
-      finish: async () => {
-        await closed(engine);
-        await walkAndRemove(memberPath);
-      },
-    };
-  });
-}
+testEngineContract("lmdb", async () => {
+  const memberPath = newMemberPath();
+  const open = (): LmdbEngine => openEngine(memberPath);
+  let engine = open();
+  return {
+    engine,
+    isDeferred: true,
+    reopen: async () => {
+      await closed(engine);
+      engine = open();
+      return engine;
+    },
+    build: async (records) => {
+      const generation = await engine.beginGeneration();
+      const building = new LmdbEngine({ memberPath, generation, onFatal: (error) => assert.fail(error) });
+      await flushed(building, records);
+      await closed(building);
+      return engine.announceGeneration(generation, 7);
+    },
+    finish: async () => {
+      await closed(engine);
+      await walkAndRemove(memberPath);
+    },
+  };
+});
 
 test("files of a store are for their owner only", async () => {
   const memberPath = newMemberPath();
@@ -171,26 +166,61 @@ test("after kill -9 at any moment the store holds one whole flush, not older tha
   await walkAndRemove(memberPath);
 });
 
-test("a leader of others leaves its flushes to a worker, so that its heartbeats leave on time", async () => {
+test("an engine that was started needs no further thread, also after it has installed a store", async () => {
   const memberPath = newMemberPath();
-  let isLeader = false;
-  let workers = 0;
-  const count = (): void => {
-    workers++;
-  };
-  process.on("worker", count);
-  const engine = new LmdbEngine({
-    memberPath,
-    onFatal: (error) => assert.fail(error),
-    slowMsMax: Number.POSITIVE_INFINITY,
-    leadsOthers: () => isLeader,
-  });
+  const engine = openEngine(memberPath);
+  await engine.start();
+  const generation = await engine.beginGeneration();
+  await closed(new LmdbEngine({ memberPath, generation, onFatal: (error) => assert.fail(error) }));
+  const onWorker = (): void => assert.fail("a thread was started late");
+  process.on("worker", onWorker);
   await flushed(engine, [put("key", "a", "1")]);
-  assert.equal(workers, 0);
-  isLeader = true;
+  engine.install(await engine.announceGeneration(generation, 7));
   await flushed(engine, [put("key", "b", "1")]);
-  assert.equal(workers, 1);
-  process.off("worker", count);
+  process.off("worker", onWorker);
+  await closed(engine);
+  await walkAndRemove(memberPath);
+});
+
+test("once the store is open, the calling thread neither writes nor syncs", async () => {
+  const memberPath = newMemberPath();
+  const disk = { ...nodeStoreDisk };
+  const engine = new LmdbEngine({ memberPath, disk, onFatal: (error) => assert.fail(error) });
+  const writes = [
+    "create",
+    "pwrite",
+    "fdatasync",
+    "truncate",
+    "rename",
+    "unlink",
+    "mkdir",
+    "rmdir",
+    "fsyncDir",
+  ] as const;
+  for (const name of writes) disk[name] = () => assert.fail(`${name} on the calling thread`);
+  const received = async (): Promise<StoreGeneration> => {
+    const generation = await engine.beginGeneration();
+    await closed(new LmdbEngine({ memberPath, generation, onFatal: (error) => assert.fail(error) }));
+    return engine.announceGeneration(generation, 7);
+  };
+  (await received()).discard();
+  engine.install(await received());
+  await flushed(engine, [put("key", "a", "1")]);
+  assert.deepEqual(await new Promise((done) => engine.defragment(done)), { ok: true });
+  await closed(engine);
+  await walkAndRemove(memberPath);
+});
+
+test("a generation that cannot be created fails the defragmentation or the transfer, and not the engine", async () => {
+  const memberPath = newMemberPath();
+  const engine = openEngine(memberPath);
+  engine.discardGeneration(await engine.beginGeneration());
+  for (const name of ["store-3", "store-4"]) writeFileSync(`${memberPath}/${name}`, "");
+  await assert.rejects(engine.beginGeneration(), /EEXIST/);
+  const outcome = await new Promise<DefragmentOutcome>((done) => engine.defragment(done));
+  assert.equal(outcome.ok || outcome.reason, "failed");
+  for (const name of ["store-3", "store-4"]) rmSync(`${memberPath}/${name}`);
+  await flushed(engine, [put("key", "a", "1")]);
   await closed(engine);
   await walkAndRemove(memberPath);
 });
@@ -198,7 +228,7 @@ test("a leader of others leaves its flushes to a worker, so that its heartbeats 
 test("a store whose folder is gone fails as a disk does", async () => {
   const memberPath = newMemberPath();
   const fatal = await new Promise<FatalError>((resolve) => {
-    const engine = new LmdbEngine({ memberPath, onFatal: resolve, slowMsMax: Number.POSITIVE_INFINITY });
+    const engine = new LmdbEngine({ memberPath, onFatal: resolve });
     void flushed(engine, [put("key", "a", "1")]).then(() => {
       renameSync(memberPath, `${memberPath}-gone`);
       engine.flush([put("key", "b", "1")], () => assert.fail("it was written nowhere"));

@@ -1,10 +1,8 @@
 // The storage engine on LMDB. Reads happen here, on the caller's thread, in a read transaction that is renewed when a
-// flush is done. Writes happen in a worker thread, because encoding and writing ten thousand records takes tens of
-// milliseconds; each flush is sent to it as one block of bytes. While a small store gets little, there is no worker, and
-// flushes are written here. The engine does not know what the records mean. It is tested by the engine contract, by
-// damaging files, and by reading every store that a test leaves behind.
+// flush is done. Once the store is open, every write and sync happens in a worker thread, so that a stalled disk does not
+// stop the caller; each flush is sent to it as one block of bytes. The engine does not know what the records mean. It is
+// tested by the engine contract, by damaging files, and by reading every store that a test leaves behind.
 
-import { Worker } from "node:worker_threads";
 import { packArena } from "../../lib/arena.ts";
 import { assert, must } from "../../lib/assert.ts";
 import {
@@ -20,10 +18,7 @@ import {
 } from "../../lib/backend.ts";
 import { failpoints } from "../../lib/failpoints.ts";
 import { FatalError } from "../../lib/fatal.ts";
-import { smallYoungGeneration } from "../../lib/garbage.ts";
-import { siblingModule } from "../../lib/sibling-module.ts";
 import { withoutSyncs } from "../disk.ts";
-import { SlowCalls } from "../slow-calls.ts";
 import { readDataFile } from "./data-file.ts";
 import { Defragmentation, type DefragmentationEnd } from "./defragmentation.ts";
 import { dataFileName, Environment } from "./environment.ts";
@@ -35,18 +30,9 @@ import { type HeldPages, StoreReader } from "./reader.ts";
 import { reserveBytes } from "./recorded-flushes.ts";
 import { runningDisk } from "./running-disk.ts";
 import { reportedSize } from "./size.ts";
-import { StoreFlusher } from "./store-flusher.ts";
 import { type StoreDisk, StoreFolder } from "./store-folder.ts";
-import type { FromStoreWorker, StoreWorkerData, ToStoreWorker } from "./store-worker.ts";
-import { Turn } from "./turn.ts";
-
-/** A transaction takes tens of milliseconds. If the disk takes longer than this, it will not finish either. */
-const exitWaitMs = 10_000;
-
-/** Within these limits a flush takes this thread about a millisecond, and the disk's time. */
-const flushBytesHere = 64 * 1024;
-const storeBytesHere = 64 * 1024 * 1024;
-const availableBytesHere = 64 * 1024 * 1024;
+import { StoreThread } from "./store-thread.ts";
+import type { Prepared, WrittenFlush } from "./store-worker.ts";
 
 /** A larger buffer is not kept for the next flush, because so many bytes in a tenth of a second are rare. */
 const spareBytesMax = 16 << 20;
@@ -58,15 +44,12 @@ export interface LmdbEngineOptions {
   readonly onFatal: (error: FatalError) => void;
   /** Called after every flush with the time that its parts took. */
   readonly onPhases?: (phases: FlushPhases) => void;
+  /** The disk for opening and reading the store. The worker writes to the real one. */
   readonly disk?: StoreDisk;
   /** False for `--unsafe-no-fsync`: a flush is then done when it is written. */
   readonly syncs?: boolean;
   /** The folder of a generation that is still being built. The engine opens it instead of the live one. */
   readonly generation?: string;
-  /** As in SlowCalls. */
-  readonly slowMsMax?: number | undefined;
-  /** Tells whether this member is a leader that sends to others. Its heartbeats must not wait for its disk. */
-  readonly leadsOthers?: (() => boolean) | undefined;
 }
 
 export interface FlushPhases {
@@ -91,10 +74,11 @@ export class LmdbEngine implements Engine {
   readonly #onPhases: ((phases: FlushPhases) => void) | undefined;
   /** The time that it took to pack the last flush. */
   #orderMs = 0;
-  /** Undefined for an engine on a generation that is still being built. */
-  readonly #storeFolder: StoreFolder | undefined;
+  readonly #memberPath: string;
   readonly #disk: StoreDisk;
   readonly #syncs: boolean;
+  /** Undefined while the engine has only read. */
+  #thread: StoreThread | undefined;
   #open: OpenStore;
   #size: EngineSize;
   #onFlushed: (() => void) | undefined;
@@ -103,11 +87,8 @@ export class LmdbEngine implements Engine {
   #held: Flush | undefined;
   /** The memory of the last flush, to be used for the next one. */
   #spare: ArrayBuffer | undefined;
-  readonly #slowCalls: SlowCalls;
-  readonly #leadsOthers: () => boolean;
   #defragmentation: Defragmentation | undefined;
-  /** A defragmentation that was requested during a flush. It begins after that flush. */
-  #defragmentationDue: ((outcome: DefragmentOutcome) => void) | undefined;
+  #defragmentationDue: DueDefragmentation | undefined;
   #isClosing = false;
   #hasFailed = false;
   /** The number of replaced stores that are still being closed. */
@@ -119,17 +100,18 @@ export class LmdbEngine implements Engine {
     const disk = options.disk ?? (syncs ? runningDisk : withoutSyncs(runningDisk));
     this.#onFatal = options.onFatal;
     this.#onPhases = options.onPhases;
-    this.#slowCalls = new SlowCalls(options.slowMsMax);
-    this.#leadsOthers = options.leadsOthers ?? (() => false);
+    this.#memberPath = memberPath;
     this.#disk = disk;
     this.#syncs = syncs;
-    if (generation === undefined) {
-      this.#storeFolder = orFatal(memberPath, () => new StoreFolder(memberPath, disk));
-    }
     const folder =
-      generation ?? orFatal(memberPath, () => liveGeneration(this.#storeFolder as StoreFolder, disk, syncs));
+      generation ?? orFatal(memberPath, () => liveGeneration(new StoreFolder(memberPath, disk), disk, syncs));
     this.#open = this.#openStore(folder);
     this.#size = sizeOf(disk, this.#open);
+  }
+
+  /** Starts the worker ahead of the first flush. Resolves when it has opened the store. */
+  start(): Promise<void> {
+    return new Promise((resolve) => this.#worker().ask({ kind: "open", folder: this.#open.folder }, resolve));
   }
 
   get(bucket: Bucket, key: Uint8Array): Uint8Array | undefined {
@@ -155,48 +137,28 @@ export class LmdbEngine implements Engine {
   }
 
   #write(flush: Flush): void {
-    if (this.#suitsThisThread(flush)) {
-      this.#writeHere(flush);
-      return;
-    }
     this.#defragmentation?.onFlushBegins();
-    const recordPath = this.#defragmentation?.recordPath;
-    const { arena, hasPostponed } = flush;
-    this.#startWorker(this.#open).postMessage({ kind: "write", arena, hasPostponed, recordPath }, [
-      arena.buffer,
-    ]);
-  }
-
-  /** Whether the flush is no reason to start a worker. */
-  #suitsThisThread({ arena, hasPostponed }: Flush): boolean {
-    const { folder, worker } = this.#open;
-    if (worker !== undefined || hasPostponed || this.#defragmentation !== undefined) return false;
-    // A generation that is being built gets all its records in few flushes.
-    if (this.#storeFolder === undefined || this.#leadsOthers()) return false;
-    // The named places where tests let a flush fail are the worker's.
-    if (failpoints.active !== undefined || this.#slowCalls.areTooMany) return false;
-    // In a large store a transaction may have a long list of free pages to read.
-    if (arena.length > flushBytesHere || this.#size.sizeBytes > storeBytesHere) return false;
-    // A failed write of LMDB damages memory that it shares with its thread, and this one still has to say why it ends.
-    return availableBytesAt(folder) >= availableBytesHere;
-  }
-
-  #writeHere({ arena, hasPostponed }: Flush): void {
     const store = this.#open;
-    const { folder, file, environment } = store;
-    const startedMs = performance.now();
-    try {
-      store.flusher ??= new StoreFlusher(folder, environment);
-      store.flusher.probe();
-      const flushed = store.flusher.write(arena, hasPostponed);
-      this.#slowCalls.add(performance.now() - startedMs);
-      const spare = arena.buffer;
-      // Whoever flushes expects the answer in a later turn.
-      setImmediate(() => this.#onMessage(store, { kind: "written", ...flushed, recorded: undefined, spare }));
-    } catch (error) {
-      const space = { flushBytes: arena.length, availableBytes: availableBytesAt(folder) };
-      this.#fail(fatalOfFailedWrite(error, file, space));
-    }
+    const recordPath = this.#defragmentation?.recordPath;
+    this.#worker().ask({ kind: "write", folder: store.folder, ...flush, recordPath }, (written) =>
+      this.#onWritten(store, written),
+    );
+  }
+
+  #onWritten(store: OpenStore, { size, spare, fillMs, writeMs, recorded }: WrittenFlush): void {
+    const done = this.#onFlushed;
+    assert(
+      done !== undefined && store === this.#open,
+      "a flush ended that was not running on the live store",
+    );
+    this.#onFlushed = undefined;
+    this.#size = size;
+    this.#spare = spare.byteLength <= spareBytesMax ? spare : undefined;
+    this.#onPhases?.({ orderMs: this.#orderMs, fillMs, writeMs });
+    store.reader.renew();
+    this.#defragmentation?.onFlushEnds(recorded);
+    this.#beginDefragmentationIfDue();
+    done();
   }
 
   size(): EngineSize {
@@ -216,19 +178,23 @@ export class LmdbEngine implements Engine {
     return { path: file, hold: () => reader.hold(), fail: (error) => this.#fail(error) };
   }
 
-  /** Creates the folder of a new generation and returns its path. The caller fills it, then seals or discards it. */
-  beginGeneration(): string {
-    return this.#folder().begin();
+  /** Creates the folder of a new generation and resolves with its path. The caller fills it, then announces or discards it. */
+  beginGeneration(): Promise<string> {
+    return folderOf((done) => this.#worker().ask({ kind: "begin" }, done));
   }
 
-  /** Marks a generation as complete. The caller has written, synced and closed its files. */
-  sealGeneration(path: string): StoreGeneration {
-    this.#folder().seal(path);
-    return new LmdbGeneration(this.#folder(), path);
+  /**
+   * Marks a generation as complete, and announces it as the store of the snapshot at `index` (see StoreGeneration). The
+   * caller has written, synced and closed its files.
+   */
+  async announceGeneration(folder: string, index: number): Promise<StoreGeneration> {
+    await folderOf((done) => this.#worker().ask({ kind: "announce", folder, index }, done));
+    return new LmdbGeneration(folder, () => this.discardGeneration(folder));
   }
 
-  discardGeneration(path: string): void {
-    this.#folder().discard(path);
+  /** The next start removes what an engine that is closing leaves. */
+  discardGeneration(folder: string): void {
+    if (!this.#isClosing) this.#worker().ask({ kind: "discard", folder });
   }
 
   install(generation: StoreGeneration): void {
@@ -237,7 +203,8 @@ export class LmdbEngine implements Engine {
     assert(!this.#isClosing, "the engine was used after it was closed");
     this.#cancelDefragmentation();
     failpoints.active?.reach("applyBeforeOpenSnapshot");
-    this.#folder().publish(generation.path);
+    // Until CURRENT is durable, the announcement makes the next start choose this store.
+    this.#worker().ask({ kind: "publish", folder: generation.path });
     this.#switchTo(generation.path);
     failpoints.active?.reach("applyAfterOpenSnapshot");
   }
@@ -255,14 +222,28 @@ export class LmdbEngine implements Engine {
       done({ ok: false, reason: "noSpace", neededBytes, availableBytes });
       return;
     }
-    if (this.#onFlushed === undefined) this.#beginDefragmentation(done);
-    else this.#defragmentationDue = done;
+    const due: DueDefragmentation = { done, target: undefined };
+    this.#defragmentationDue = due;
+    this.#worker().ask({ kind: "begin" }, (begun) => {
+      if (this.#defragmentationDue !== due) {
+        if (begun.ok) this.#worker().ask({ kind: "discard", folder: begun.folder });
+      } else if (begun.ok) {
+        due.target = begun.folder;
+        this.#beginDefragmentationIfDue();
+      } else {
+        this.#defragmentationDue = undefined;
+        done({ ok: false, reason: "failed", text: begun.text });
+      }
+    });
   }
 
-  #beginDefragmentation(done: (outcome: DefragmentOutcome) => void): void {
+  #beginDefragmentationIfDue(): void {
+    const due = this.#defragmentationDue;
+    if (due?.target === undefined || this.#onFlushed !== undefined) return;
+    this.#defragmentationDue = undefined;
     this.#defragmentation = new Defragmentation({
       source: this.#open.folder,
-      target: this.#folder().begin(),
+      target: due.target,
       held: this.#open.reader.hold(),
       sizeInUseBytes: this.#size.sizeInUseBytes,
       onReleased: () => {
@@ -270,52 +251,60 @@ export class LmdbEngine implements Engine {
         this.#held = undefined;
         if (flush !== undefined) this.#write(flush);
       },
-      onEnded: (end) => done(this.#endDefragmentation(end)),
+      onEnded: (end) => this.#endDefragmentation(end, due.done),
     });
   }
 
-  #endDefragmentation(end: DefragmentationEnd): DefragmentOutcome {
+  #endDefragmentation(end: DefragmentationEnd, done: (outcome: DefragmentOutcome) => void): void {
     const { target } = must(this.#defragmentation, "a defragmentation ended that was not running");
     this.#defragmentation = undefined;
     if (end.kind === "whole") {
-      this.#folder().replaceLive(target);
+      this.#worker().ask({ kind: "replaceLive", folder: target }, () => done({ ok: true }));
       this.#switchTo(target);
-      return { ok: true };
+      return;
     }
-    this.#folder().removeDead(target);
     if (end.kind === "damaged") {
       this.#fail(new FatalError("STORE_DAMAGED", end.text, { file: this.#open.file }));
     }
+    this.#worker().ask({ kind: "removeDead", folder: target }, () =>
+      done(
+        end.kind === "interrupted"
+          ? { ok: false, reason: "interrupted" }
+          : { ok: false, reason: "failed", text: end.text },
+      ),
+    );
     this.#closeIfDue();
-    return end.kind === "interrupted"
-      ? { ok: false, reason: "interrupted" }
-      : { ok: false, reason: "failed", text: end.text };
   }
 
   #cancelDefragmentation(): void {
     const due = this.#defragmentationDue;
     this.#defragmentationDue = undefined;
-    due?.({ ok: false, reason: "interrupted" });
+    if (due?.target !== undefined) this.#worker().ask({ kind: "discard", folder: due.target });
+    due?.done({ ok: false, reason: "interrupted" });
     this.#defragmentation?.cancel();
   }
 
-  /** Opens the store in a folder, which is live by now, and closes the previous one. */
+  /** Opens the store in a folder, which the worker is making live, and closes the previous one. */
   #switchTo(folder: string): void {
     const before = this.#open;
     this.#open = this.#openStore(folder);
     this.#size = sizeOf(this.#disk, this.#open);
     this.#closingCount++;
-    before.onClosed = () => {
-      this.#folder().removeDead(before.folder);
+    this.#closeStore(before, () => {
+      this.#worker().ask({ kind: "removeDead", folder: before.folder });
       this.#closingCount--;
       this.#closeIfDue();
-    };
-    this.#closeStore(before);
+    });
   }
 
-  #closeStore(store: OpenStore): void {
-    if (store.worker === undefined) setImmediate(() => this.#onMessage(store, { kind: "closed" }));
-    else store.worker.postMessage({ kind: "close" } satisfies ToStoreWorker);
+  #closeStore({ folder, reader, environment }: OpenStore, done: () => void): void {
+    const closeHere = (): void => {
+      reader.close();
+      environment.close(done);
+    };
+    // The worker handles its requests in order, so a flush under way is finished first.
+    if (this.#thread === undefined) setImmediate(closeHere);
+    else this.#thread.ask({ kind: "close", folder }, closeHere);
   }
 
   close(done: () => void): void {
@@ -327,18 +316,9 @@ export class LmdbEngine implements Engine {
   }
 
   #closeIfDue(): void {
-    if (!this.#isClosing || this.#closingCount > 0 || this.#defragmentation !== undefined) return;
-    this.#close();
-  }
-
-  #close(): void {
-    this.#open.onClosed = () => this.#onClosed?.();
-    // The worker handles its messages in order, so a flush under way is finished first.
-    this.#closeStore(this.#open);
-  }
-
-  #folder(): StoreFolder {
-    return must(this.#storeFolder, "the engine was opened without a store folder");
+    const done = this.#onClosed;
+    if (done === undefined || this.#closingCount > 0 || this.#defragmentation !== undefined) return;
+    this.#closeStore(this.#open, () => (this.#thread === undefined ? done() : this.#thread.end(done)));
   }
 
   #openStore(folder: string): OpenStore {
@@ -352,59 +332,26 @@ export class LmdbEngine implements Engine {
     return { folder, file, environment, reader };
   }
 
-  #startWorker(store: OpenStore): Worker {
-    if (store.worker !== undefined) return store.worker;
-    const turn = new Turn();
-    const worker = startWorker({ folder: store.folder, turnMemory: turn.memory, syncs: this.#syncs });
-    worker.on("message", (message: FromStoreWorker) => this.#onMessage(store, message));
-    // Only a bug leads here, since failures of LMDB and the disk arrive as messages.
-    worker.on("error", (error) => {
-      throw error;
+  #worker(): StoreThread {
+    this.#thread ??= new StoreThread({
+      memberPath: this.#memberPath,
+      syncs: this.#syncs,
+      onFatal: (error) => this.#fail(error),
     });
-    store.worker = worker;
-    store.flusher = undefined;
-    store.onExit = () => turn.end(exitWaitMs);
-    process.on("exit", store.onExit);
-    return worker;
-  }
-
-  #onMessage(store: OpenStore, message: FromStoreWorker): void {
-    switch (message.kind) {
-      case "written": {
-        const done = this.#onFlushed;
-        assert(
-          done !== undefined && store === this.#open,
-          "a flush ended that was not running on the live store",
-        );
-        this.#onFlushed = undefined;
-        this.#size = message.size;
-        this.#spare = message.spare.byteLength <= spareBytesMax ? message.spare : undefined;
-        this.#onPhases?.({ orderMs: this.#orderMs, fillMs: message.fillMs, writeMs: message.writeMs });
-        store.reader.renew();
-        this.#defragmentation?.onFlushEnds(message.recorded);
-        const due = this.#defragmentationDue;
-        this.#defragmentationDue = undefined;
-        if (due !== undefined) this.#beginDefragmentation(due);
-        done();
-        return;
-      }
-      case "failed":
-        this.#fail(new FatalError(message.reason, message.message, message.details));
-        return;
-      case "closed":
-        removeExitListener(store);
-        store.reader.close();
-        store.environment.close(() => store.onClosed?.());
-    }
+    return this.#thread;
   }
 
   #fail(error: FatalError): void {
     if (this.#hasFailed) return;
     this.#hasFailed = true;
-    // The worker does nothing more, so the exit has nothing to wait for.
-    removeExitListener(this.#open);
     this.#onFatal(error);
   }
+}
+
+/** A defragmentation that was requested. It begins when its folder exists and no flush is under way. */
+interface DueDefragmentation {
+  readonly done: (outcome: DefragmentOutcome) => void;
+  target: string | undefined;
 }
 
 interface Flush {
@@ -419,17 +366,12 @@ interface OpenStore {
   readonly file: string;
   readonly environment: Environment;
   readonly reader: StoreReader;
-  /** Undefined until there is more to write than suits the main thread. */
-  worker?: Worker;
-  /** Writes flushes on this thread while there is no worker. */
-  flusher?: StoreFlusher | undefined;
-  /** Lets the worker end its transaction before the process exits. */
-  onExit?: () => void;
-  onClosed?: () => void;
 }
 
-function removeExitListener({ onExit }: OpenStore): void {
-  if (onExit !== undefined) process.off("exit", onExit);
+function folderOf(ask: (done: (prepared: Prepared) => void) => void): Promise<string> {
+  return new Promise((resolve, reject) => {
+    ask((prepared) => (prepared.ok ? resolve(prepared.folder) : reject(new Error(prepared.text))));
+  });
 }
 
 /** Turns an error into a FatalError. Opening a store also writes a little, so the disk may turn out to be full here. */
@@ -439,14 +381,6 @@ function orFatal<T>(path: string, work: () => T): T {
   } catch (error) {
     throw fatalOfFailedWrite(error, path, { flushBytes: 0, availableBytes: availableBytesAt(path) });
   }
-}
-
-function startWorker(workerData: StoreWorkerData): Worker {
-  return new Worker(siblingModule(import.meta.url, "store-worker"), {
-    name: "store",
-    resourceLimits: smallYoungGeneration,
-    workerData,
-  });
 }
 
 function sizeOf(disk: StoreDisk, { file, environment }: OpenStore): EngineSize {

@@ -10,19 +10,11 @@ import type { StoreDisk, StoreFolder } from "./store-folder.ts";
 
 export class LmdbGeneration implements StoreGeneration {
   readonly path: string;
-  readonly #storeFolder: StoreFolder;
+  readonly discard: () => void;
 
-  constructor(storeFolder: StoreFolder, path: string) {
-    this.#storeFolder = storeFolder;
+  constructor(path: string, discard: () => void) {
     this.path = path;
-  }
-
-  announce(index: number): void {
-    this.#storeFolder.announce(this.path, index);
-  }
-
-  discard(): void {
-    this.#storeFolder.discard(this.path);
+    this.discard = discard;
   }
 }
 

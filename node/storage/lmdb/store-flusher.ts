@@ -1,5 +1,5 @@
 // Writes flushes into the live store and keeps what goes with its file: the format, the room for the next flush, and the
-// size that is reported. The store worker uses it, and the main thread while there is no worker.
+// size that is reported. It runs in the store worker.
 
 import type { EngineSize } from "../../lib/backend.ts";
 import { failpoints } from "../../lib/failpoints.ts";
@@ -32,11 +32,6 @@ export class StoreFlusher {
     this.#writer = new StoreWriter(environment);
     this.#room = new OverflowRoom(environment, readDataFile(nodeDisk, this.#file).fileBytes);
     this.#format = new FormatKeeper(nodeDisk, folder);
-  }
-
-  /** Throws the system's error when the disk takes no writes at all. */
-  probe(): void {
-    this.#format.probe();
   }
 
   /** Returns when the flush is durable. Throws the package's errors, and must not be used again after one. */

@@ -223,6 +223,26 @@ test("W8: a defragmentation that ends while a received store is announced leaves
     assert.deepEqual(storesIn(path), ["store-2"]);
   }));
 
+test("discarding a generation leaves the announcement of another", () =>
+  withFolder((path) => {
+    const folder = new StoreFolder(path);
+    switchTo(folder, nodeStoreDisk, "old");
+    announceReceived(folder, nodeStoreDisk);
+    folder.discard(folder.begin());
+    assert.equal(finishInstall(path, receivedIndex), receivedIndex);
+    assert.equal(contentOf(new StoreFolder(path)), "received");
+  }));
+
+test("an announced store that is older than the log's snapshot does not become live", () =>
+  withFolder((path) => {
+    const folder = new StoreFolder(path);
+    switchTo(folder, nodeStoreDisk, "own");
+    announceReceived(folder, nodeStoreDisk);
+    assert.equal(finishInstall(path, receivedIndex + 1), undefined);
+    assert.equal(contentOf(new StoreFolder(path)), "own");
+    assert.deepEqual(storesIn(path), ["store-1"]);
+  }));
+
 test("an INSTALL that names nothing is refused by name", () =>
   withFolder((path) => {
     switchTo(new StoreFolder(path), nodeStoreDisk, "old");

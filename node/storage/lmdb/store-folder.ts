@@ -3,7 +3,7 @@
 //   CURRENT        "store-3\n": the live generation
 //   store-3/FORMAT "etcdlike-store 1.0\n": written last, so a folder that has it is complete (store-format.ts)
 //   store-3/       LMDB's files
-//   INSTALL        "store-4 1200\n": store-4 becomes live when the log holds the snapshot of index 1200
+//   INSTALL        "store-4 1200\n": store-4 becomes live if the log's newest snapshot has index 1200
 //
 // A generation is built beside the live one. It is complete when FORMAT is written, and becomes live when CURRENT is
 // replaced, by one rename. A crash can leave one of these states: a folder that is incomplete or that CURRENT does not
@@ -42,7 +42,8 @@ export function finishInstall(
   const announced = announcedIn(path, disk);
   if (announced === undefined) return undefined;
   // Once the log holds the snapshot, it lacks the entries that the older store would need to catch up.
-  const isLogged = loggedSnapshotIndex >= announced.index;
+  // A newer snapshot is the member's own: it had caught up by itself, and Raft had no use for the announced store.
+  const isLogged = loggedSnapshotIndex === announced.index;
   if (isLogged) writeWhole(disk, path, currentName, utf8(`${announced.generation}\n`));
   disk.unlink(`${path}/${installName}`);
   disk.fsyncDir(path);
@@ -111,7 +112,7 @@ export class StoreFolder {
   publish(path: string): void {
     this.seal(path);
     this.#makeLive(this.#numberOf(path));
-    this.#removeIntent();
+    this.#removeIntent(path);
   }
 
   /** Marks a generation as complete. Its files must be complete and synced. */
@@ -131,7 +132,7 @@ export class StoreFolder {
 
   /** Removes a generation that never became live. Its environment must be closed. */
   discard(path: string): void {
-    this.#removeIntent();
+    this.#removeIntent(path);
     this.#remove(this.#numberOf(path));
   }
 
@@ -141,10 +142,10 @@ export class StoreFolder {
     return generation;
   }
 
-  #removeIntent(): void {
-    const path = `${this.#path}/${installName}`;
-    if (this.#disk.stat(path) === undefined) return;
-    this.#disk.unlink(path);
+  /** The announcement of another generation stays, because that one may be halfway installed. */
+  #removeIntent(path: string): void {
+    if (`${this.#path}/${announcedIn(this.#path, this.#disk)?.generation}` !== path) return;
+    this.#disk.unlink(`${this.#path}/${installName}`);
     this.#disk.fsyncDir(this.#path);
   }
 

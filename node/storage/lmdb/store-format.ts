@@ -61,19 +61,6 @@ export class FormatKeeper {
     if (!hasPostponed) this.#change(plain);
   }
 
-  /**
-   * Writes the file again as it is, without a sync. Throws the system's error when the disk takes no writes, which is better
-   * learned here: a failed write of LMDB damages memory that it shares with its thread.
-   */
-  probe(): void {
-    const file = this.#disk.open(`${this.#folder}/${formatName}`, "readWrite");
-    try {
-      this.#disk.pwrite(file, contentOf(this.#format), 0);
-    } finally {
-      this.#disk.close(file);
-    }
-  }
-
   #change(format: StoreFormat): void {
     if (format === this.#format) return;
     writeFormat(this.#disk, this.#folder, format);

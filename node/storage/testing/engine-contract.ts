@@ -258,8 +258,6 @@ export function testEngineContract(name: string, open: () => Promise<EngineUnder
       await flushed(engine, [put("key", "a", "old"), put("meta", "a", "old"), put("lease", "a", "old")]);
       const generation = await build([put("key", "a", "new"), put("key", "b", "new")]);
       assert.deepEqual(engine.get("key", utf8("a")), utf8("old"));
-      generation.announce(7);
-      assert.deepEqual(engine.get("key", utf8("a")), utf8("old"));
       engine.install(generation);
       const all = { start: new Uint8Array(0) };
       assert.deepEqual(recordsOf(engine, "key", all), [

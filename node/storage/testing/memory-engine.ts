@@ -75,6 +75,7 @@ export class MemoryEngine implements Engine {
     assert(generation instanceof MemoryGeneration, "the generation belongs to another kind of engine");
     assert(this.#underWay === undefined, "a generation was installed during a flush");
     this.#defragmenting = undefined;
+    generation.onInstalled();
     const { records, size } = generation.image;
     for (const bucket of buckets)
       this.#records.set(bucket, records.get(bucket)?.snapshot() ?? new SortedMap());
@@ -163,16 +164,11 @@ export class MemoryEngine implements Engine {
 /** A complete store in memory, ready to be installed. */
 export class MemoryGeneration implements StoreGeneration {
   readonly image: MemoryImage;
-  readonly #onAnnounced: (index: number) => void;
+  readonly onInstalled: () => void;
 
-  /** `onAnnounced` is called when the generation is announced. From then on a simulated crash may leave this image. */
-  constructor(image: MemoryImage, onAnnounced: (index: number) => void = () => {}) {
+  constructor(image: MemoryImage, onInstalled: () => void = () => {}) {
     this.image = image;
-    this.#onAnnounced = onAnnounced;
-  }
-
-  announce(index: number): void {
-    this.#onAnnounced(index);
+    this.onInstalled = onInstalled;
   }
 
   discard(): void {}

@@ -17,7 +17,7 @@ import { WalEnd, type WalEndMemory } from "./wal-end.ts";
 /** The data with which the worker is started. */
 export interface LogWorkerData {
   readonly memory: QueueMemory;
-  /** Each thread leaves the end of the log here for the other. The main thread may have written since `position`. */
+  /** Each thread leaves the end of the log here for the other. */
   readonly endMemory: WalEndMemory;
   readonly figuresMemory: SharedArrayBuffer;
   readonly memberDir: string;
@@ -50,19 +50,21 @@ export type LogAnswer =
       readonly message: string;
       readonly details: FatalDetails;
     }
-  | { readonly kind: "closed" };
+  /** The first answer, unless the log cannot be opened. */
+  | { readonly kind: "started" };
 
 /** A batch of this size is written at once, so that its first entries need not wait for all others. */
 const batchBytesMax = 8 << 20;
 
-/** Runs the loop in a worker thread. It returns when the log is closed or has failed, after telling the main thread. */
+/** Runs the loop in a worker thread. It returns when the log is closed, or after it has reported a failure. */
 export function runLogLoop(data: LogWorkerData, disk: Disk): void {
   assert(parentPort !== null, "the log loop must run in a worker thread");
   const port = parentPort;
   const post = (answer: LogAnswer) => port.postMessage(answer);
   try {
-    new LogLoop(data, disk, port).run(post);
-    post({ kind: "closed" });
+    const loop = new LogLoop(data, disk, port);
+    post({ kind: "started" });
+    loop.run(post);
   } catch (error) {
     if (!(error instanceof FatalError)) throw error;
     post({ kind: "fatal", reason: error.reason, message: error.message, details: error.details });
@@ -89,8 +91,6 @@ class LogLoop {
     this.#wal = new Wal(walOptions(this.#options), data.position);
     this.#end = new WalEnd(data.endMemory);
     this.#figures = new BatchFigures(data.figuresMemory);
-    this.#queue.begin();
-    this.#wal.takeOver(this.#end);
   }
 
   run(post: (answer: LogAnswer) => void): void {

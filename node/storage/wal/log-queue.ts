@@ -36,8 +36,8 @@ const turnSlot = 2;
 const originSlot = 3;
 const controlBytes = 16;
 
-/** The thread that may write to the log. Memory begins with zeros, so nobody has the first turn. */
-const turns = { nobody: 0, worker: 1, main: 2 } as const;
+/** The thread that may write to the log. Memory begins with zeros, so the worker has the first turn. */
+const turns = { worker: 0, nobody: 1, main: 2 } as const;
 
 export interface QueueMemory {
   readonly control: SharedArrayBuffer;
@@ -196,11 +196,7 @@ export class QueueReceiver {
   wait(): void {
     Atomics.store(this.#control, turnSlot, turns.nobody);
     Atomics.wait(this.#control, publishedSlot, this.#published);
-    this.begin();
-  }
-
-  /** Takes the turn, and waits for it while the main thread has it. */
-  begin(): void {
+    // The main thread may have taken the turn meanwhile.
     while (Atomics.compareExchange(this.#control, turnSlot, turns.nobody, turns.worker) !== turns.nobody) {
       Atomics.wait(this.#control, turnSlot, turns.main);
     }

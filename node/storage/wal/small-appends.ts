@@ -1,17 +1,14 @@
-// Writes and syncs small appends on the main thread while the log worker sleeps, and before there is one. With few calls in
-// flight, waking a thread and being woken by it costs several times as much as the write. The main thread only writes where
-// the file is prepared; all other work on the log, such as new segments, stays with the worker.
+// Writes and syncs small appends on the main thread of a member without peers, while the log worker sleeps. With few calls
+// in flight, waking a thread and being woken by it costs several times as much as the write. The main thread only writes
+// where the file is prepared; all other work on the log, such as new segments, stays with the worker.
 
 import type { LogAppend } from "../../core/replica/log-store.ts";
-import { must } from "../../lib/assert.ts";
 import { raftCodecs } from "../../wire/raft-codec.ts";
-import { type Disk, type DiskFile, fatalOfDisk } from "../disk.ts";
-import { SlowCalls } from "../slow-calls.ts";
+import { type Disk, fatalOfDisk } from "../disk.ts";
 import type { WrittenBatch } from "./batch-figures.ts";
 import { recordTypes } from "./frame.ts";
 import { FrameBuffer } from "./frame-buffer.ts";
-import { defaultSegmentBytes, segmentName } from "./segments.ts";
-import { type WalOptions, type WalPosition, zerosSliceBytes } from "./wal.ts";
+import { segmentName } from "./segments.ts";
 import { WalEnd, type WalEndMemory } from "./wal-end.ts";
 
 /** With more entries at a time it is better to go on with other calls while the worker writes. */
@@ -30,31 +27,13 @@ export class SmallAppends {
   readonly #directory: string;
   readonly #end = new WalEnd();
   readonly #frames = new FrameBuffer(0);
-  /** The last segment as this thread has opened it; undefined once the worker has a file of its own. */
-  #ownFile: DiskFile | undefined;
   /** The moving average of the time of a sync, on either thread. */
   #syncSeconds = 0;
   #restsUntilMs = 0;
-  readonly #slowCalls: SlowCalls;
 
-  /** Opens the log for this thread. Throws a FatalError when that fails. */
-  constructor(options: WalOptions, position: WalPosition, slowCalls = new SlowCalls()) {
-    const { disk, directory, segmentBytes = defaultSegmentBytes } = options;
-    this.#slowCalls = slowCalls;
+  constructor(disk: Disk, directory: string) {
     this.#disk = disk;
     this.#directory = directory;
-    const end = this.#end;
-    end.segment = must(position.segments.at(-1), "the log has no segments");
-    end.file = this.#guard(() => disk.open(this.#path, "readWrite"));
-    this.#ownFile = end.file;
-    end.offset = position.offset;
-    // Whatever has written to this part of the file has prepared it as far as that.
-    const slice = position.offset - (position.offset % zerosSliceBytes);
-    end.zerosEnd = Math.min(segmentBytes, slice + zerosSliceBytes);
-    end.crc = position.crc;
-    end.lastIndex = position.lastIndex;
-    end.hardState = position.hardState;
-    end.save();
   }
 
   /** The memory in which the worker leaves the end of the log. */
@@ -67,18 +46,8 @@ export class SmallAppends {
     return this.#syncSeconds <= syncSecondsMax && !this.#rests && isSmall(append);
   }
 
-  /** Whether the disk has held this thread up for so long that nothing more is to be written here. */
-  get hasHung(): boolean {
-    return this.#rests || this.#slowCalls.areTooMany;
-  }
-
   get #rests(): boolean {
     return this.#restsUntilMs > 0 && performance.now() < this.#restsUntilMs;
-  }
-
-  /** Whether the append is no reason to start a worker. */
-  suitsWithoutWorker(append: LogAppend): boolean {
-    return !this.#slowCalls.areTooMany && isSmall(append);
   }
 
   /**
@@ -105,7 +74,6 @@ export class SmallAppends {
     });
     const endedAt = performance.now();
     this.#restsUntilMs = endedAt - startedAt > hangMs ? endedAt + restMs : 0;
-    this.#slowCalls.add(endedAt - startedAt);
     const syncSeconds = syncs ? (endedAt - writtenAt) / 1000 : undefined;
     if (syncSeconds !== undefined) this.onSynced(syncSeconds);
     end.offset += frames.length;
@@ -115,26 +83,6 @@ export class SmallAppends {
     if (hardState !== undefined) end.hardState = hardState;
     end.save();
     return { bytes: frames.length, writeSeconds: (writtenAt - startedAt) / 1000, syncSeconds };
-  }
-
-  /** The bytes for which the file is prepared. */
-  get roomBytes(): number {
-    return this.#end.zerosEnd - this.#end.offset;
-  }
-
-  /** Closes the file that this thread has opened, because the worker has opened it, too. */
-  leaveFileToWorker(): void {
-    const file = this.#ownFile;
-    this.#ownFile = undefined;
-    if (file !== undefined) this.#guard(() => this.#disk.close(file));
-  }
-
-  /** Makes everything durable and closes the file. There is no worker. */
-  close(): void {
-    this.#guard(() => {
-      if (this.#end.isDirty) this.#disk.fdatasync(this.#end.file);
-    });
-    this.leaveFileToWorker();
   }
 
   get #path(): string {

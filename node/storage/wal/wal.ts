@@ -38,7 +38,7 @@ export interface WalPosition {
 
 /** Zeros are written this far ahead of the records, so that a sync need not allocate blocks. */
 const zerosAheadBytes = 4 << 20;
-export const zerosSliceBytes = 1 << 20;
+const zerosSliceBytes = 1 << 20;
 /**
  * Zeros are written in pieces of this size. Linux keeps the bytes of one write in one block of memory, if it can, and later
  * looks at every page of that block for each small record in it (measured: 20 us a record with pieces of 1 MiB).

@@ -77,12 +77,12 @@ test("everything submitted while a sync runs shares the next one", async (t) => 
   await closed(store);
 });
 
-for (const leadsOthers of [false, true]) {
-  const who = leadsOthers ? "on a leader of others" : "elsewhere";
+for (const isAlone of [false, true]) {
+  const who = isAlone ? "on a single member" : "on a member with peers";
   test(`an append without a completion is written soon ${who}, and durable with a later sync`, async (t) => {
     let writes = 0;
     const metrics = { onWrite: () => writes++ };
-    const { memberDir, store } = start(t, { metrics, leadsOthers: () => leadsOthers });
+    const { memberDir, store } = start(t, { metrics, isAlone: () => isAlone });
     await synced(store, 1);
     store.append({ hardState: hardState(1), entries: [] });
     for (let wait = 0; writes < 2 && wait < 2000; wait++) await delay(5);
@@ -157,7 +157,11 @@ for (const [code, reason] of [
   test(`after ${code} the member is told once and no completion runs`, async (t) => {
     const worker = new URL("./testing/faulty-worker.ts", import.meta.url);
     const memberDir = mkdtempSync(join(tmpdir(), "log-worker-"));
-    const { store, fatal } = startIn(t, memberDir, { worker, disk: faultyDisk(memberDir) });
+    const { store, fatal } = startIn(t, memberDir, {
+      worker,
+      disk: faultyDisk(memberDir),
+      isAlone: () => true,
+    });
     await synced(store, 1);
     writeFileSync(join(memberDir, code), "");
     let answers = 0;
@@ -187,7 +191,7 @@ test("what this thread writes and what the worker writes make one log", async (t
     isHere = false;
   };
   // Without syncs no disk is too slow for this thread. The worker gets the large entries, and may still be awake after one.
-  const { memberDir, store } = start(t, { disk, syncs: false, metrics: { onWrite } });
+  const { memberDir, store } = start(t, { disk, syncs: false, metrics: { onWrite }, isAlone: () => true });
   let index = 0;
   // How long the worker takes to start depends on the machine.
   while (index < 300 || ((written.here < 100 || written.byWorker < 6) && index < 20_000)) {
@@ -205,19 +209,8 @@ test("what this thread writes and what the worker writes make one log", async (t
   assert.ok(position.segments.length > 1);
 });
 
-test("a log with few small appends has no worker, and keeps what was written without one", async (t) => {
-  const worker = new URL("./there-is-no-such-module.ts", import.meta.url);
-  const { memberDir, store } = start(t, { slowMsMax: Number.POSITIVE_INFINITY, worker });
-  for (let index = 1; index <= 20; index++) await synced(store, index);
-  store.append({ hardState: hardState(20), entries: [] });
-  await closed(store);
-  const { contents } = openLog({ disk: nodeDisk, memberDir });
-  assert.equal(contents.entries.length, 20);
-  assert.equal(contents.hardState.commit, 20);
-});
-
-test("a leader of others leaves all to the worker, and so does everybody for a while after a disk that hung", async (t) => {
-  let isLeader = true;
+test("a member with peers leaves all to the worker, and so does a single one for a while after a disk that hung", async (t) => {
+  let isAlone = false;
   let here = 0;
   const disk: Disk = {
     ...nodeDisk,
@@ -228,7 +221,7 @@ test("a leader of others leaves all to the worker, and so does everybody for a w
       while (performance.now() < hangsUntil);
     },
   };
-  const { store } = start(t, { disk, syncs: false, leadsOthers: () => isLeader });
+  const { store } = start(t, { disk, syncs: false, isAlone: () => isAlone });
   let index = 0;
   const appendSome = async (): Promise<void> => {
     for (let i = 0; i < 30; i++) {
@@ -238,25 +231,10 @@ test("a leader of others leaves all to the worker, and so does everybody for a w
   };
   await appendSome();
   assert.equal(here, 0);
-  isLeader = false;
+  isAlone = true;
+  // This thread writes only when it finds the worker asleep.
+  for (let round = 0; here === 0 && round < 100; round++) await appendSome();
   await appendSome();
-  assert.equal(here, 1);
-  await closed(store);
-});
-
-test("a disk that hung holds this thread up once, also while the worker starts", async (t) => {
-  let here = 0;
-  const disk: Disk = {
-    ...nodeDisk,
-    fdatasync(file) {
-      here++;
-      nodeDisk.fdatasync(file);
-      const hangsUntil = performance.now() + 150;
-      while (performance.now() < hangsUntil);
-    },
-  };
-  const { store } = start(t, { disk });
-  for (let index = 1; index <= 5; index++) await synced(store, index);
   assert.equal(here, 1);
   await closed(store);
 });

@@ -1,7 +1,6 @@
 // The log store that the replica uses. It encodes entries directly into memory that it shares with the log worker, and
-// runs completions when the worker reports a finished sync. Small appends that find the worker asleep are written and
-// synced here, if the disk is quick. A worker takes 13 MB of memory and 50 ms of a start, so there is none before the
-// first append that is not for this thread.
+// runs completions when the worker reports a finished sync. Only a member without peers writes small appends here, when
+// the worker sleeps and the disk is quick. A member with peers must go on responding to them while its disk stalls.
 //
 // The amount of data that waits for the worker is limited. Commands that do not fit into the ring wait here, in order,
 // and Raft bounds what is not committed. If the limit `queueBytesMax` is exceeded all the same, the
@@ -18,7 +17,6 @@ import type { Entry, HardState } from "../../wire/raft.ts";
 import { raftCodecs, type SizedCodec } from "../../wire/raft-codec.ts";
 import { writeEntryHead } from "../../wire/raft-write.ts";
 import { type Disk, nodeDisk, withoutSyncs } from "../disk.ts";
-import { SlowCalls } from "../slow-calls.ts";
 import { BatchFigures, type WrittenBatch } from "./batch-figures.ts";
 import type { LargeCommand, LogAnswer, LogWorkerData } from "./log-loop.ts";
 import { commandKinds, createQueueMemory, QueueSender } from "./log-queue.ts";
@@ -50,12 +48,10 @@ export interface WorkerLogOptions {
   readonly queueBytesMax?: number;
   /** The module that runs the log loop. Tests use one with a disk of their own. */
   readonly worker?: URL;
-  /** Tells whether this member is a leader that sends to others. Their work goes on while the worker writes. */
-  readonly leadsOthers?: () => boolean;
+  /** Tells whether this member is the only one of its cluster. The default is that it has peers. */
+  readonly isAlone?: () => boolean;
   /** The disk for what is written on this thread. Tests use one of their own. */
   readonly disk?: Disk;
-  /** As in SlowCalls. */
-  readonly slowMsMax?: number;
 }
 
 interface Waiting {
@@ -73,21 +69,17 @@ const ringBytesDefault = 16 << 20;
 /** This is far above what Raft allows to be in flight, so only a disk that has stopped responding leads there. */
 const queueBytesMaxDefault = 1 << 30;
 
-/** With less room than this in the prepared part of the file, the worker is started, so that it prepares more in time. */
-const roomBytesMin = 256 * 1024;
-
 /** How long a commit index may wait for the next append. */
 const wakeDelayMs = 5;
 
 const workerModule = siblingModule(import.meta.url, "log-worker");
 
 export class WorkerLogStore implements LogStore {
+  /** Resolves when the worker has opened the log. Appends may be submitted before that. */
+  readonly started: Promise<void>;
   readonly #options: WorkerLogOptions;
   readonly #queue: QueueSender;
-  readonly #workerData: LogWorkerData;
-  #worker: Worker | undefined;
-  /** False until the worker's thread runs. Meanwhile large appends are written here, too. */
-  #isWorkerUp = false;
+  readonly #worker: Worker;
   readonly #small: SmallAppends;
   readonly #figures = new BatchFigures();
   #wakeTimer: NodeJS.Timeout | undefined;
@@ -106,14 +98,21 @@ export class WorkerLogStore implements LogStore {
     const syncs = options.syncs ?? true;
     const disk = options.disk ?? (syncs ? nodeDisk : withoutSyncs(nodeDisk));
     const { memberDir, walDir, position, segmentBytes = defaultSegmentBytes } = options;
-    this.#small = new SmallAppends(
-      { disk, directory: walDirectory(options), segmentBytes },
-      position,
-      new SlowCalls(options.slowMsMax),
-    );
+    this.#small = new SmallAppends(disk, walDirectory(options));
     const { endMemory } = this.#small;
     const figuresMemory = this.#figures.memory;
-    this.#workerData = { memory, endMemory, figuresMemory, memberDir, walDir, segmentBytes, position, syncs };
+    const worker = this.#startWorker({
+      memory,
+      endMemory,
+      figuresMemory,
+      memberDir,
+      walDir,
+      segmentBytes,
+      position,
+      syncs,
+    });
+    this.#worker = worker;
+    this.started = new Promise((resolve) => worker.once("message", () => resolve()));
   }
 
   /** The number of bytes that the worker has not taken yet. */
@@ -135,9 +134,8 @@ export class WorkerLogStore implements LogStore {
       this.#putEncoded(commandKinds.hardState, 0, raftCodecs.HardState, append.hardState);
     }
     if (done !== undefined) this.#putRequest(commandKinds.sync, noBytes, done);
-    const canWait = done === undefined && !this.isFull && this.#worker !== undefined;
-    if (canWait && this.#leadsOthers) this.#publishSoon();
-    else this.#publish();
+    if (done === undefined && !this.isFull && !this.#isAlone) this.#publishSoon();
+    else this.#queue.publish();
     this.#checkBound();
   }
 
@@ -149,7 +147,7 @@ export class WorkerLogStore implements LogStore {
     new DataView(body.buffer).setFloat64(0, releaseIndex, true);
     raftCodecs.Snapshot.writeTo(body, 8, value);
     this.#putRequest(commandKinds.snapshot, body, done);
-    this.#publish();
+    this.#queue.publish();
     this.#checkBound();
   }
 
@@ -167,7 +165,7 @@ export class WorkerLogStore implements LogStore {
       done();
       failpoints.active?.reach("raftAfterApplySnap");
     });
-    this.#publish();
+    this.#queue.publish();
     this.#checkBound();
   }
 
@@ -175,13 +173,8 @@ export class WorkerLogStore implements LogStore {
     assert(this.#onClosed === undefined, "the log was closed twice");
     if (this.#hasFailed) return;
     this.#onClosed = done;
-    if (this.#worker === undefined) {
-      this.#failIfFatal(() => this.#small.close());
-      setImmediate(() => this.#hasFailed || done());
-      return;
-    }
     this.#put(commandKinds.close, 0, noBytes);
-    this.#publish();
+    this.#queue.publish();
   }
 
   /**
@@ -193,24 +186,17 @@ export class WorkerLogStore implements LogStore {
     if (failpoints.active !== undefined) return false;
     // Completions run in order, and what is submitted together shares a sync of the worker.
     if (this.#completions.length > 0 || this.#waiting.length > 0) return false;
-    // What a leader sends to others leaves at the end of this turn, and must not wait for this member's own disk.
-    if (this.#leadsOthers) return false;
-    if (!this.#suitsThisThread(append)) {
-      this.#startWorker();
-      // A disk that hung would hold this thread up again.
-      if (this.#isWorkerUp || this.#small.hasHung) return false;
-    }
-    if (!this.#queue.takeTurn()) return false;
+    if (!this.#isAlone || !this.#small.suits(append) || !this.#queue.takeTurn()) return false;
     let written: WrittenBatch | undefined;
     try {
-      const isWhole = this.#failIfFatal(() => {
-        written = this.#small.write(append, done !== undefined);
-      });
-      if (!isWhole) return true;
+      written = this.#small.write(append, done !== undefined);
+    } catch (error) {
+      if (!(error instanceof FatalError)) throw error;
+      this.#fail(error);
+      return true;
     } finally {
       this.#queue.giveTurnBack();
     }
-    if (this.#small.roomBytes < roomBytesMin) this.#startWorker();
     if (written === undefined) return false;
     this.#options.metrics?.onWrite(written);
     if (done === undefined) return true;
@@ -220,12 +206,8 @@ export class WorkerLogStore implements LogStore {
     return true;
   }
 
-  get #leadsOthers(): boolean {
-    return this.#options.leadsOthers?.() === true;
-  }
-
-  #suitsThisThread(append: LogAppend): boolean {
-    return this.#worker === undefined ? this.#small.suitsWithoutWorker(append) : this.#small.suits(append);
+  get #isAlone(): boolean {
+    return this.#options.isAlone?.() === true;
   }
 
   #putRequest(kind: number, body: Uint8Array, done: () => void): void {
@@ -261,7 +243,7 @@ export class WorkerLogStore implements LogStore {
       if (this.#queue.queuedBytes > 0) return false;
       assert(this.#queue.put(commandKinds.large, kind, 0) >= 0, "the empty ring has no room for a command");
       // The command is not published yet, so its message arrives before the worker looks for it.
-      this.#startWorker().postMessage({ number, body } satisfies LargeCommand);
+      this.#worker.postMessage({ number, body } satisfies LargeCommand);
       return true;
     }
     const offset = this.#queue.put(kind, number, body.length);
@@ -279,17 +261,11 @@ export class WorkerLogStore implements LogStore {
       count++;
     }
     this.#waiting = this.#waiting.slice(count);
-    this.#publish();
-  }
-
-  /** Hands everything to the worker that was put into the ring. */
-  #publish(): void {
-    this.#startWorker();
     this.#queue.publish();
   }
 
   /**
-   * Wakes the worker only if nothing else does within some milliseconds. A leader of others writes all of its log there, and
+   * Wakes the worker only if nothing else does within some milliseconds. A member with peers writes all of its log there, and
    * under load its commit index goes along with the next entries, which saves every second wake. It must not wait for long:
    * --force-new-cluster drops the entries above the commit index in the log.
    */
@@ -297,19 +273,15 @@ export class WorkerLogStore implements LogStore {
     this.#queue.show();
     this.#wakeTimer ??= setTimeout(() => {
       this.#wakeTimer = undefined;
-      if (!this.#hasFailed && this.#queue.queuedBytes > 0) this.#publish();
+      if (!this.#hasFailed && this.#queue.queuedBytes > 0) this.#queue.publish();
     }, wakeDelayMs);
   }
 
-  #startWorker(): Worker {
-    if (this.#worker !== undefined) return this.#worker;
+  #startWorker(workerData: LogWorkerData): Worker {
     const worker = new Worker(this.#options.worker ?? workerModule, {
-      workerData: this.#workerData,
+      workerData,
       name: "log",
       resourceLimits: smallYoungGeneration,
-    });
-    worker.on("online", () => {
-      this.#isWorkerUp = true;
     });
     worker.on("message", (answer: LogAnswer) => this.#onAnswer(answer));
     worker.on("error", (error) => this.#fail(workerEnded(error)));
@@ -317,7 +289,6 @@ export class WorkerLogStore implements LogStore {
       if (this.#onClosed === undefined) this.#fail(workerEnded(undefined));
       this.#onClosed?.();
     });
-    this.#worker = worker;
     return worker;
   }
 
@@ -334,11 +305,9 @@ export class WorkerLogStore implements LogStore {
     else if (answer.kind === "done") this.#onDone(answer.request, answer);
     else if (answer.kind === "fatal")
       this.#fail(new FatalError(answer.reason, answer.message, answer.details));
-    else this.#failIfFatal(() => this.#small.leaveFileToWorker());
   }
 
   #onDone(request: number, batch: WrittenBatch): void {
-    this.#failIfFatal(() => this.#small.leaveFileToWorker());
     this.#refill();
     this.#options.metrics?.onWrite(batch);
     if (batch.syncSeconds !== undefined) this.#small.onSynced(batch.syncSeconds);
@@ -355,24 +324,13 @@ export class WorkerLogStore implements LogStore {
     }
   }
 
-  /** Runs calls of the disk. Returns false when the log has failed. */
-  #failIfFatal(work: () => void): boolean {
-    try {
-      work();
-    } catch (error) {
-      if (!(error instanceof FatalError)) throw error;
-      this.#fail(error);
-    }
-    return !this.#hasFailed;
-  }
-
   #fail(error: FatalError): void {
     if (this.#hasFailed) return;
     this.#hasFailed = true;
     this.#completions.length = 0;
     this.#waiting = [];
     // The worker may be asleep, waiting for commands that will not come.
-    void this.#worker?.terminate();
+    void this.#worker.terminate();
     this.#options.onFatal(error);
   }
 }

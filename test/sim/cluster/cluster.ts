@@ -28,6 +28,8 @@ export interface ClusterHooks {
   readonly onFatal: (member: SimMember, error: FatalError) => void;
   /** Once a term. */
   readonly onElected: (leader: Replica) => void;
+  /** A leader proposes to revoke a lease that has expired. */
+  readonly onLeaseExpiring: (leader: Replica, id: LeaseId) => void;
   readonly onLeaseRevoked: (id: LeaseId) => void;
   /** The life of a member is about to end, and everything that clients had on it. False: nothing can be read any more. */
   readonly onEnds: (replica: Replica, isReadable: boolean) => void;
@@ -248,6 +250,12 @@ export class SimCluster {
         this.#options.hooks.onLeaseRevoked(leaseId(request.leaseRevoke.ID));
       },
     });
+    const proposeAsLeader = replica.proposeAsLeader.bind(replica);
+    replica.proposeAsLeader = (operation, done) => {
+      const { leaseRevoke } = operation;
+      if (leaseRevoke !== undefined) this.#options.hooks.onLeaseExpiring(replica, leaseId(leaseRevoke.ID));
+      proposeAsLeader(operation, done);
+    };
     const notify = hub.notify.bind(hub);
     hub.notify = (revisionEvents) => {
       history.revision(member.id, revisionEvents);

@@ -226,7 +226,7 @@ export class Faults {
 
   // Disks.
 
-  /** What the log writes or syncs takes long, while the process goes on. */
+  /** Writes and syncs of the log and the store take long, while the process goes on. */
   #stallDisk(member: SimMember): void {
     this.#cluster.note("disk stalls");
     member.diskStalledUntilMs = this.#cluster.scheduler.nowMs + this.#random.below(stallMsMax);

@@ -171,7 +171,7 @@ export const clusterMutants: readonly ClusterMutant[] = [
   },
   {
     name: "expires leases by a fast clock",
-    breaks: ["leaseExpiry"],
+    breaks: ["leaseExpiry", "renewedLeases"],
     make: () => ({
       wrapClock: (clock) => ({
         nowMs: () => clock.nowMs() * 1.5,
@@ -182,17 +182,32 @@ export const clusterMutants: readonly ClusterMutant[] = [
   },
   {
     name: "renews leases after it was deposed",
-    breaks: ["leaseExpiry"],
+    breaks: ["leaseExpiry", "renewedLeases"],
     make: patched(({ lessor }) => {
       lessor.demote = () => {};
     }),
   },
   {
     name: "takes back renewals of leases when it begins to lead",
-    breaks: ["leaseExpiry"],
+    breaks: ["leaseExpiry", "renewedLeases"],
     make: patched(({ lessor }) => {
       const promote = lessor.promote.bind(lessor);
       lessor.promote = (nowMs, extendMs) => promote(nowMs - 3_000, extendMs);
+    }),
+  },
+  {
+    name: "counts the TTL of a lease from before its grant",
+    breaks: ["leaseExpiry"],
+    make: patched(({ lessor }) => {
+      const grant = lessor.grant.bind(lessor);
+      lessor.grant = (id, ttlSeconds, nowMs) => grant(id, ttlSeconds, nowMs - 1_000);
+    }),
+  },
+  {
+    name: "expires leases while it cannot renew them",
+    breaks: ["renewedLeases"],
+    make: patched(({ lessor }) => {
+      lessor.clock.run = () => {};
     }),
   },
   {
@@ -345,6 +360,7 @@ export const clusterMutants: readonly ClusterMutant[] = [
   {
     name: "does not look at the checksums of its store",
     breaks: [
+      "membershipAgreement",
       "linearizability",
       "acknowledgedWrites",
       "stateMachineSafety",

@@ -12,6 +12,7 @@ export const rules = [
   "snapshots",
   "equalHashes",
   "leaseExpiry",
+  "renewedLeases",
   "membershipAgreement",
   "oneChangeAtATime",
   "liveness",

@@ -19,6 +19,7 @@ export function drawSettings(random: Random): ClusterSettings {
       snapshotCatchupEntries: pick(1, 20, 5_000),
       segmentBytes: pick(4_096, 65_536),
       flushIntervalMs: pick(20, 100, 1_000),
+      flushBytesMax: pick(32 << 20, 32 << 20, 1_000),
       electionTicks: pick(10, 10, 4),
       advancesFirstElection: true,
       preVote: pick(true, true, false),

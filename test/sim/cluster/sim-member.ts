@@ -42,6 +42,8 @@ export interface MemberSettings {
   readonly snapshotCatchupEntries: number;
   readonly segmentBytes: number;
   readonly flushIntervalMs: number;
+  /** With a small one, applying pauses while the disk stalls. */
+  readonly flushBytesMax: number;
   /** Heartbeats without one before a member campaigns. */
   readonly electionTicks: number;
   readonly advancesFirstElection: boolean;
@@ -103,7 +105,7 @@ export class SimMember {
   /** How many messages have arrived during its pause, and how long it takes to read each when the pause is over. */
   backlogCount = 0;
   backlogReadMs = 0;
-  /** Nothing that its log writes or syncs is done before then. */
+  /** Nothing that its log or its store writes or syncs is done before then. */
   diskStalledUntilMs = 0;
   life = 0;
   lastIndex = 0;
@@ -131,6 +133,10 @@ export class SimMember {
     return must(this.#store, "the member is up");
   }
 
+  get #stalledMs(): number {
+    return Math.max(0, this.diskStalledUntilMs - this.#ports.scheduler.nowMs);
+  }
+
   /** Opens what is on the disk and begins. */
   start(): void {
     assert(this.#replica === undefined, "a member that is down starts");
@@ -148,7 +154,11 @@ export class SimMember {
     const memory = new MemoryEngine({
       ...(this.#image === undefined ? {} : { image: this.#image }),
       complete: (finish) => {
-        scheduler.at(random.below(settings.flushMsMax), { life, kind: "flush", run: finish });
+        scheduler.at(this.#stalledMs + random.below(settings.flushMsMax), {
+          life,
+          kind: "flush",
+          run: finish,
+        });
       },
     });
     this.#engine = memory;
@@ -160,8 +170,7 @@ export class SimMember {
       segmentBytes: settings.segmentBytes,
       position: opened.position,
       schedule: (step, run) => {
-        const stalledMs = Math.max(0, this.diskStalledUntilMs - scheduler.nowMs);
-        const delayMs = stalledMs + random.below(settings.logStepMsMax);
+        const delayMs = this.#stalledMs + random.below(settings.logStepMsMax);
         scheduler.at(delayMs, { life, kind: `log ${step}`, run });
       },
       onFatal: (error) => this.#ports.onFatal(this, error),
@@ -203,7 +212,7 @@ export class SimMember {
       snapshotCount: settings.snapshotCount,
       snapshotCatchupEntries: settings.snapshotCatchupEntries,
       flushIntervalMs: settings.flushIntervalMs,
-      flushBytesMax: 32 * 1024 * 1024,
+      flushBytesMax: settings.flushBytesMax,
       postponing: { changesMin: 2, roundBytes: 2_000 },
       requestBytesMax: 1_572_864,
       compactionBatchRecords: 10,
@@ -278,13 +287,13 @@ export class SimMember {
     const replica = this.#replica;
     if (replica === undefined) return;
     if (message.type !== "MsgSnap") replica.receive(this.#ports.defect?.incoming?.(message) ?? message);
-    else if (store !== undefined) {
-      replica.receiveSnapshot(
-        message,
-        new MemoryGeneration(store, (index) => {
-          this.#announced = { image: store, index };
-        }),
-      );
+    else if (store !== undefined && !replica.isInstalling) {
+      // The announcement of a discarded store is removed some time later, here only by the next start.
+      this.#announced = { image: store, index: must(message.snapshot, "it is a snapshot").metadata.index };
+      const onInstalled = (): void => {
+        this.#announced = undefined;
+      };
+      replica.receiveSnapshot(message, new MemoryGeneration(store, onInstalled));
     }
   }
 
@@ -298,16 +307,7 @@ export class SimMember {
   #finishInstall({ snapshot }: LogContents): void {
     const announced = this.#announced;
     this.#announced = undefined;
-    if (announced !== undefined && snapshot.index >= announced.index && this.#isBehind(announced.index)) {
-      this.#image = announced.image;
-    }
-  }
-
-  /** Whether the store is not the announced one, or a later state of it, already. */
-  #isBehind(index: number): boolean {
-    const bytes = this.#image?.records.get("meta")?.get("consistent_index");
-    if (bytes === undefined) return true;
-    return Number(new DataView(bytes.buffer, bytes.byteOffset, 8).getBigUint64(0)) < index;
+    if (snapshot.index === announced?.index) this.#image = announced.image;
   }
 
   #send(messages: readonly Message[]): void {

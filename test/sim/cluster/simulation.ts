@@ -8,6 +8,7 @@ import { SeededRandom } from "../../../node/lib/random.ts";
 import { Clients } from "./clients.ts";
 import { firstEntries, newestOf, SimCluster } from "./cluster.ts";
 import { Faults } from "./faults.ts";
+import { LeaseHolder } from "./lease-holder.ts";
 import type { RuleName } from "./rules.ts";
 import { drawSettings } from "./settings.ts";
 import type { MemberDefect } from "./sim-member.ts";
@@ -44,6 +45,7 @@ class ClusterSimulation {
   readonly #options: ClusterRunOptions;
   readonly #cluster: SimCluster;
   readonly #clients: Clients;
+  readonly #holder: LeaseHolder;
   readonly #faults: Faults;
 
   constructor(options: ClusterRunOptions) {
@@ -61,12 +63,23 @@ class ClusterSimulation {
         onVoted: (id) => this.#faults.onVoted(id),
         onConfirms: (id) => this.#faults.onConfirms(id),
         onFatal: (member, error) => this.#faults.onFatal(member, error),
-        onElected: (leader) => this.#clients.leases.onElected(leader),
-        onLeaseRevoked: (id) => this.#clients.leases.onRevoked(id),
-        onEnds: (replica, isReadable) => this.#clients.forget(replica, isReadable),
+        onElected: (leader) => {
+          this.#clients.leases.onElected(leader);
+          this.#holder.onElected(leader);
+        },
+        onLeaseExpiring: (leader, id) => this.#holder.onExpiring(leader, id),
+        onLeaseRevoked: (id) => {
+          this.#clients.leases.onRevoked(id);
+          this.#holder.onRevoked(id);
+        },
+        onEnds: (replica, isReadable) => {
+          this.#clients.forget(replica, isReadable);
+          this.#holder.forget(replica);
+        },
       },
     });
     this.#clients = new Clients(this.#cluster, stream(1));
+    this.#holder = new LeaseHolder(this.#cluster);
     this.#faults = new Faults(this.#cluster, faultRandom);
   }
 
@@ -78,6 +91,7 @@ class ClusterSimulation {
     for (const id of ids) cluster.add(id, bootstrap);
     for (const member of cluster.members.values()) member.start();
     this.#clients.start();
+    this.#holder.start();
     this.#faults.start();
     while (cluster.events < this.#options.events) cluster.step();
     this.#faults.heal();
@@ -100,6 +114,7 @@ class ClusterSimulation {
     const { leases } = this.#clients;
     const awaitsLeases = this.#options.seed % leaseRuns === 0;
     leases.isAbandoned = awaitsLeases;
+    if (awaitsLeases) this.#holder.stop();
     for (let nextAskMs = 0; !this.#isOne(answered) || (awaitsLeases && leases.heldCount > 0); ) {
       if (!this.#hasQuorum()) {
         this.#cluster.note("quorums lost");

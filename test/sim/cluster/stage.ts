@@ -25,6 +25,7 @@ const settings: MemberSettings = {
   snapshotCatchupEntries: 5_000,
   segmentBytes: 65_536,
   flushIntervalMs: 100,
+  flushBytesMax: 32 << 20,
   electionTicks: 10,
   advancesFirstElection: false,
   preVote: true,

@@ -16,9 +16,8 @@ export function newMemberPath(): string {
 export function openEngine(
   memberPath: string,
   onFatal = (error: FatalError): void => assert.fail(error),
-  slowMsMax?: number,
 ): LmdbEngine {
-  return new LmdbEngine({ memberPath, onFatal, slowMsMax });
+  return new LmdbEngine({ memberPath, onFatal });
 }
 
 export function closed(engine: LmdbEngine): Promise<void> {

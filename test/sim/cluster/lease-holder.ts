@@ -1,0 +1,119 @@
+// A client that never misses a renewal. Like etcd's client, it renews all of its leases over one stream, one after the
+// other, every third of their TTL. It always finds the newest leader, so that leader must not let these leases expire,
+// whatever happens to its disk, its process or its links to the other members.
+
+import type { Replica } from "../../../node/core/replica/replica.ts";
+import { hexId, type LeaseId, leaseId } from "../../../node/lib/ids.ts";
+import { codecs } from "../../../node/wire/codecs.ts";
+import type { SimCluster } from "./cluster.ts";
+import { RuleBroken } from "./rules.ts";
+
+const ttlSeconds = 2;
+const roundMs = (ttlSeconds * 1000) / 3;
+const retryMs = 50;
+/** Above the ids that other clients draw. */
+const ids = [leaseId(2_000_001n), leaseId(2_000_002n)];
+
+export class LeaseHolder {
+  readonly #cluster: SimCluster;
+  /** The leases that were renewed since their grant, and so must not expire. */
+  readonly #held = new Set<LeaseId>();
+  #leader: Replica | undefined;
+  #leaderTerm = 0;
+  /** The renewal that waits for its response. */
+  #waiting: { readonly replica: Replica; readonly at: number } | undefined;
+  #roundStartMs = 0;
+  #isStopped = false;
+
+  constructor(cluster: SimCluster) {
+    this.#cluster = cluster;
+  }
+
+  start(): void {
+    this.#later(0, 0);
+  }
+
+  /** Lets the leases expire. */
+  stop(): void {
+    this.#isStopped = true;
+    this.#held.clear();
+  }
+
+  /** The client leaves a former leader that is cut off. One that knows of its demotion has to respond by itself. */
+  onElected(leader: Replica): void {
+    if (leader.term < this.#leaderTerm) return;
+    this.#leader = leader;
+    this.#leaderTerm = leader.term;
+    const former = this.#waiting?.replica;
+    if (former !== leader && former?.isLeader === true) this.#retry();
+  }
+
+  /** The member's process ends, which breaks the stream. */
+  forget(replica: Replica): void {
+    if (this.#leader === replica) this.#leader = undefined;
+    if (this.#waiting?.replica === replica) this.#retry();
+  }
+
+  /** A leader has decided that a lease has expired. */
+  onExpiring(replica: Replica, id: LeaseId): void {
+    if (replica !== this.#leader || replica.term !== this.#leaderTerm || !this.#held.has(id)) return;
+    throw new RuleBroken(
+      "renewedLeases",
+      `${hexId(replica.nodeId)} expires lease ${id}, which is renewed on time`,
+    );
+  }
+
+  /** A revocation was applied. It can be one that an earlier leader decided on while the client was elsewhere. */
+  onRevoked(id: LeaseId): void {
+    this.#held.delete(id);
+  }
+
+  #retry(): void {
+    const at = this.#waiting?.at ?? 0;
+    this.#waiting = undefined;
+    this.#later(retryMs, at);
+  }
+
+  #later(delayMs: number, at: number): void {
+    if (!this.#isStopped) this.#cluster.after(delayMs, "holder", () => this.#renew(at));
+  }
+
+  #renew(at: number): void {
+    const { scheduler, members } = this.#cluster;
+    const replica = this.#leader;
+    const member = replica === undefined ? undefined : members.get(replica.nodeId);
+    if (replica?.isLeader !== true || member === undefined) {
+      this.#later(retryMs, at);
+      return;
+    }
+    if (at === 0) this.#roundStartMs = scheduler.nowMs;
+    const waiting = { replica, at };
+    this.#waiting = waiting;
+    const run = (): void =>
+      replica.renewals.barrier((outcome) => {
+        if (this.#waiting !== waiting || this.#isStopped) return;
+        if (outcome.ok) this.#renewNow(replica, at, member.nowMs());
+        else {
+          // A leader that responds to no renewal for the whole request timeout is not reachable.
+          if (outcome.reason === "timeout") this.#held.clear();
+          this.#retry();
+        }
+      });
+    // As an event of the member, the request waits while the member is paused.
+    scheduler.at(0, { life: member.life, kind: "renewal", run });
+  }
+
+  #renewNow(replica: Replica, at: number, nowMs: number): void {
+    const id = ids[at] as LeaseId;
+    const renewal = replica.lessor.renew(id, nowMs);
+    if (this.#held.has(id)) this.#cluster.rules.ask("renewedLeases");
+    if (renewal.ok) this.#held.add(id);
+    else if (renewal.reason === "expired") this.onExpiring(replica, id);
+    else if (renewal.reason === "not found") {
+      replica.propose({ leaseGrant: codecs.LeaseGrantRequest.create({ ID: id, TTL: ttlSeconds }) }, () => {});
+    }
+    this.#waiting = undefined;
+    if (at + 1 < ids.length) this.#later(0, at + 1);
+    else this.#later(this.#roundStartMs + roundMs - this.#cluster.scheduler.nowMs, 0);
+  }
+}
