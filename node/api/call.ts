@@ -54,7 +54,38 @@ export type ServerStreamHandler<Request, Response> = (
 export type BidiHandler<Request, Response> = (
   requests: AsyncIterable<Request>,
   call: Call,
-) => AsyncIterable<Response>;
+) => AsyncIterable<Response | MessagePiece>;
+
+/**
+ * A piece of an encoded response that is too large to be copied or held as a whole. A handler yields the pieces of a
+ * response in order, and the transport sends them as one message. If the handler fails before the last piece, the client
+ * gets an incomplete message, which it drops.
+ */
+export class MessagePiece {
+  /** Whole fields of the message. Other streams may share the bytes, so they must not be changed. */
+  readonly bytes: Uint8Array;
+  /** The position of the piece in its message. */
+  readonly offset: number;
+  readonly messageBytes: number;
+
+  constructor(bytes: Uint8Array, place: { readonly offset: number; readonly messageBytes: number }) {
+    this.bytes = bytes;
+    this.offset = place.offset;
+    this.messageBytes = place.messageBytes;
+  }
+
+  get isLast(): boolean {
+    return this.offset + this.bytes.length === this.messageBytes;
+  }
+
+  /** Returns the piece that follows this one. */
+  followedBy(bytes: Uint8Array): MessagePiece {
+    return new MessagePiece(bytes, {
+      offset: this.offset + this.bytes.length,
+      messageBytes: this.messageBytes,
+    });
+  }
+}
 
 /** The units of a client's timeout (`grpc-timeout`), in milliseconds. */
 export const timeoutUnitMs: Readonly<Record<string, number>> = {

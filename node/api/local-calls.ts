@@ -2,6 +2,7 @@
 // no connection.
 
 import type { Pieces } from "../wire/codec.ts";
+import type { MessagePiece } from "./call.ts";
 
 export interface LocalCall {
   /** For example `/etcdserverpb.KV/Range`. */
@@ -24,10 +25,10 @@ export interface LocalAnswer {
 
 export interface LocalStream {
   /**
-   * Returns the next response, encoded, or undefined after the last one. Rejects with an ApiError. The caller makes one
-   * call at a time.
+   * Returns the next response, encoded, or the next piece of a large one, or undefined after the last one. Rejects with
+   * an ApiError. The caller makes one call at a time.
    */
-  next(): Promise<Uint8Array | undefined>;
+  next(): Promise<Uint8Array | MessagePiece | undefined>;
 }
 
 export interface LocalCalls {

@@ -2,14 +2,27 @@
 // requests are read while its queue of responses has room, and responses are sent as fast as the transport takes them.
 
 import { watchKey } from "../core/watch/watch-index.ts";
-import type { WatchResponse } from "../core/watch/watch-response.ts";
+import { cancelReasons, type WatchResponse } from "../core/watch/watch-response.ts";
 import type { WatchStream } from "../core/watch/watch-stream.ts";
 import { type Failpoints, failpoints } from "../lib/failpoints.ts";
 import { codecs } from "../wire/codecs.ts";
+import { encodedEvents, watchEventsSize } from "../wire/hot-responses.ts";
 import type { OutgoingWatchResponse, WatchCreateRequest, WatchRequest } from "../wire/rpc.ts";
-import type { Call } from "./call.ts";
+import { type Call, MessagePiece } from "./call.ts";
 import { ApiError, apiErrors, rpcErrorText } from "./errors.ts";
 import type { MemberApi } from "./member-api.ts";
+
+/** A response with more bytes of events is sent from the bytes that its watchers share, instead of a copy for each. */
+const copiedBytesMax = 1024 * 1024;
+
+/** The state that the two directions of a stream share. */
+interface Session {
+  readonly call: Call;
+  readonly stream: WatchStream;
+  readonly signal: Signal;
+  /** True from the first to the last part of a response that is sent as one message. */
+  isInMessage: boolean;
+}
 
 export class WatchService {
   readonly #api: MemberApi;
@@ -18,9 +31,15 @@ export class WatchService {
     this.#api = api;
   }
 
-  async *watch(requests: AsyncIterable<WatchRequest>, call: Call): AsyncGenerator<OutgoingWatchResponse> {
+  async *watch(
+    requests: AsyncIterable<WatchRequest>,
+    call: Call,
+  ): AsyncGenerator<OutgoingWatchResponse | MessagePiece> {
     const signal = new Signal();
     const stream = this.#api.replica.hub.openStream(() => signal.raise(), this.#api.options.clock.nowMs());
+    const session: Session = { call, stream, signal, isInMessage: false };
+    /** The last piece of the message that is being sent. */
+    let piece: MessagePiece | undefined;
     let failure: { readonly error: unknown } | undefined;
     let isDone = false;
     const end = (): void => {
@@ -29,7 +48,7 @@ export class WatchService {
     };
     call.onCancel(end);
     // A client may close its side and go on receiving, so only a failure or a cancellation ends the stream.
-    this.#readRequests(requests, call, stream, signal).catch((error: unknown) => {
+    this.#readRequests(requests, session).catch((error: unknown) => {
       failure = { error };
       end();
     });
@@ -37,17 +56,51 @@ export class WatchService {
       while (true) {
         const response = stream.next();
         if (response !== undefined) {
+          // The hub has ended the watch, but a cancel response cannot follow half a message.
+          if (session.isInMessage && response.canceled) throw interrupted(response);
+          session.isInMessage = response.wholeBytes > 0 && response.fragment;
           if (failpoints.active !== undefined) await this.#pause(failpoints.active);
-          yield this.#outgoing(response);
+          if (
+            piece === undefined &&
+            !session.isInMessage &&
+            watchEventsSize(response.events) <= copiedBytesMax
+          ) {
+            if (response.cancelReason === cancelReasons.revisionTooLarge) this.#logTooLarge(response, call);
+            yield this.#outgoing(response);
+          } else {
+            if (piece === undefined) {
+              piece = this.#firstPiece(response);
+              yield piece;
+            }
+            piece = piece.followedBy(encodedEvents(response.events));
+            yield piece;
+            if (piece.isLast) piece = undefined;
+          }
           signal.lower();
         } else if (failure !== undefined) throw failure.error;
         else if (isDone) return;
         else await signal.wait();
       }
     } finally {
+      session.isInMessage = false;
       stream.close();
       signal.raise();
     }
+  }
+
+  /** Returns the beginning of a message with the events of the response: all fields but `events`, which is the last. */
+  #firstPiece(response: WatchResponse): MessagePiece {
+    const isWhole = response.wholeBytes > 0;
+    const fragment = response.fragment && !isWhole;
+    const bytes = codecs.WatchResponse.encode({ ...this.#outgoing(response), fragment, events: [] });
+    const eventBytes = isWhole ? response.wholeBytes : watchEventsSize(response.events);
+    return new MessagePiece(bytes, { offset: 0, messageBytes: bytes.length + eventBytes });
+  }
+
+  /** etcd's Go client does not pass a cancel reason on, so an operator would not learn of it otherwise. */
+  #logTooLarge({ watchId, cancelReason }: WatchResponse, { peer }: Call): void {
+    const fields = { "watch-id": String(watchId), remote: peer?.address, reason: cancelReason };
+    this.#api.options.log.warn("canceled a watch", fields);
   }
 
   /** Sleeps for as long as the failpoint says, and holds up no other stream. */
@@ -57,12 +110,8 @@ export class WatchService {
     return new Promise((resolve) => void this.#api.options.clock.after(sleepMs, resolve));
   }
 
-  async #readRequests(
-    requests: AsyncIterable<WatchRequest>,
-    call: Call,
-    stream: WatchStream,
-    signal: Signal,
-  ): Promise<void> {
+  async #readRequests(requests: AsyncIterable<WatchRequest>, session: Session): Promise<void> {
+    const { call, stream, signal } = session;
     for await (const { requestUnion } of requests) {
       switch (requestUnion?.case) {
         case "createRequest": {
@@ -72,6 +121,8 @@ export class WatchService {
           break;
         }
         case "cancelRequest":
+          // A message that has begun has to be completed, so its watch must last that long.
+          while (session.isInMessage) await signal.waitForLower();
           stream.cancel(requestUnion.value.watchId);
           break;
         case "progressRequest":
@@ -117,6 +168,14 @@ export class WatchService {
       events,
     };
   }
+}
+
+/** Clients open a new stream after this code, and resume each watch after its last complete response. */
+function interrupted({ compactRevision }: WatchResponse): ApiError {
+  return new ApiError(
+    "Unavailable",
+    `etcdlike: a watch response was cut off, because revision ${compactRevision} was compacted before the client had read it`,
+  );
 }
 
 /** Only these reasons are sent to the client. As in etcd, any other one is reported as a missing permission. */

@@ -121,7 +121,6 @@ export function encodeWatchResponse(response: OutgoingWatchResponse): Uint8Array
 }
 
 export function watchResponseSize(response: OutgoingWatchResponse): number {
-  const { events } = response;
   return (
     headerFieldSize(response.header) +
     idFieldSize(response.watchId) +
@@ -130,8 +129,13 @@ export function watchResponseSize(response: OutgoingWatchResponse): number {
     numberFieldSizeUnlessZero(response.compactRevision) +
     bytesFieldSizeUnlessEmpty(reasonOf(response)) +
     (response.fragment ? 2 : 0) +
-    (events.length < sharedEventsMin ? eventsSize(events) : encodedEvents(events).length)
+    watchEventsSize(response.events)
   );
+}
+
+/** Returns the size of the `events` fields of a response. */
+export function watchEventsSize(events: Events): number {
+  return events.length < sharedEventsMin ? eventsSize(events) : encodedEvents(events).length;
 }
 
 /** Every response to a watcher passes here. Those with the same long list of events share its encoding. */
@@ -165,8 +169,8 @@ const sharedEventsMin = 8;
 /** The encoded form of each list of events. The last one alone is not enough, as streams with own lists take turns. */
 const encodedLists = new WeakMap<Events, Uint8Array>();
 
-/** Returns the `events` fields of a response, encoded one after the other. */
-function encodedEvents(events: Events): Uint8Array {
+/** Returns the `events` fields of a response, encoded one after the other. Callers with the same list share the bytes. */
+export function encodedEvents(events: Events): Uint8Array {
   const known = encodedLists.get(events);
   if (known !== undefined) return known;
   const target = new Uint8Array(eventsSize(events));

@@ -28,6 +28,8 @@ export class JsonText {
   readonly #pieces: Pieces;
   /** Reads the piece of the message that is being converted. */
   #reader = new Reader(emptyBytes);
+  /** The size of the pieces that are still to come. */
+  #missingBytes: number;
   readonly #quoted: (text: string) => string;
   readonly #frames: Frame[] = [];
   #text: string;
@@ -39,15 +41,24 @@ export class JsonText {
    */
   constructor(message: JsonMessage, pieces: Pieces, { prefix = "", suffix = "", isHtmlSafe = false } = {}) {
     this.#pieces = pieces;
+    this.#missingBytes = pieces.size;
     this.#quoted = isHtmlSafe ? htmlSafe : JSON.stringify;
     this.#text = prefix;
     this.#suffix = suffix;
     this.#begin(message, 0);
   }
 
-  /** Returns the next piece of the text, or undefined after the last one. */
+  /** True while pieces of the message are still to come. */
+  get isIncomplete(): boolean {
+    return this.#missingBytes > 0;
+  }
+
+  /**
+   * Returns the next piece of the text, or undefined after the last one. If the message is still incomplete then, the
+   * text goes on when its `pieces` have more.
+   */
   next(): Uint8Array | undefined {
-    while (this.#frames.length > 0 && this.#text.length < pieceCharacters) this.#step();
+    while (this.#frames.length > 0 && this.#text.length < pieceCharacters && this.#step());
     if (this.#text === "") return undefined;
     const piece = Buffer.from(this.#text);
     this.#text = "";
@@ -59,15 +70,22 @@ export class JsonText {
     this.#text += "{";
   }
 
-  #step(): void {
+  /** Returns false when the next piece of the message is not there yet. */
+  #step(): boolean {
     const frame = this.#frames.at(-1) as Frame;
-    const reader = this.#reader;
-    if (reader.position === reader.end) {
-      const piece = this.#frames.length > 1 ? undefined : this.#pieces.next();
-      if (piece === undefined) this.#end(frame);
-      else this.#reader = new Reader(piece);
-      return;
+    if (this.#reader.position < this.#reader.end) this.#field(frame);
+    else if (this.#frames.length > 1 || !this.isIncomplete) this.#end(frame);
+    else {
+      const piece = this.#pieces.next();
+      if (piece === undefined) return false;
+      this.#missingBytes -= piece.length;
+      this.#reader = new Reader(piece);
     }
+    return true;
+  }
+
+  #field(frame: Frame): void {
+    const reader = this.#reader;
     const tag = reader.tag();
     const field = frame.message.byNumber.get(tag >>> 3);
     if (field === undefined) {

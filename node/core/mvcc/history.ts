@@ -3,6 +3,7 @@
 import type { BackendReader } from "../../lib/backend.ts";
 import type { NumberedEvent, RevisionEvents, WatchEvent, WatchHistory } from "../watch/watch-event.ts";
 import { liveVersionAt } from "./key-index.ts";
+import { Pins } from "./pins.ts";
 import { deleteEventKv, keyOfRecord, recordAt } from "./records.ts";
 import { assertRecordKey, isTombstoneKey, mainOf, type Revision, recordKey, subOf } from "./revision.ts";
 
@@ -15,10 +16,15 @@ export interface HistoryState {
 export class StoreHistory implements WatchHistory {
   readonly #reader: BackendReader;
   readonly #state: HistoryState;
+  /** The pins of the whole store, which compaction waits for. */
+  readonly #pins: Pins;
+  /** Those of them that the hub has asked for. */
+  readonly #held = new Pins();
 
-  constructor(reader: BackendReader, state: HistoryState) {
+  constructor(reader: BackendReader, state: HistoryState, pins: Pins) {
     this.#reader = reader;
     this.#state = state;
+    this.#pins = pins;
   }
 
   currentRevision(): Revision {
@@ -104,9 +110,16 @@ export class StoreHistory implements WatchHistory {
   }
 
   keyValueAt(key: Uint8Array, revision: Revision): Uint8Array | undefined {
-    if (revision < this.#state.compactRevision) return undefined;
+    if (revision < this.#state.compactRevision && revision < this.#held.lowest()) return undefined;
     const version = liveVersionAt(this.#reader, key, revision);
     return version === undefined ? undefined : recordAt(this.#reader, version);
+  }
+
+  hold(revision: Revision): () => void {
+    const releases = [this.#pins.pin(revision), this.#held.pin(revision)];
+    return () => {
+      for (const release of releases) release();
+    };
   }
 }
 

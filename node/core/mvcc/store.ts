@@ -97,7 +97,7 @@ export class Store {
     this.compaction = new Compaction(backend, { index, pins: this.#pins, takesHashes: hashesCompactions });
     this.#currentRevision = this.#storedRevision();
     this.#total.open(this.#currentRevision, this.#isCutShort);
-    this.history = new StoreHistory(backend, this);
+    this.history = new StoreHistory(backend, this, this.#pins);
   }
 
   /**

@@ -9,7 +9,7 @@ import type { Watcher } from "./watch-stream.ts";
 
 export interface CatchUpRoundParts {
   readonly history: WatchHistory;
-  /** The largest size of one revision in one response. A larger one is sent in parts. */
+  /** The largest size of one revision that is kept in memory for a watcher. A larger one is sent in parts. */
   readonly wholeBytesMax: number;
   /** A batch of several revisions is sent when it reaches this size. */
   readonly batchBytesMax: number;

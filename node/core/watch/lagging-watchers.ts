@@ -33,6 +33,10 @@ export class LaggingWatchers {
     if (watchers.size === 0) this.#streams.delete(watcher.stream);
   }
 
+  of(stream: WatchStream): Iterable<Watcher> {
+    return this.#streams.get(stream) ?? [];
+  }
+
   *[Symbol.iterator](): Generator<Watcher> {
     for (const watchers of this.#streams.values()) yield* watchers;
   }

@@ -2,9 +2,10 @@
 // the revision once for all watchers that need it next. Then each watcher that wants a large part of it gets a reading
 // of its own. Those that want the same events share the parts that are read for one of them.
 
+import type { CompactionHolds } from "./compaction-holds.ts";
 import type { EventChain } from "./event-chain.ts";
 import { RevisionPass, type WholeLimits } from "./revision-pass.ts";
-import { type PartLimits, type ReadPart, RevisionReading } from "./revision-reading.ts";
+import { type PartLimits, type ReadingFailure, type ReadPart, RevisionReading } from "./revision-reading.ts";
 import type { WatchHistory } from "./watch-event.ts";
 import type { Watcher } from "./watch-stream.ts";
 
@@ -12,11 +13,15 @@ export interface LargeRevisionsParts {
   readonly history: WatchHistory;
   readonly partLimits: PartLimits;
   readonly wholeLimits: WholeLimits;
+  readonly messageBytesMax: number;
+  readonly holds: CompactionHolds;
   readonly isLagging: (watcher: Watcher) => boolean;
   /** Sends the events to the watcher, which then has everything up to the revision. */
   readonly deliver: (watcher: Watcher, revision: number, events: EventChain | undefined) => void;
   /** Marks the watcher as lagging until all parts of the revision were taken. */
   readonly beginParts: (watcher: Watcher, revision: number) => void;
+  /** Cancels the watch. */
+  readonly fail: (watcher: Watcher, failure: ReadingFailure) => void;
 }
 
 /** So many parts that were read last are kept for watchers that are a little behind the others. */
@@ -42,6 +47,7 @@ export class LargeRevisions {
 
   /** Starts a pass for all watchers that need the revision next. There must be no other pass. */
   begin(revision: number, watchers: ReadonlySet<Watcher>): void {
+    for (const { stream } of watchers) this.#parts.holds.protect(stream);
     this.#pass = new RevisionPass(this.#parts.history, { revision, watchers }, this.#parts.wholeLimits);
   }
 
@@ -51,10 +57,13 @@ export class LargeRevisions {
 
   /** Sends the revision to the watcher in parts, as the consumer takes them. */
   readInParts(watcher: Watcher, revision: number): void {
-    this.#parts.beginParts(watcher, revision);
+    const { history, holds, beginParts } = this.#parts;
+    holds.protect(watcher.stream);
+    beginParts(watcher, revision);
     watcher.batch = undefined;
     watcher.isTaken = true;
-    watcher.stream.pushReading(watcher, new RevisionReading(this.#parts.history, watcher, revision));
+    const messageBytesMax = watcher.isFragmenting ? undefined : this.#parts.messageBytesMax;
+    watcher.stream.pushReading(watcher, new RevisionReading(history, watcher, { revision, messageBytesMax }));
   }
 
   /** Notes that the consumer waits for the next part. */
@@ -65,10 +74,10 @@ export class LargeRevisions {
   stepPass(): void {
     const pass = this.#pass;
     if (pass === undefined) return;
-    const { history, partLimits, isLagging, deliver } = this.#parts;
-    // If a compaction has overtaken these watchers, the events they want no longer exist.
-    const isOvertaken = pass.revision < history.compactRevision();
-    if (!isOvertaken && !pass.step(partLimits)) return;
+    const { partLimits, isLagging, deliver } = this.#parts;
+    // A compaction may have canceled all of them, and the events no longer exist.
+    const isWanted = some(pass.watchers, isLagging);
+    if (isWanted && !pass.step(partLimits)) return;
     this.#pass = undefined;
     for (const [watcher, events] of pass.results()) {
       // One that needs another pass still lags, and takes part in the next one when its consumer has room.
@@ -85,14 +94,11 @@ export class LargeRevisions {
   fillReading(): void {
     if (this.#shareRecent()) return;
     for (const [reading, watcher] of this.#readings) {
-      const { history, partLimits } = this.#parts;
-      const isHere = this.#parts.isLagging(watcher) && reading.revision >= history.compactRevision();
+      const part = reading.fill(this.#parts.partLimits);
       // The others may want the same part, so it is read to its end first.
-      if (isHere && !reading.fill(partLimits)) return;
-      this.#readings.delete(reading);
-      if (reading.ready !== undefined)
-        this.#recent = [reading.ready, ...this.#recent.slice(0, recentPartsMax - 1)];
-      watcher.stream.partReady();
+      if (part === undefined) return;
+      this.#recent = [part, ...this.#recent.slice(0, recentPartsMax - 1)];
+      this.#advance(reading, watcher);
       return;
     }
   }
@@ -102,16 +108,37 @@ export class LargeRevisions {
     this.#recent = [];
   }
 
-  /** Returns false when no consumer waits for one of the parts that were read last. */
+  /**
+   * Returns false when no consumer waits for one of the parts that were read last. Then all readings that are left can be
+   * read from history.
+   */
   #shareRecent(): boolean {
+    const { isLagging, holds } = this.#parts;
     let left = sharedAtOnce;
-    if (this.#recent.length === 0) return false;
     for (const [reading, watcher] of this.#readings) {
+      // If the watch was canceled, the response that says so has woken the consumer.
+      if (!isLagging(watcher)) {
+        this.#readings.delete(reading);
+        continue;
+      }
+      if (reading.revision <= holds.readableFrom(watcher.stream)) reading.dropPrevKv();
       if (!this.#recent.some((part) => reading.share(part))) continue;
-      this.#readings.delete(reading);
-      watcher.stream.partReady();
+      this.#advance(reading, watcher);
       if (--left === 0) break;
     }
     return left < sharedAtOnce;
   }
+
+  /** Continues after a reading got a part. One that is still measuring waits for its next turn. */
+  #advance(reading: RevisionReading, watcher: Watcher): void {
+    this.#readings.delete(reading);
+    if (reading.failure !== undefined) this.#parts.fail(watcher, reading.failure);
+    else if (reading.isReady) watcher.stream.partReady();
+    else this.#readings.set(reading, watcher);
+  }
+}
+
+function some<T>(items: Iterable<T>, test: (item: T) => boolean): boolean {
+  for (const item of items) if (test(item)) return true;
+  return false;
 }

@@ -25,7 +25,7 @@ export class RevisionPass {
   readonly #watchers: ReadonlySet<Watcher>;
   readonly #index = new WatchIndex<Watcher>();
   readonly #groups: Set<Watcher>[] = [];
-  /** Watchers that want more events than one response may hold. */
+  /** Watchers that want more events than are kept in memory for one. */
   readonly #large = new Set<Watcher>();
   /** Watchers that wait for the next pass. */
   readonly #postponed = new Set<Watcher>();
@@ -48,6 +48,10 @@ export class RevisionPass {
       this.#index.add(watcher);
       this.#nextSub = Math.min(this.#nextSub, watcher.firstSub);
     }
+  }
+
+  get watchers(): ReadonlySet<Watcher> {
+    return this.#watchers;
   }
 
   /** Reads one slice. Returns true when the pass has nothing more to read. */

@@ -1,18 +1,21 @@
-// Sends one revision in parts, when it is too large for one response or for memory, such as the deletion of a million
-// keys. A reading has a place in the stream's queue. From there the response comes in parts, which are read from
-// history as the client takes them. Each part but the last is marked as a fragment, even if the watcher did not ask for
-// fragments. No other response of the stream comes between them, so clients put the parts together.
+// Sends one revision in parts, when it is too large for memory, such as the deletion of a million keys. A reading has a
+// place in the stream's queue. From there the parts are read from history as the client takes them, and no other
+// response of the stream comes between them.
+//
+// A watcher that asked for fragments gets each part as a fragment. For any other watcher, the parts are pieces of one
+// message. A gRPC message begins with its length, so the revision is read twice: first to measure it, then to send it.
 
+import { must } from "../../lib/assert.ts";
 import type { EventBytes, EventChain } from "./event-chain.ts";
 import { type Interest, isEqualInterest, wantsType } from "./interest.ts";
 import { SharedEvent, type WatchHistory } from "./watch-event.ts";
 import { WatchIndex } from "./watch-index.ts";
-import { eventsResponse, type WatchResponse } from "./watch-response.ts";
+import { eventsResponse, eventsSize, type WatchResponse } from "./watch-response.ts";
 
 export interface PartLimits {
   /** The number of records that one slice reads. */
   readonly recordsMax: number;
-  /** The bytes of records that one slice reads, which is also about the size of a part. */
+  /** The bytes of records that one slice reads. A part is no larger, unless it has a single event. */
   readonly bytesMax: number;
 }
 
@@ -24,32 +27,55 @@ export interface ReadPart {
   readonly sub: number;
   readonly nextSub: number | undefined;
   readonly events: readonly EventBytes[];
+  /** The size of the events in a message. */
+  readonly bytes: number;
 }
+
+/**
+ * "too large": one message cannot hold the events. "changed": a compaction removed records after they were measured, so
+ * the message cannot be completed.
+ */
+export type ReadingFailure = "too large" | "changed";
 
 /** The events of one revision for one watcher, as parts of a response. */
 export class RevisionReading {
-  readonly #interest: Interest;
+  #interest: Interest;
   readonly revision: number;
   readonly #history: WatchHistory;
+  /** The most bytes of events in the one message. Undefined when the parts are sent as fragments. */
+  readonly #messageBytesMax: number | undefined;
   readonly #index = new WatchIndex<Interest>();
   readonly #groups: Set<Interest>[] = [];
   /** The change that the next part begins with. */
   #partSub = 0;
   #nextSub: number | undefined = 0;
   /**
-   * Events that were read and are not in a finished part. The last part must not be marked as a fragment, so a part is
-   * only finished when it is known whether more events follow.
+   * Events that were read and are not in a finished part. A part says whether it is the last, so it is only finished
+   * when it is known whether more events follow.
    */
   #events: EventChain | undefined;
   /** The records that the next slice reads. Those behind the end of a part are read again, so it is about one part. */
   #recordsMax = Number.POSITIVE_INFINITY;
   #ready: ReadPart | undefined;
   #isBegun = false;
+  /** The size of the parts so far, counted anew after the measurement. */
+  #readBytes = 0;
+  /** The size of all parts, once it is measured. */
+  #measuredBytes: number | undefined;
+  #failure: ReadingFailure | undefined;
 
-  constructor(history: WatchHistory, interest: Interest, revision: number) {
+  constructor(
+    history: WatchHistory,
+    interest: Interest,
+    {
+      revision,
+      messageBytesMax,
+    }: { readonly revision: number; readonly messageBytesMax: number | undefined },
+  ) {
     this.#interest = interest;
     this.revision = revision;
     this.#history = history;
+    this.#messageBytesMax = messageBytesMax;
     this.#index.add(interest);
   }
 
@@ -60,20 +86,51 @@ export class RevisionReading {
 
   /** True when the last part was taken. */
   get isOver(): boolean {
-    return this.#nextSub === undefined && this.#events === undefined && this.#ready === undefined;
+    return this.#nextSub === undefined && this.#ready === undefined;
   }
 
-  /** The part that is ready to be taken. */
-  get ready(): ReadPart | undefined {
-    return this.#ready;
+  /** True when a part can be taken. */
+  get isReady(): boolean {
+    return this.#ready !== undefined;
   }
 
-  /** Reads one slice. Returns true when a part is ready or none is left. */
-  fill(limits: PartLimits): boolean {
-    if (this.#ready !== undefined || this.isOver) return true;
-    if (this.#nextSub !== undefined) this.#read(this.#nextSub, limits);
-    if (this.#nextSub === undefined && this.#events !== undefined) this.#finishPart(undefined);
-    return this.#ready !== undefined || this.isOver;
+  get failure(): ReadingFailure | undefined {
+    return this.#failure;
+  }
+
+  /** Leaves the previous values out, because they are compacted. It has no effect once a part was taken. */
+  dropPrevKv(): void {
+    if (!this.#interest.hasPrevKv || this.#isBegun) return;
+    const { id, range, skipsPuts, skipsDeletes } = this.#interest;
+    this.#interest = { id, range, skipsPuts, skipsDeletes, hasPrevKv: false };
+    this.#measuredBytes = undefined;
+    this.#rewind();
+  }
+
+  /** Reads one slice, and returns the part if that completed one. No part may be ready. */
+  fill(limits: PartLimits): ReadPart | undefined {
+    const interest = this.#interest;
+    const recordsMax = Math.min(this.#recordsMax, limits.recordsMax);
+    const { events, nextSub } = this.#history.readPart(
+      { revision: this.revision, sub: must(this.#nextSub, "a reading went on after its last part") },
+      { ...limits, recordsMax },
+    );
+    for (const [i, { sub, event: source }] of events.entries()) {
+      this.#index.findGroups(source.key, this.#groups);
+      const event = new SharedEvent(source, this.#history);
+      if (this.#groups.length === 0 || !wantsType(interest, event)) continue;
+      const bytes = event.encoded(interest.hasPrevKv);
+      if (this.#events !== undefined && this.#events.cost + bytes.cost > limits.bytesMax) {
+        // This event and those after it are read again for the next part.
+        this.#recordsMax = i + 1;
+        return this.#finishPart(sub);
+      }
+      this.#events = this.#events?.with(bytes.event) ?? bytes;
+    }
+    this.#recordsMax = 2 * recordsMax;
+    if (nextSub === undefined) return this.#finishPart(undefined);
+    this.#nextSub = nextSub;
+    return undefined;
   }
 
   /** Takes over a part that was read for another watcher. Returns false if this one needs other events next. */
@@ -81,58 +138,61 @@ export class RevisionReading {
     const isNext =
       part.revision === this.revision &&
       part.sub === this.#partSub &&
-      this.#ready === undefined &&
-      !this.isOver &&
       isEqualInterest(part.interest, this.#interest);
-    if (!isNext) return false;
-    this.#events = undefined;
-    this.#partIsRead(part);
-    return true;
+    if (isNext) this.#accept(part);
+    return isNext;
   }
 
-  /** Returns the next part if it is ready. */
+  /** Returns the next part if it is ready and has events. */
   take(): WatchResponse | undefined {
     const ready = this.#ready;
-    if (ready === undefined) return undefined;
     this.#ready = undefined;
+    if (ready === undefined || ready.events.length === 0) return undefined;
     this.#isBegun = true;
-    return eventsResponse(this.revision, this.#interest.id, ready.events, ready.nextSub !== undefined);
-  }
-
-  #read(sub: number, limits: PartLimits): void {
-    const interest = this.#interest;
-    const recordsMax = Math.min(this.#recordsMax, limits.recordsMax);
-    const { events, nextSub } = this.#history.readPart(
-      { revision: this.revision, sub },
-      { ...limits, recordsMax },
+    const response = eventsResponse(
+      this.revision,
+      this.#interest.id,
+      ready.events,
+      ready.nextSub !== undefined,
     );
-    this.#nextSub = nextSub;
-    for (const [i, { sub: at, event: source }] of events.entries()) {
-      this.#index.findGroups(source.key, this.#groups);
-      const event = new SharedEvent(source, this.#history);
-      if (this.#groups.length === 0 || !wantsType(interest, event)) continue;
-      if (this.#events !== undefined && this.#events.cost >= limits.bytesMax) {
-        // This event and those after it are read again for the next part.
-        this.#finishPart(at);
-        this.#recordsMax = i + 1;
-        return;
-      }
-      const bytes = event.encoded(interest.hasPrevKv);
-      this.#events = this.#events?.with(bytes.event) ?? bytes;
-    }
-    this.#recordsMax = 2 * recordsMax;
+    return { ...response, wholeBytes: this.#measuredBytes ?? 0 };
   }
 
-  #finishPart(nextSub: number | undefined): void {
+  #finishPart(nextSub: number | undefined): ReadPart {
     const events = this.#events?.list ?? [];
-    this.#events = undefined;
     const { revision } = this;
-    this.#partIsRead({ interest: this.#interest, revision, sub: this.#partSub, nextSub, events });
+    const bytes = eventsSize(events);
+    const part = { interest: this.#interest, revision, sub: this.#partSub, nextSub, events, bytes };
+    this.#accept(part);
+    return part;
   }
 
-  #partIsRead(part: ReadPart): void {
-    this.#ready = part;
+  #accept(part: ReadPart): void {
+    const isLast = part.nextSub === undefined;
+    this.#events = undefined;
     this.#nextSub = part.nextSub;
     this.#partSub = part.nextSub ?? this.#partSub;
+    this.#readBytes += part.bytes;
+    if (this.#messageBytesMax === undefined) {
+      // The fragments that were sent need a last one.
+      if (this.#isBegun && part.events.length === 0) this.#failure = "changed";
+      else this.#ready = part;
+    } else if (this.#measuredBytes !== undefined) {
+      const fits = isLast ? this.#readBytes === this.#measuredBytes : this.#readBytes < this.#measuredBytes;
+      if (fits) this.#ready = part;
+      else this.#failure = "changed";
+    } else if (this.#readBytes > this.#messageBytesMax) {
+      this.#failure = "too large";
+    } else if (isLast) {
+      this.#measuredBytes = this.#readBytes;
+      this.#rewind();
+    }
+  }
+
+  #rewind(): void {
+    this.#partSub = 0;
+    this.#nextSub = 0;
+    this.#readBytes = 0;
+    this.#events = undefined;
   }
 }

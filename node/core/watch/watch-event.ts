@@ -38,9 +38,9 @@ export interface WatchHistory {
   /**
    * Reads whole revisions from `fromRevision` on, in ascending order. It stops at `revisionsMax` revisions, `bytesMax`
    * bytes or `eventsMax` events, but returns at least one revision if there is any. The result holds every event from
-   * `fromRevision` up to, but not including, `nextRevision`. `fromRevision` must be neither below the compact revision
-   * nor above the current one. The read also stops before a revision with more than `eventsMax` events. If that is the
-   * first revision, the result is empty and names it as `largeRevision`.
+   * `fromRevision` up to, but not including, `nextRevision`. `fromRevision` must be readable, and not above the
+   * current one. The read also stops before a revision with more than `eventsMax` events. If that is the first
+   * revision, the result is empty and names it as `largeRevision`.
    */
   readEvents(
     fromRevision: number,
@@ -57,9 +57,14 @@ export interface WatchHistory {
   ): { readonly events: readonly NumberedEvent[]; readonly nextSub: number | undefined };
   /**
    * Returns the stored KeyValue of `key` at `revision`. Undefined if the key did not exist or the revision is
-   * compacted.
+   * compacted and not held.
    */
   keyValueAt(key: Uint8Array, revision: number): Uint8Array | undefined;
+  /**
+   * Keeps history readable from `revision` on, in spite of compactions, until the returned function is called. Nothing
+   * from that revision on may have been removed yet.
+   */
+  hold(revision: number): () => void;
 }
 
 const tagType = 0x08;

@@ -7,7 +7,7 @@ import { emptyBytes, textOf, utf8 } from "../../lib/bytes.ts";
 import { SeededRandom } from "../../lib/random.ts";
 import { codecs } from "../../wire/codecs.ts";
 import { type Change, createRequest, PlainHistory, watchBed } from "./testing/watch-testing.ts";
-import type { WatchResponse } from "./watch-response.ts";
+import { eventsSize, type WatchResponse } from "./watch-response.ts";
 import type { WatchCreateRequest, WatchStream } from "./watch-stream.ts";
 
 interface SeenEvent {
@@ -32,6 +32,8 @@ interface Record {
   end: "open" | "canceled" | { readonly compactRevision: number };
   batch: number;
   isInFragments: boolean;
+  /** The size of the events of the last batch. */
+  batchBytes: number;
 }
 
 interface Client {
@@ -61,6 +63,7 @@ function record(client: Client, response: WatchResponse): void {
       end: "open",
       batch: 0,
       isInFragments: false,
+      batchBytes: 0,
     };
     client.live.set(response.watchId, fresh);
     client.records.push(fresh);
@@ -88,6 +91,13 @@ function record(client: Client, response: WatchResponse): void {
     bookmark(watch, response);
   } else {
     if (!watch.isInFragments) watch.batch++;
+    watch.batchBytes = (watch.isInFragments ? watch.batchBytes : 0) + eventsSize(response.events);
+    if (!watch.request.fragment && (watch.isInFragments || response.fragment)) {
+      const fits = response.fragment
+        ? watch.batchBytes < response.wholeBytes
+        : watch.batchBytes === response.wholeBytes;
+      assert.ok(fits, "parts that nobody asked for make up one message");
+    }
     watch.isInFragments = response.fragment;
     for (const bytes of response.events) watch.events.push(decode(bytes, watch.batch));
     assert.ok(
@@ -213,6 +223,7 @@ interface Coverage {
   overtaken: number;
   canceled: number;
   lagged: number;
+  held: number;
   bookmarks: number;
   fragments: number;
   previous: number;
@@ -235,6 +246,8 @@ function run(seed: number, coverage: Coverage): void {
       batchBytesMax: pick([1, 300, 100_000]),
       roundEventsMax: pick([1, 2, 1_000]),
       wholeBytesMax: pick([100, 100_000]),
+      holdIdleMsMax: pick([0, 1_000, 10_000]),
+      holdMsMax: pick([1_000, 100_000]),
     },
     history,
   );
@@ -314,6 +327,7 @@ function run(seed: number, coverage: Coverage): void {
       const revision = history.compactRevision() + 1 + random.below(10);
       if (revision > 0 && revision <= history.currentRevision()) bed.compact(revision);
     }
+    coverage.held += history.holds.count;
     coverage.lagged += bed.hub.laggingCount;
   }
   for (
@@ -325,6 +339,8 @@ function run(seed: number, coverage: Coverage): void {
     for (const client of clients) read(client, 1_000);
     bed.hub.syncStep();
   }
+  bed.hub.tick(40_000);
+  assert.equal(history.holds.count, 0, "no compaction waits once everybody has caught up");
   for (const { pending, records } of clients) {
     assert.equal(pending.length, 0, "every request is answered");
     for (const watch of records) {
@@ -348,6 +364,7 @@ test("the nine guarantees of watch hold over random histories, and a watch is co
     overtaken: 0,
     canceled: 0,
     lagged: 0,
+    held: 0,
     bookmarks: 0,
     fragments: 0,
     previous: 0,

@@ -23,8 +23,14 @@ export interface WatchHubOptions {
    * Each event may take a search for the value before it, so these take up to 20 ms.
    */
   readonly roundEventsMax: number;
-  /** The largest size of one revision in one response. A larger one is sent in parts. */
+  /** The largest size of one revision that is kept in memory for a watcher. A larger one is sent in parts. */
   readonly wholeBytesMax: number;
+  /** The most bytes of events in one message. A watcher that needs more and did not ask for fragments is canceled. */
+  readonly messageBytesMax: number;
+  /** A compaction stops waiting for a stream whose consumer has taken nothing for this long. */
+  readonly holdIdleMsMax: number;
+  /** The longest time that a compaction waits for a stream, however steadily its consumer reads. */
+  readonly holdMsMax: number;
   /**
    * A batch of several revisions is sent when it reaches this size, so that clients with small limits can receive it.
    */
@@ -42,5 +48,10 @@ export const defaultWatchHubOptions: WatchHubOptions = {
   roundBytesMax: 4 * 1024 * 1024,
   roundEventsMax: 2_000,
   wholeBytesMax: 16 * 1024 * 1024,
+  // gRPC's limit is 2 GiB less one byte, and the rest of the response needs less than 1 KiB.
+  messageBytesMax: 2 ** 31 - 1024,
+  holdIdleMsMax: 10_000,
+  // Kubernetes compacts this often, so its store keeps at most one more interval of history.
+  holdMsMax: 300_000,
   batchBytesMax: 1024 * 1024,
 };

@@ -2,7 +2,7 @@
 // responses come out of the streams. A synced watcher gets events as they happen. A lagging one gets them from history
 // in bounded rounds. A watcher lags when it starts at a past revision, when the consumer of its stream is slow, or when
 // the store was replaced. If a compaction removes events that a watcher still needs, its watch is canceled with the
-// compact revision.
+// compact revision, unless it is behind only because of a large revision (compaction-holds.ts).
 //
 // The hub does not know sockets, permissions or clocks. It is tested by a table of etcd's rules, and by random
 // histories with slow consumers and compactions against the nine guarantees of etcd's watch.
@@ -10,14 +10,16 @@
 import { assert, must } from "../../lib/assert.ts";
 import type { Random } from "../../lib/random.ts";
 import { CatchUpRound, type CatchUpRoundParts } from "./catch-up-round.ts";
+import { CompactionHolds } from "./compaction-holds.ts";
 import type { EventChain } from "./event-chain.ts";
 import { joined, wants } from "./interest.ts";
 import { LaggingWatchers } from "./lagging-watchers.ts";
 import { LargeRevisions } from "./large-revisions.ts";
+import { newWatcher } from "./new-watcher.ts";
 import { UnheldRevision } from "./unheld-revision.ts";
 import { type RevisionEvents, SharedEvent, type WatchEvent, type WatchHistory } from "./watch-event.ts";
 import { defaultWatchHubOptions, type WatchHubOptions } from "./watch-hub-options.ts";
-import { WatchIndex, watchRange } from "./watch-index.ts";
+import { WatchIndex } from "./watch-index.ts";
 import {
   canceledResponse,
   cancelReasons,
@@ -26,6 +28,7 @@ import {
   overtakenResponse,
   progressResponse,
   refusedResponse,
+  responseOverheadBytes,
 } from "./watch-response.ts";
 import {
   type CreateOutcome,
@@ -45,11 +48,8 @@ export interface WatchHubPorts {
   readonly onSyncWanted: () => void;
 }
 
-/** One response holds the events of a whole revision up to this many times the events of a round. */
+/** The events of a whole revision are kept in memory for a watcher up to this many times the events of a round. */
 const wholeRounds = 25;
-
-const filterNoPut = 0;
-const filterNoDelete = 1;
 
 export class WatchHub {
   readonly #history: WatchHistory;
@@ -72,6 +72,7 @@ export class WatchHub {
   #readable: WatchStream[] = [];
   readonly #groups: Set<Watcher>[] = [];
   #unheld: UnheldRevision | undefined;
+  readonly #holds: CompactionHolds;
   readonly #large: LargeRevisions;
   readonly #roundParts: CatchUpRoundParts;
 
@@ -97,23 +98,29 @@ export class WatchHub {
       },
       readingDone: (watcher, revision) => this.#goOnBehind(watcher, revision),
     };
-    const { roundEventsMax, batchBytesMax, wholeBytesMax } = this.#options;
+    const { roundEventsMax, batchBytesMax, wholeBytesMax, fragmentBytesMax, messageBytesMax } = this.#options;
+    const partBytesMax = Math.min(batchBytesMax, fragmentBytesMax - responseOverheadBytes);
     this.#roundParts = {
       history: ports.history,
       wholeBytesMax,
       batchBytesMax,
       push: (watcher, batch) => this.#pushBatch(watcher, batch),
     };
+    this.#holds = new CompactionHolds(ports.history, this.#lagging, this.#options);
     this.#large = new LargeRevisions({
       history: ports.history,
-      partLimits: { recordsMax: roundEventsMax, bytesMax: batchBytesMax },
+      partLimits: { recordsMax: roundEventsMax, bytesMax: partBytesMax },
       wholeLimits: { eventsMax: wholeRounds * roundEventsMax, bytesMax: wholeBytesMax },
+      messageBytesMax,
+      holds: this.#holds,
       isLagging: (watcher) => this.#lagging.has(watcher),
       deliver: (watcher, revision, events) => {
         if (events !== undefined) this.#pushBatch(watcher, events);
         this.#goOnBehind(watcher, revision);
       },
       beginParts: (watcher, revision) => this.#markLagging(watcher, revision),
+      fail: (watcher, failure) =>
+        failure === "changed" ? this.#overtake(watcher) : this.#cancelTooLarge(watcher),
     });
   }
 
@@ -170,14 +177,16 @@ export class WatchHub {
     this.#unheld = undefined;
     for (const watcher of unheld.watchers(this.#streams)) {
       const isHere = watcher.stream.watchers.get(watcher.id) === watcher;
-      if (isHere && watcher.isSynced && watcher.nextRevision <= revision)
-        this.#markLagging(watcher, revision);
+      if (!isHere || !watcher.isSynced || watcher.nextRevision > revision) continue;
+      this.#holds.protect(watcher.stream);
+      this.#markLagging(watcher, revision);
     }
     this.#announce();
   }
 
-  /** Cancels the watchers that need events which a compaction removed. Called after every compaction. */
+  /** Cancels the watchers that a compaction has overtaken. Called after every compaction, before it removes records. */
   compacted(): void {
+    this.#holds.compacted(this.#canceledUpTo);
     this.#cancelOvertaken();
     this.#announce();
   }
@@ -190,6 +199,7 @@ export class WatchHub {
     this.#revision = this.#history.currentRevision();
     this.#unheld = undefined;
     for (const stream of this.#streams) {
+      this.#holds.drop(stream);
       for (const watcher of stream.watchers.values()) {
         if (watcher.isSynced) watcher.nextRevision = Math.max(watcher.nextRevision, previous + 1);
         if (watcher.nextRevision <= this.#revision) this.#markLagging(watcher, watcher.nextRevision);
@@ -215,8 +225,9 @@ export class WatchHub {
     return this.#large.hasWork || this.#nextReady() !== undefined;
   }
 
-  /** Sends the periodic progress responses that are due. */
+  /** Sends the periodic progress responses that are due, and ends the holds on compaction that have expired. */
   tick(nowMs: number): void {
+    if (this.#holds.tick(nowMs)) this.#cancelOvertaken();
     for (const stream of this.#streams) {
       if (nowMs < stream.nextProgressMs) continue;
       stream.nextProgressMs = nowMs + this.#progressDelayMs();
@@ -249,57 +260,27 @@ export class WatchHub {
   }
 
   #create(stream: WatchStream, request: WatchCreateRequest): CreateOutcome {
-    const outcome = this.#tryCreate(stream, request);
-    if (outcome.ok) this.#announce();
-    else this.#refuse(stream, outcome.reason);
-    return outcome;
+    const limits = { currentRevision: this.#revision, watchersMax: this.#options.watchersPerStreamMax };
+    const outcome = newWatcher(stream, request, limits);
+    if (!outcome.ok) {
+      this.#refuse(stream, outcome.reason);
+      return outcome;
+    }
+    const { watcher } = outcome;
+    stream.watchers.set(watcher.id, watcher);
+    this.#watcherCount++;
+    this.#index.add(watcher);
+    this.#unheld?.join(watcher);
+    stream.push(createdResponse(this.#revision, watcher.id));
+    if (watcher.nextRevision < this.#history.compactRevision()) this.#overtake(watcher);
+    else if (watcher.nextRevision <= this.#revision) this.#markLagging(watcher, watcher.nextRevision);
+    this.#announce();
+    return { ok: true, watchId: watcher.id };
   }
 
   #refuse(stream: WatchStream, reason: string): void {
     stream.push(refusedResponse(this.#revision, reason));
     this.#announce();
-  }
-
-  #tryCreate(
-    stream: WatchStream,
-    request: WatchCreateRequest,
-  ): { readonly ok: true; readonly watchId: bigint } | { readonly ok: false; readonly reason: string } {
-    const { startRevision } = request;
-    if (startRevision < 0) return { ok: false, reason: cancelReasons.compacted };
-    const range = watchRange(request.key, request.rangeEnd);
-    if (range === undefined) return { ok: false, reason: cancelReasons.emptyRange };
-    if (stream.watchers.size + stream.overtakenIds.size >= this.#options.watchersPerStreamMax) {
-      return { ok: false, reason: cancelReasons.tooManyWatches };
-    }
-    const id = stream.allocateId(request.watchId);
-    if (id === undefined) return { ok: false, reason: cancelReasons.duplicateId };
-    const watcher: Watcher = {
-      stream,
-      id,
-      range,
-      skipsPuts: request.filters.includes(filterNoPut),
-      skipsDeletes: request.filters.includes(filterNoDelete),
-      hasPrevKv: request.prevKv,
-      isFragmenting: request.fragment,
-      wantsProgress: request.progressNotify,
-      startRevision,
-      nextRevision: startRevision === 0 ? this.#revision + 1 : startRevision,
-      isSynced: true,
-      isIdle: true,
-      batch: undefined,
-      open: undefined,
-      stoppedAt: 0,
-      isTaken: false,
-      firstSub: 0,
-    };
-    stream.watchers.set(id, watcher);
-    this.#watcherCount++;
-    this.#index.add(watcher);
-    this.#unheld?.join(watcher);
-    stream.push(createdResponse(this.#revision, id));
-    if (watcher.nextRevision < this.#history.compactRevision()) this.#overtake(watcher);
-    else if (watcher.nextRevision <= this.#revision) this.#markLagging(watcher, watcher.nextRevision);
-    return { ok: true, watchId: id };
   }
 
   #cancel(stream: WatchStream, watchId: bigint): void {
@@ -318,6 +299,7 @@ export class WatchHub {
 
   #close(stream: WatchStream): void {
     for (const watcher of stream.watchers.values()) this.#remove(watcher);
+    this.#holds.drop(stream);
     this.#streams.delete(stream);
   }
 
@@ -373,6 +355,7 @@ export class WatchHub {
       } else {
         this.#pushBatch(watcher, must(watcher.batch, "a watcher with events has no batch"));
       }
+      if (watcher.stream.isFull) this.#holds.protect(watcher.stream);
     }
   }
 
@@ -459,10 +442,9 @@ export class WatchHub {
   }
 
   #cancelOvertaken(): void {
-    const compactRevision = this.#history.compactRevision();
-    this.#canceledUpTo = compactRevision;
+    this.#canceledUpTo = this.#history.compactRevision();
     for (const watcher of this.#lagging) {
-      if (watcher.nextRevision < compactRevision) this.#overtake(watcher);
+      if (watcher.nextRevision < this.#holds.readableFrom(watcher.stream)) this.#overtake(watcher);
     }
   }
 
@@ -470,6 +452,11 @@ export class WatchHub {
     this.#remove(watcher);
     watcher.stream.overtakenIds.add(watcher.id);
     watcher.stream.push(overtakenResponse(watcher.id, this.#history.compactRevision()));
+  }
+
+  #cancelTooLarge(watcher: Watcher): void {
+    this.#remove(watcher);
+    watcher.stream.push(canceledResponse(this.#revision, watcher.id, cancelReasons.revisionTooLarge));
   }
 
   #nextReady(): Watcher | undefined {

@@ -14,6 +14,11 @@ export interface WatchResponse {
   readonly cancelReason: string;
   /** True when the next response has more events of the same batch. */
   readonly fragment: boolean;
+  /**
+   * Zero for a response that is a message of its own. Otherwise the watcher did not ask for fragments, and the responses
+   * up to the first that is no fragment must be sent as one message. This is the size of all their `events` fields.
+   */
+  readonly wholeBytes: number;
   /** Encoded mvccpb.Event messages. Other responses share them, so they must not be changed. */
   readonly events: readonly EventBytes[];
 }
@@ -28,6 +33,9 @@ export const cancelReasons = {
   duplicateId: "mvcc: duplicate watch ID provided on the WatchStream",
   /** This text is our own, because etcd has no such limit. */
   tooManyWatches: "etcdlike: too many watches on one stream",
+  /** This one is our own, too. etcd fails to send such a message. */
+  revisionTooLarge:
+    "etcdlike: the events of one revision exceed the 2 GiB limit of a message; watch with fragment",
 } as const;
 
 const noEvents: readonly EventBytes[] = Object.freeze([]);
@@ -40,8 +48,8 @@ export function refusedResponse(revision: number, cancelReason: string): WatchRe
   return response(revision, noWatchId, { created: true, canceled: true, cancelReason });
 }
 
-export function canceledResponse(revision: number, watchId: bigint): WatchResponse {
-  return response(revision, watchId, { canceled: true });
+export function canceledResponse(revision: number, watchId: bigint, cancelReason = ""): WatchResponse {
+  return response(revision, watchId, { canceled: true, cancelReason });
 }
 
 export function overtakenResponse(watchId: bigint, compactRevision: number): WatchResponse {
@@ -70,6 +78,7 @@ function response(
     compactRevision: fields.compactRevision ?? 0,
     cancelReason: fields.cancelReason ?? "",
     fragment: false,
+    wholeBytes: 0,
     events: noEvents,
   };
 }
@@ -88,6 +97,7 @@ export function eventsResponse(
     compactRevision: 0,
     cancelReason: "",
     fragment,
+    wholeBytes: 0,
     events,
   };
 }
@@ -104,8 +114,7 @@ export function fragmentsOf(
   bytesMax: number,
 ): readonly WatchResponse[] {
   const baseBytes = headerBytes + numberSize(revision) + 1 + bigintSize(watchId) + 1;
-  let bytes = baseBytes;
-  for (const event of events) bytes += eventFieldSize(event);
+  let bytes = baseBytes + eventsSize(events);
   if (bytes < bytesMax || events.length < 2) return [eventsResponse(revision, watchId, events)];
   const parts: WatchResponse[] = [];
   let part: EventBytes[] = [];
@@ -122,6 +131,13 @@ export function fragmentsOf(
   }
   parts.push(eventsResponse(revision, watchId, part));
   return parts;
+}
+
+/** Returns the size of the `events` fields of a response. */
+export function eventsSize(events: readonly EventBytes[]): number {
+  let bytes = 0;
+  for (const event of events) bytes += eventFieldSize(event);
+  return bytes;
 }
 
 function eventFieldSize(event: EventBytes): number {

@@ -139,6 +139,8 @@ export class WatchStream {
   nextProgressMs: number;
   /** For the hub: the total cost of the batches that are being built. */
   stagedBytes = 0;
+  /** For the hub: the number of responses and parts that the consumer has taken. */
+  takenCount = 0;
   readonly onReadable: () => void;
   readonly #host: WatchStreamHost;
   readonly #budgetBytes: number;
@@ -193,6 +195,7 @@ export class WatchStream {
     }
     if ("reading" in next) return this.#nextPart(next);
     this.#shift();
+    this.takenCount++;
     const response = "events" in next ? this.#close(next) : next.response;
     this.#count(-("events" in next ? costOf(next.events) : next.cost));
     if (this.laggingCount > 0 && this.isRoomy) this.#host.becameRoomy(this);
@@ -213,11 +216,13 @@ export class WatchStream {
       return this.next();
     }
     const part = reading.take();
+    if (part !== undefined) this.takenCount++;
     if (reading.isOver) {
       this.#shift();
       this.#queuedBytes -= cost;
       this.#readingBytes -= cost;
       this.#host.readingDone(watcher, reading.revision);
+      if (this.laggingCount > 0 && this.isRoomy) this.#host.becameRoomy(this);
       return part ?? this.next();
     }
     if (part === undefined) {
@@ -270,6 +275,11 @@ export class WatchStream {
    */
   get isCongested(): boolean {
     return this.#queuedBytes >= this.#budgetBytes;
+  }
+
+  /** For the hub: true when the consumer was told of responses, and has not taken all of them yet. */
+  get isReadable(): boolean {
+    return this.#isAnnounced;
   }
 
   get queuedBytes(): number {

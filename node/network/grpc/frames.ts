@@ -25,3 +25,10 @@ export function encodeFramed<T>(encoding: Encoding<T>, message: T, length: numbe
   encoding.writeTo(frame, frameHeadBytes, message);
   return frame;
 }
+
+/** Returns only the head of an uncompressed message of this length. */
+export function messageHead(length: number): Buffer {
+  const head = Buffer.alloc(frameHeadBytes);
+  head.writeUInt32BE(length, 1);
+  return head;
+}

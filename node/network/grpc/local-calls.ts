@@ -1,7 +1,7 @@
 // Runs calls that come from within this process instead of over a connection. They pass the same checks as all other
 // calls, and the metrics count them.
 
-import type { Call } from "../../api/call.ts";
+import { type Call, MessagePiece } from "../../api/call.ts";
 import { ApiError, apiError, type ErrorCode } from "../../api/errors.ts";
 import type { LocalAnswer, LocalCall, LocalCalls, LocalStream } from "../../api/local-calls.ts";
 import { onePiece, type Pieces } from "../../wire/codec.ts";
@@ -199,11 +199,15 @@ class StreamRun implements LocalStream {
     this.#requests = requests;
   }
 
-  async next(): Promise<Uint8Array | undefined> {
+  async next(): Promise<Uint8Array | MessagePiece | undefined> {
     const run = this.#run;
     try {
       this.#responses ??= await run.wait(this.#begin());
       const next = await run.wait(this.#responses.next());
+      if (next.value instanceof MessagePiece) {
+        if (next.value.isLast) run.target.metrics.sent(next.value.messageBytes);
+        return next.value;
+      }
       if (next.done !== true) {
         const bytes = run.target.route.encode(next.value);
         run.target.metrics.sent(bytes.length);

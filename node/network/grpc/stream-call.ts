@@ -1,7 +1,7 @@
 // Runs a call with many requests or many responses. The handler pulls requests, and the transport pulls responses while
 // the client has room for them. This is the backpressure in both directions.
 
-import type { Call } from "../../api/call.ts";
+import { type Call, MessagePiece } from "../../api/call.ts";
 import { ApiError, apiError } from "../../api/errors.ts";
 import { remoteAddressOf } from "../../lib/ip-address.ts";
 import { trailersOf, trailersOnly } from "./answers.ts";
@@ -17,7 +17,7 @@ import {
 import { commonNameOf } from "./common-name.ts";
 import { isKnownEncoding, unknownEncoding } from "./compression.ts";
 import type { Mortal } from "./deadlines.ts";
-import { encodeFramed } from "./frames.ts";
+import { encodeFramed, messageHead } from "./frames.ts";
 import type { GrpcHead, Target } from "./head.ts";
 import type { Connection } from "./http2/connection.ts";
 import { okTrailers } from "./http2/sender.ts";
@@ -256,7 +256,8 @@ export class StreamCall implements Call, StreamOwner, Mortal {
       const next = await iterator.next();
       if (this.#isEnded || this.#isCancelled) return;
       if (next.done === true) break;
-      this.#target.metrics.sent(this.#send(next.value));
+      if (next.value instanceof MessagePiece) this.#sendPiece(next.value);
+      else this.#target.metrics.sent(this.#send(next.value));
       while (this.#stream.queuedBytes > lowWaterBytes && !this.#isCancelled) {
         await new Promise<void>((resolve) => {
           this.#resume = resolve;
@@ -284,6 +285,14 @@ export class StreamCall implements Call, StreamOwner, Mortal {
       connection.sendBody(this.#stream, encodeFramed(encoding, response, length));
     }
     return length;
+  }
+
+  /** A message in pieces is never compressed, which gRPC allows for any message. */
+  #sendPiece(piece: MessagePiece): void {
+    this.#sendHead();
+    if (piece.offset === 0) this.#connection.sendBody(this.#stream, messageHead(piece.messageBytes));
+    this.#connection.sendBody(this.#stream, piece.bytes);
+    if (piece.isLast) this.#target.metrics.sent(piece.messageBytes);
   }
 
   #sendHead(): void {

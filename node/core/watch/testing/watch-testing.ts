@@ -4,6 +4,7 @@ import { assert } from "../../../lib/assert.ts";
 import { textOf, utf8 } from "../../../lib/bytes.ts";
 import { SeededRandom } from "../../../lib/random.ts";
 import { codecs } from "../../../wire/codecs.ts";
+import { Pins } from "../../mvcc/pins.ts";
 import type { RevisionEvents, WatchEvent, WatchHistory } from "../watch-event.ts";
 import { WatchHub } from "../watch-hub.ts";
 import type { WatchHubOptions } from "../watch-hub-options.ts";
@@ -28,6 +29,7 @@ export class PlainHistory implements WatchHistory {
   readonly revisions = new Map<number, RevisionEvents>();
   readonly #states = new Map<string, KeyState[]>();
   reads = 0;
+  readonly holds = new Pins();
 
   currentRevision(): number {
     return this.#current;
@@ -57,14 +59,22 @@ export class PlainHistory implements WatchHistory {
   }
 
   keyValueAt(key: Uint8Array, revision: number): Uint8Array | undefined {
-    return revision < this.#compact ? undefined : this.stateAt(textOf(key), revision)?.kv;
+    return revision < this.#readableFrom ? undefined : this.stateAt(textOf(key), revision)?.kv;
+  }
+
+  hold(revision: number): () => void {
+    return this.holds.pin(revision);
+  }
+
+  get #readableFrom(): number {
+    return Math.min(this.#compact, this.holds.lowest());
   }
 
   readEvents(
     fromRevision: number,
     limits: { revisionsMax: number; bytesMax: number; eventsMax: number },
   ): ReturnType<WatchHistory["readEvents"]> {
-    assert(fromRevision >= this.#compact, "history is read from the compact revision on", { fromRevision });
+    assert(fromRevision >= this.#readableFrom, "compacted history is not read", { fromRevision });
     assert(fromRevision <= this.#current, "history is read up to now", { fromRevision });
     this.reads++;
     const revisions: RevisionEvents[] = [];
@@ -95,6 +105,7 @@ export class PlainHistory implements WatchHistory {
     { revision, sub }: { revision: number; sub: number },
     limits: { recordsMax: number; bytesMax: number },
   ): ReturnType<WatchHistory["readPart"]> {
+    assert(revision >= this.#readableFrom, "compacted history is not read", { revision });
     const all = this.revisions.get(revision)?.events ?? [];
     const end = Math.min(all.length, sub + limits.recordsMax);
     const events = all.slice(sub, end).map((event, i) => ({ sub: sub + i, event }));

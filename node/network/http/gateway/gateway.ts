@@ -9,16 +9,16 @@ import { timeoutUnitMs } from "../../../api/call.ts";
 import { ApiError } from "../../../api/errors.ts";
 import type { LocalCall, LocalCalls } from "../../../api/local-calls.ts";
 import { type HttpRequest, type HttpResponse, wholeResponse } from "../../../lib/http-exchange.ts";
-import { onePiece } from "../../../wire/codec.ts";
 import { jsonMessageOf } from "../../../wire/json-fields.ts";
 import { JsonText } from "../../../wire/json-response.ts";
 import { JsonError } from "../../../wire/json-scanner.ts";
 import type { Method } from "../../../wire/services.ts";
 import { decoded, pathOf, redirectTo } from "../redirect.ts";
-import { asApiError, errorChunk, errorResponse, messageFields, streamErrorResponse } from "./answers.ts";
+import { asApiError, errorResponse, messageFields, streamErrorResponse } from "./answers.ts";
 import { methodByGatewayPath } from "./paths.ts";
 import { PulledBody } from "./pulled-body.ts";
 import { type MessageLimits, messagesOf, Room } from "./request-messages.ts";
+import { ResponseLines } from "./response-lines.ts";
 
 export interface GatewayOptions {
   readonly calls: LocalCalls;
@@ -136,34 +136,17 @@ export class Gateway {
       method.kind === "bidi"
         ? untilMalformed(this.#messages(request, method), request.body)
         : only(await this.#onlyMessage(request, method));
-    const stream = this.#calls.stream(call, requests);
-    const type = jsonMessageOf(method.responseType);
-    const textOf = (bytes: Uint8Array | undefined): JsonText | undefined =>
-      bytes && new JsonText(type, onePiece(bytes), { prefix: `{"result":`, suffix: "}\n", isHtmlSafe: true });
-    let text: JsonText | undefined;
+    const lines = new ResponseLines(this.#calls.stream(call, requests), jsonMessageOf(method.responseType));
+    let fields: readonly string[];
     try {
-      text = textOf(await stream.next());
+      // A stream that ends without a message has no content type either.
+      fields = (await lines.begin()) ? messageFields : [];
     } catch (error) {
       return streamErrorResponse(asApiError(error));
     }
-    // A stream that ends without a message has no content type either.
-    const fields = text === undefined ? [] : messageFields;
-    const next = async (): Promise<Uint8Array | undefined> => {
-      while (text !== undefined) {
-        const piece = text.next();
-        if (piece !== undefined) return piece;
-        text = undefined;
-        try {
-          text = textOf(await stream.next());
-        } catch (error) {
-          return errorChunk(asApiError(error));
-        }
-      }
-      return undefined;
-    };
     // A client that watches may read nothing for a long time.
     const stallMs = method.kind === "bidi" ? undefined : this.#limits.patienceMs;
-    const body = new PulledBody({ next, onGone: cancel, stallMs, signal: call.signal });
+    const body = new PulledBody({ next: () => lines.next(), onGone: cancel, stallMs, signal: call.signal });
     return { status: 200, fields, body };
   }
 }

@@ -1,0 +1,110 @@
+// Delays the removals of a compaction for streams that are receiving a large revision.
+//
+// etcd keeps the events of a synced watcher in memory, so a compaction cannot take them away. Here the watchers of a
+// large revision read it from history, and the other watchers of their streams fall behind meanwhile. So such a stream
+// is protected until it has caught up: a compaction takes effect for all other requests at once, but the records that
+// the stream still needs are removed later. The delay has two bounds, so that no client can starve compaction.
+
+import type { LaggingWatchers } from "./lagging-watchers.ts";
+import type { WatchHistory } from "./watch-event.ts";
+import type { WatchHubOptions } from "./watch-hub-options.ts";
+import type { WatchStream } from "./watch-stream.ts";
+
+interface Protection {
+  /** The stream's `takenCount` at the last tick. */
+  takenCount: number;
+  /** How long the consumer has taken none of the responses that wait for it. */
+  idleMs: number;
+  /** Set while a compaction waits for the stream. */
+  hold: Hold | undefined;
+}
+
+interface Hold {
+  /** History is readable from this revision on. */
+  readonly revision: number;
+  readonly release: () => void;
+  heldMs: number;
+}
+
+type HoldLimits = Pick<WatchHubOptions, "holdIdleMsMax" | "holdMsMax">;
+
+/** A longer time between two ticks means that the member was stalled, which must not count against its clients. */
+const tickMsMax = 1_000;
+
+export class CompactionHolds {
+  readonly #history: WatchHistory;
+  readonly #lagging: LaggingWatchers;
+  readonly #limits: HoldLimits;
+  readonly #streams = new Map<WatchStream, Protection>();
+  #lastTickMs: number | undefined;
+
+  constructor(history: WatchHistory, lagging: LaggingWatchers, limits: HoldLimits) {
+    this.#history = history;
+    this.#lagging = lagging;
+    this.#limits = limits;
+  }
+
+  /** Protects the stream from now until it has caught up. */
+  protect(stream: WatchStream): void {
+    if (this.#streams.has(stream)) return;
+    this.#streams.set(stream, { takenCount: stream.takenCount, idleMs: 0, hold: undefined });
+  }
+
+  /** Returns the revision from which the watchers of the stream can read history. */
+  readableFrom(stream: WatchStream): number {
+    return this.#streams.get(stream)?.hold?.revision ?? this.#history.compactRevision();
+  }
+
+  /**
+   * Holds what the protected streams need. It must be called before the compaction has removed anything. A new hold is
+   * never below the compaction before, so overlapping holds cannot delay one compaction for ever.
+   */
+  compacted(previousCompactRevision: number): void {
+    for (const [stream, protection] of this.#streams) {
+      if (protection.hold !== undefined || protection.idleMs >= this.#limits.holdIdleMsMax) continue;
+      const revision = Math.max(previousCompactRevision, this.#oldestNeeded(stream));
+      if (revision >= this.#history.compactRevision()) continue;
+      protection.hold = { revision, release: this.#history.hold(revision), heldMs: 0 };
+    }
+  }
+
+  /** Releases the holds that are no longer needed or have expired. Returns true if one has expired. */
+  tick(nowMs: number): boolean {
+    const elapsedMs = Math.min(nowMs - (this.#lastTickMs ?? nowMs), tickMsMax);
+    this.#lastTickMs = nowMs;
+    let hasExpired = false;
+    for (const [stream, protection] of this.#streams) {
+      const isIdle = stream.isReadable && stream.takenCount === protection.takenCount;
+      protection.idleMs = isIdle ? protection.idleMs + elapsedMs : 0;
+      protection.takenCount = stream.takenCount;
+      const { hold } = protection;
+      if (stream.laggingCount === 0 && !stream.isFull) this.drop(stream);
+      else if (hold === undefined) continue;
+      else if (this.#oldestNeeded(stream) >= this.#history.compactRevision()) {
+        hold.release();
+        protection.hold = undefined;
+      } else {
+        hold.heldMs += elapsedMs;
+        if (protection.idleMs < this.#limits.holdIdleMsMax && hold.heldMs < this.#limits.holdMsMax) continue;
+        this.drop(stream);
+        hasExpired = true;
+      }
+    }
+    return hasExpired;
+  }
+
+  /** Ends the protection of a stream. */
+  drop(stream: WatchStream): void {
+    this.#streams.get(stream)?.hold?.release();
+    this.#streams.delete(stream);
+  }
+
+  /** The previous values of a revision's events are those of the revision before it. */
+  #oldestNeeded(stream: WatchStream): number {
+    let oldest = Number.POSITIVE_INFINITY;
+    for (const { nextRevision, hasPrevKv } of this.#lagging.of(stream)) {
+      oldest = Math.min(oldest, hasPrevKv ? nextRevision - 1 : nextRevision);
+    }
+    return oldest;
+  }
+}
