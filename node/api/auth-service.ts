@@ -3,7 +3,8 @@
 
 import type { AuthStore } from "../core/auth/auth-store.ts";
 import { nobody, type Requester, root } from "../core/auth/requester.ts";
-import { emptyBytes, utf8 } from "../lib/bytes.ts";
+import { emptyBytes } from "../lib/bytes.ts";
+import { bytesOfString } from "../lib/go-string.ts";
 import { nameBytesMax } from "../lib/named-records.ts";
 import {
   type AuthDisableRequest,
@@ -231,5 +232,5 @@ export class AuthService {
 
 /** Throws ApiError before the name gets into the log, where it would end every real etcd of the cluster. */
 function checkName({ name }: { readonly name: string }): void {
-  if (utf8(name).length > nameBytesMax) throw apiError("nameTooLong");
+  if (bytesOfString(name).length > nameBytesMax) throw apiError("nameTooLong");
 }

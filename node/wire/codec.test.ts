@@ -303,8 +303,16 @@ for (const [input, offset, expectation] of malformed) {
   });
 }
 
-test("a string that is not UTF-8 is refused", () => {
-  assert.throws(() => codecs.AuthUserAddRequest.decode(bytesOf("0a01ff")), /expected valid UTF-8 at byte 1/);
+test("a string that is not UTF-8 keeps its bytes, as in etcd", () => {
+  const { decode, encode } = codecs.AuthUserAddRequest;
+  assert.equal(hex(encode(decode(bytesOf("0a0361ff62")))), "0a0361ff62");
+});
+
+test("every unknown field that etcd keeps is skipped", () => {
+  const deepGroups = "7b".repeat(100_000) + "7c".repeat(100_000);
+  for (const unknown of [deepGroups, "7b00017c", "f8ffffff3f01", "c0be8080800101"]) {
+    assert.deepEqual(codecs.DeleteRangeRequest.decode(bytesOf(`${unknown}0a0141`)).key, utf8("A"));
+  }
 });
 
 function nestedTxn(levels: number): TxnRequest {

@@ -1,7 +1,8 @@
 // Hand-written codec for the log entries of puts and transactions. Each is an InternalRaftRequest with this one
 // operation and a header. Values and bytes are the same as those of the generic codec.
 
-import { emptyBytes, equalBytes, utf8 } from "../lib/bytes.ts";
+import { emptyBytes, equalBytes } from "../lib/bytes.ts";
+import { bytesOfString } from "../lib/go-string.ts";
 import { Slab } from "../lib/slab.ts";
 import { entryNestingLevelsMax } from "./codec.ts";
 import {
@@ -164,7 +165,7 @@ let lastNameBytes = emptyBytes;
 
 function bytesOfName(name: string): Uint8Array {
   if (name !== lastName) {
-    lastNameBytes = utf8(name);
+    lastNameBytes = bytesOfString(name);
     lastName = name;
   }
   return lastNameBytes;

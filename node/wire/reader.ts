@@ -1,6 +1,8 @@
 // Reads protobuf wire data with etcd's strictness: a field of the wrong wire type, a length past the end, a
-// varint of more than ten bytes and an illegal tag are errors; unknown fields are skipped.
+// varint of more than ten bytes and an illegal tag are errors; unknown fields are skipped. It must accept all that
+// etcd does, because etcd copies the unknown fields of a client's message into the Raft log.
 
+import { stringOfBytes } from "../lib/go-string.ts";
 import { WireError } from "./error.ts";
 import { bigInt64, bigUint64, saturatedInt64, saturatedUint64 } from "./int64.ts";
 
@@ -11,11 +13,8 @@ export const wireGroup = 3;
 export const wireGroupEnd = 4;
 export const wireFixed32 = 5;
 
-/** How deep groups may be nested in unknown fields. Groups are obsolete, so more than a few levels are an attack. */
-const groupLevelsMax = 16;
-
-/** ignoreBOM keeps a leading U+FEFF, which is data here. */
-const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
+/** The highest field number that protobuf allows. No message has such a field. */
+const fieldNumberMax = 2 ** 29 - 1;
 
 export class Reader {
   readonly bytes: Uint8Array;
@@ -41,8 +40,9 @@ export class Reader {
       if (first >= 8) return first;
     } else {
       this.#varint();
-      // Field numbers go from 1 to 2^29 - 1.
-      if (this.high === 0 && this.low >= 8) return this.low;
+      // etcd takes the 32 bits above the wire type as the field number, and ignores higher ones.
+      const number = (this.low >>> 3) | (this.high << 29);
+      if (number > 0) return Math.min(number, fieldNumberMax) * 8 + (this.low & 7);
     }
     throw new WireError(start, "a field tag");
   }
@@ -112,16 +112,10 @@ export class Reader {
     return this.bytes.subarray(start, start + length);
   }
 
-  /** Reads a string. Go accepts any bytes; here they must be UTF-8, since a JavaScript string cannot hold others. */
+  /** Reads a string. As in etcd, it need not be UTF-8. */
   text(): string {
-    const start = this.position;
     const view = this.view();
-    if (view.length === 0) return "";
-    try {
-      return decoder.decode(view);
-    } catch {
-      throw new WireError(start, "valid UTF-8");
-    }
+    return view.length === 0 ? "" : stringOfBytes(view);
   }
 
   /** Reads a length prefix. Throws when it goes beyond the end of the message. */
@@ -135,7 +129,7 @@ export class Reader {
   }
 
   /** Skips the value of an unknown field. */
-  skip(tag: number, levels = 0): void {
+  skip(tag: number): void {
     const start = this.position;
     switch (tag & 7) {
       case wireVarint:
@@ -153,20 +147,21 @@ export class Reader {
         this.#advance(4);
         return;
       case wireGroup:
-        if (levels === groupLevelsMax)
-          throw new WireError(start, `at most ${groupLevelsMax} levels of groups`);
-        this.#skipGroup(levels + 1);
+        this.#skipGroup();
         return;
       default:
         throw new WireError(start, "a field of a known wire type");
     }
   }
 
-  #skipGroup(levels: number): void {
-    for (;;) {
-      const tag = this.tag();
-      if ((tag & 7) === wireGroupEnd) return;
-      this.skip(tag, levels);
+  /** Groups may be nested to any depth. Only the wire types within them count, not the field numbers. */
+  #skipGroup(): void {
+    for (let depth = 1; depth > 0; ) {
+      this.#varint();
+      const wireType = this.low & 7;
+      if (wireType === wireGroup) depth++;
+      else if (wireType === wireGroupEnd) depth--;
+      else this.skip(wireType);
     }
   }
 

@@ -2,6 +2,7 @@
 // written, so one pass suffices. Fields are prepended in falling number order and come out in rising order.
 
 import { assert } from "../lib/assert.ts";
+import { bytesOfString } from "../lib/go-string.ts";
 import { newMessage } from "./fields.ts";
 import { highHalf, lowHalf, varintSize, writeVarint } from "./int64.ts";
 
@@ -9,8 +10,6 @@ import { highHalf, lowHalf, varintSize, writeVarint } from "./int64.ts";
 const initialBytes = 4096;
 /** A buffer that grew past this is dropped after use, so that one large answer does not pin memory. */
 const keptBytesMax = 1 << 20;
-
-const encoder = new TextEncoder();
 
 export class Writer {
   #buffer = new Uint8Array(initialBytes);
@@ -62,7 +61,7 @@ export class Writer {
   }
 
   text(text: string): void {
-    this.bytes(encoder.encode(text));
+    this.bytes(bytesOfString(text));
   }
 
   #varint(low: number, high: number): void {

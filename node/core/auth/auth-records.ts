@@ -2,7 +2,8 @@
 // are in auth-store.ts.
 
 import type { Backend } from "../../lib/backend.ts";
-import { emptyBytes, textOf, utf8 } from "../../lib/bytes.ts";
+import { emptyBytes, utf8 } from "../../lib/bytes.ts";
+import { bytesOfString, stringOfBytes } from "../../lib/go-string.ts";
 import { etcdRecordsOf, getNamed, type NamedBucket, setNamed } from "../../lib/named-records.ts";
 import { sortKeyOf } from "../../lib/sorted-map.ts";
 import { codecs } from "../../wire/codecs.ts";
@@ -63,7 +64,7 @@ export class AuthRecords {
   /** Returns the users that have a role, sorted by name. */
   usersWith(role: string): readonly User[] {
     const users: User[] = [];
-    const name = sortKeyOf(utf8(role));
+    const name = sortKeyOf(bytesOfString(role));
     for (const [, value] of this.#records("authUsers")) {
       // Few of very many users have the role, and only records with its name are worth decoding.
       if (!sortKeyOf(value).includes(name)) continue;
@@ -78,7 +79,7 @@ export class AuthRecords {
   }
 
   deleteUser(name: string): void {
-    setNamed(this.#backend, "authUsers", utf8(name), undefined);
+    setNamed(this.#backend, "authUsers", bytesOfString(name), undefined);
   }
 
   putRole(role: Role): void {
@@ -86,16 +87,16 @@ export class AuthRecords {
   }
 
   deleteRole(name: string): void {
-    setNamed(this.#backend, "authRoles", utf8(name), undefined);
+    setNamed(this.#backend, "authRoles", bytesOfString(name), undefined);
   }
 
   /** Reads a record. There is none with an empty name. */
   #record(bucket: NamedBucket, name: string): Uint8Array | undefined {
-    return name === "" ? undefined : getNamed(this.#backend, bucket, utf8(name));
+    return name === "" ? undefined : getNamed(this.#backend, bucket, bytesOfString(name));
   }
 
   #names(bucket: NamedBucket): string[] {
-    return Array.from(this.#records(bucket), ([name]) => textOf(name));
+    return Array.from(this.#records(bucket), ([name]) => stringOfBytes(name));
   }
 
   *#records(bucket: NamedBucket): Generator<readonly [name: Uint8Array, value: Uint8Array]> {

@@ -4,8 +4,9 @@
 // `npm run test:etcd`.
 
 import type { Backend } from "../../lib/backend.ts";
-import { compareBytes, emptyBytes, equalBytes, utf8 } from "../../lib/bytes.ts";
+import { compareBytes, emptyBytes, equalBytes } from "../../lib/bytes.ts";
 import { GoSort } from "../../lib/go-sort.ts";
+import { bytesOfString } from "../../lib/go-string.ts";
 import { nameBytesMax } from "../../lib/named-records.ts";
 import {
   type AuthRoleGrantPermissionRequest,
@@ -179,13 +180,13 @@ export class AuthStore {
 
   #addUser({ name, hashedPassword, options }: AuthUserAddRequest): AuthRefusal | undefined {
     if (name === "") return "userEmpty";
-    if (utf8(name).length > nameBytesMax) return "nameTooLong";
+    if (bytesOfString(name).length > nameBytesMax) return "nameTooLong";
     if (this.records.user(name) !== undefined) return "userExists";
     const hasPassword = options?.noPassword !== true;
     const password = hasPassword ? fromBase64(hashedPassword) : emptyBytes;
     if (password === undefined) return "noPasswordUser";
     this.records.putUser({
-      name: utf8(name),
+      name: bytesOfString(name),
       password,
       roles: [],
       options: options ?? { noPassword: false },
@@ -220,7 +221,7 @@ export class AuthStore {
     if (user === undefined) return "userNotFound";
     if (role !== root && this.records.role(role) === undefined) return "roleNotFound";
     if (user.roles.includes(role)) return undefined;
-    const roles = [...user.roles, role].sort((a, b) => compareBytes(utf8(a), utf8(b)));
+    const roles = [...user.roles, role].sort((a, b) => compareBytes(bytesOfString(a), bytesOfString(b)));
     this.records.putUser({ ...user, roles });
     this.#changed();
     return undefined;
@@ -237,9 +238,9 @@ export class AuthStore {
 
   #addRole(name: string): AuthRefusal | undefined {
     if (name === "") return "roleEmpty";
-    if (utf8(name).length > nameBytesMax) return "nameTooLong";
+    if (bytesOfString(name).length > nameBytesMax) return "nameTooLong";
     if (this.records.role(name) !== undefined) return "roleExists";
-    this.records.putRole({ name: utf8(name), keyPermission: [] });
+    this.records.putRole({ name: bytesOfString(name), keyPermission: [] });
     this.#changed();
     return undefined;
   }

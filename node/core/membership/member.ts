@@ -2,6 +2,7 @@
 // membership change, and on the peer endpoint `/members`. The bytes equal those of etcd, because members compare hashes
 // over the store and over bootstrap entries.
 
+import { escapedByte } from "../../lib/go-string.ts";
 import { type NodeId, nodeId } from "../../lib/ids.ts";
 
 export interface Member {
@@ -97,10 +98,13 @@ function memberOf(raw: unknown, text: string): MemberChange {
 
 /** Returns a JSON string with Go's escapes, which also cover <, >, & and the two line separators. */
 export function jsonString(text: string): string {
-  return JSON.stringify(text).replace(
-    /[<>&\u2028\u2029]/g,
-    (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`,
-  );
+  const escaped = (part: string): string =>
+    JSON.stringify(part)
+      .slice(1, -1)
+      .replace(/[<>&\u2028\u2029]/g, (one) => `\\u${one.charCodeAt(0).toString(16).padStart(4, "0")}`);
+  // Go writes a replacement character for each byte that is not UTF-8.
+  const parts = text.split(escapedByte).map((part, i) => (i % 2 === 0 ? escaped(part) : "\\ufffd"));
+  return `"${parts.join("")}"`;
 }
 
 function jsonStrings(texts: readonly string[]): string {

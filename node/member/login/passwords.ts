@@ -5,6 +5,7 @@ import { availableParallelism } from "node:os";
 import type { Call } from "../../api/call.ts";
 import { ApiError, apiError } from "../../api/errors.ts";
 import type { Passwords } from "../../api/tokens.ts";
+import { bytesOfString } from "../../lib/go-string.ts";
 import type { Logger } from "../../lib/log.ts";
 
 /** bcrypt ignores all further bytes, so two longer passwords could count as the same. */
@@ -42,20 +43,22 @@ export class BcryptPasswords implements Passwords {
   }
 
   async hash(password: string): Promise<string> {
-    if (Buffer.byteLength(password) > passwordBytesMax) {
+    const bytes = bytesOfString(password);
+    if (bytes.length > passwordBytesMax) {
       throw new ApiError("Unknown", `bcrypt: password length exceeds ${passwordBytesMax} bytes`);
     }
-    const text = await this.#run(({ hash }) => hash(password, this.#cost));
+    const text = await this.#run(({ hash }) => hash(bytes, this.#cost));
     // This kind of hash has several prefixes, and etcd writes this one.
     return text.replace(/^\$2[by]\$/, "$2a$");
   }
 
   async matches(password: string, known: Uint8Array | undefined, client: Client): Promise<boolean> {
-    if (known !== undefined) return this.#run(({ verify }) => verify(password, known), client);
+    const bytes = bytesOfString(password);
+    if (known !== undefined) return this.#run(({ verify }) => verify(bytes, known), client);
     // An unknown user takes as long as a known one, so that the time does not tell whether a name exists.
     this.#strange ??= this.hash("");
     const strange = await this.#strange;
-    await this.#run(({ verify }) => verify(password, strange), client);
+    await this.#run(({ verify }) => verify(bytes, strange), client);
     return false;
   }
 
