@@ -82,6 +82,8 @@ export class ClusterService {
   }
 
   async memberUpdate({ ID, peerURLs }: MemberUpdateRequest): Promise<MemberUpdateResponse> {
+    // etcd proposes any URLs, and its members exit when they apply invalid ones.
+    if (parsePeerUrls(peerURLs) === undefined) throw apiError("badMemberUrls");
     const members = await this.#change({ kind: "update", id: nodeId(ID), peerUrls: [...peerURLs] });
     return { header: this.#header(), members };
   }

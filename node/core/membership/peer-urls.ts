@@ -1,4 +1,4 @@
-// Parses the peer URLs that clients send.
+// Parses the peer URLs that clients send, by the rules of Go's net/url that etcd applies.
 
 /**
  * Returns the URLs sorted, in the form in which members are stored. As in etcd, returns undefined if one of them is
@@ -6,19 +6,21 @@
  */
 export function parsePeerUrls(texts: readonly string[]): readonly string[] | undefined {
   if (texts.length === 0) return undefined;
-  const urls: string[] = [];
-  for (const text of texts) {
-    const url = parsePeerUrl(text.trim());
-    if (url === undefined) return undefined;
-    urls.push(url);
-  }
-  return urls.sort();
+  const urls = texts.map((text) =>
+    text
+      .trim()
+      .replace(/^[a-z]+:/i, (scheme) => scheme.toLowerCase())
+      .replace(/^(unixs?:)\/\/$/, "$1"),
+  );
+  return urls.every((url) => tcpUrl.test(url) || unixUrl.test(url)) ? urls.sort() : undefined;
 }
 
-function parsePeerUrl(text: string): string | undefined {
-  // The part after the scheme is the path of a socket file.
-  if (/^unixs?:\/\/[^?#]+$/.test(text)) return text;
-  // The host may be empty, but the port may not.
-  const port = /^https?:\/\/[^/?#]*:(\d{1,5})$/.exec(text)?.[1];
-  return port === undefined || Number(port) > 65_535 ? undefined : text;
-}
+/** The host may be empty, or an IPv6 address with a zone. */
+const authority = String.raw`(?:[\w.~!$&'()*+,;=:%-]*@)?(?:\[[\da-fA-F:.]+(?:%25[\w.-]+)?\]|[\w.~!$&'()*+,;=-]*)`;
+/** It needs a port and must not have a path. */
+const tcpUrl = new RegExp(String.raw`^https?://${authority}:\d*(?:[?#][!-~]*)?$`);
+/** Everything after the scheme is the path of a socket file. */
+const unixUrl = new RegExp(
+  String.raw`^unixs?:(?://${authority}(?::\d*)?(?:[/?#]\P{Cc}*)?|(?!//)\P{Cc}*)$`,
+  "u",
+);

@@ -3,6 +3,7 @@
 import type { ClientRequest, Agent as HttpAgent } from "node:http";
 import type { Socket } from "node:net";
 import { Agent, request } from "../../lib/node-http.ts";
+import { invalidScheme } from "../../lib/peer-url.ts";
 import { watchForStall } from "./stall.ts";
 
 /** Opens the connection to a peer URL instead of plain TCP. This is how TLS is added. */
@@ -54,10 +55,11 @@ export class Dialer {
 
   /**
    * Opens a request. The caller writes the body, ends the request and listens for "response" and "error". Throws only
-   * for a URL other than http when no `connect` was given.
+   * for a URL that could not be parsed, or one other than http when no `connect` was given.
    */
   open(wanted: PeerRequest): ClientRequest {
     const { url, path, method, headers, dialTimeoutMs, idleTimeoutMs } = wanted;
+    if (url.protocol === invalidScheme) throw new Error(`cannot use the peer URL ${url.pathname}`);
     if (url.protocol !== "http:" && this.#connect === undefined) {
       throw new Error(`cannot reach ${url.href}: only http is set up`);
     }

@@ -12,7 +12,6 @@ export class Remote {
   readonly #status: PeerStatus;
   readonly #pipeline: Pipeline;
 
-  /** Throws when one of the texts is not a URL. */
   constructor(settings: PeerSettings, peerId: NodeId, urls: readonly string[]) {
     const picker = new UrlPicker(urls);
     this.#status = new PeerStatus(settings, peerId);

@@ -15,7 +15,6 @@ import type { Logger } from "../../lib/log.ts";
 import type { Message } from "../../wire/raft.ts";
 import { type Connect, Dialer } from "./dialer.ts";
 import { Peer } from "./peer.ts";
-import { errorText } from "./peer-status.ts";
 import type { LocalMember, PeerMetrics, RaftPort, SnapshotPort } from "./port.ts";
 import { Remote } from "./remote.ts";
 import { defaultLimits, type PeerLimits, type PeerSettings } from "./settings.ts";
@@ -54,7 +53,7 @@ export class Transport {
     }
   }
 
-  /** Starts to talk to a member, unless it is a peer already. Throws when one of the texts is not a URL. */
+  /** Starts to talk to a member, unless it is a peer already. */
   addPeer(id: NodeId, urls: readonly string[]): void {
     assert(!this.#isStopped, "peers are added to a running transport", { id });
     if (this.#peers.has(id)) return;
@@ -113,12 +112,11 @@ export class Transport {
     const { limits, local, logger, raft } = this.settings;
     const isKnown = id === noNode || id === local.nodeId || this.#peers.has(id) || this.#remotes.has(id);
     if (this.#isStopped || isKnown || raft.isRemoved(id) || this.#remotes.size >= limits.remotesMax) return;
-    try {
-      this.#remotes.set(id, new Remote(this.settings, id, urls));
-    } catch (error) {
-      logger.warn("a sender names what is no URL", { "remote-peer-id": hexId(id), error: errorText(error) });
+    if (urls.length === 0 || !urls.every((url) => URL.canParse(url))) {
+      logger.warn("a sender names what is no URL", { "remote-peer-id": hexId(id), "remote-peer-urls": urls });
       return;
     }
+    this.#remotes.set(id, new Remote(this.settings, id, urls));
     this.#log("added new remote peer", id, { "remote-peer-urls": urls });
   }
 

@@ -1,12 +1,12 @@
 // Chooses one of a peer's URLs: the same one until it fails, then the next.
 
 import { must } from "../../lib/assert.ts";
+import { peerUrlOf } from "../../lib/peer-url.ts";
 
 export class UrlPicker {
   #urls: readonly URL[];
   #at = 0;
 
-  /** Throws when the list is empty, or when one of the texts is not a URL. */
   constructor(urls: readonly string[]) {
     this.#urls = parse(urls);
   }
@@ -27,6 +27,5 @@ export class UrlPicker {
 }
 
 function parse(urls: readonly string[]): readonly URL[] {
-  if (urls.length === 0) throw new Error("a peer without URLs");
-  return urls.map((url) => new URL(url));
+  return (urls.length === 0 ? [""] : urls).map(peerUrlOf);
 }
