@@ -54,9 +54,13 @@ test("what members of 3.5 publish in requests of the old store is read, bare and
   }
 });
 
-test("other requests of the old store stop the member with their method and path", () => {
-  assert.match(endOf(codecs.Request.encode(v2({ Path: "/1/a", Val: "b" }))), /entry 12 .*PUT \/1\/a/);
-  assert.match(endOf(encode({ v2: { ...attributes, Method: "DELETE" } })), /DELETE \/0\/members\//);
+test("other v2 requests are read as such, since any client of a 3.5 member can cause them", () => {
+  for (const Method of ["PUT", "POST", "DELETE", "QGET", "SYNC"]) {
+    const request = v2({ Method, Path: Method === "SYNC" ? "" : "/1/a" });
+    for (const data of [codecs.Request.encode(request), encode({ v2: request })]) {
+      assert.deepEqual(read(data).v2, request);
+    }
+  }
 });
 
 test("an unknown field stops the member with its number, wherever it stands", () => {

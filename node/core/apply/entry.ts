@@ -39,7 +39,7 @@ export function readEntry(entry: Pick<Entry, "index" | "data">): ReadEntry {
   if ("unknownField" in read) {
     throw unknownEntry(index, `has field ${read.unknownField}, which this version does not know`);
   }
-  const request = "v2" in read ? fromV2(read.v2, index) : read.request;
+  const request = "v2" in read ? fromV2(read.v2) : read.request;
   const refusal = refusalOf(request);
   if (refusal !== undefined) throw unknownEntry(index, refusal);
   const { ID, username, authRevision } = request.header ?? noHeader;
@@ -80,8 +80,13 @@ function orUndefined<T>(decode: (bytes: Uint8Array) => T, data: Uint8Array): T |
   }
 }
 
-/** Converts a request for the old store. Only two kinds are still made. */
-function fromV2({ ID, Method, Path, Val }: Request, index: number): InternalRaftRequest {
+/**
+ * Converts a request for the v2 store. Two kinds concern the cluster. The others come from v2 clients and health checks
+ * of a 3.5 member with --enable-v2. They cannot change the v3 store, so they stay as they are, and applying them does
+ * nothing.
+ */
+function fromV2(v2: Request): InternalRaftRequest {
+  const { ID, Method, Path, Val } = v2;
   const header = { ID, username: "", authRevision: 0 };
   const idText = v2AttributesPath.exec(Path)?.[1];
   if (Method === "PUT" && idText !== undefined) {
@@ -96,7 +101,7 @@ function fromV2({ ID, Method, Path, Val }: Request, index: number): InternalRaft
   if (Method === "PUT" && Path === v2VersionPath) {
     return codecs.InternalRaftRequest.create({ header, clusterVersionSet: { ver: Val } });
   }
-  throw unknownEntry(index, `is a request of the old store, ${Method} ${Path}, which this version cannot do`);
+  return codecs.InternalRaftRequest.create({ header, v2 });
 }
 
 /** Returns which part of a well-formed request this version cannot do, or undefined when it can do all of it. */

@@ -224,7 +224,11 @@ export class ApplyLoop {
   }
 
   #applyRequest(entry: Entry, request: ReadEntry): void {
-    const { applier, clock, isAwaited } = this.#options;
+    const { applier, clock, isAwaited, logger } = this.#options;
+    if (request.v2 !== undefined && !v2Reads.includes(request.v2.Method)) {
+      const { Method: method, Path: path } = request.v2;
+      logger.warn("ignored a write to the v2 store, which this member does not have", { method, path });
+    }
     const startedMs = clock.nowMs();
     const begun = applier.begin(request, entry.index, () => isAwaited(request.idLow, request.idHigh));
     if ("ok" in begun) this.#finish(entry, request, begun, clock.nowMs() - startedMs);
@@ -286,6 +290,9 @@ function operationOf(request: ReadEntry): string {
   }
   return "unknown";
 }
+
+/** The v2 requests that store nothing: a quorum read, and the leader's tick for expiring keys. */
+const v2Reads: readonly string[] = ["QGET", "SYNC"];
 
 const notOperations: ReadonlySet<string> = new Set([
   "header",
