@@ -80,6 +80,17 @@ export class Callers {
    * member's state.
    */
   require(request: Partial<InternalRaftRequest>, caller: Caller): Requester {
+    const who = this.requirePermission(request, caller);
+    // A token from before a restore can have a revision above the store's, and would outlive a change of password.
+    if (request.range !== undefined || request.txn !== undefined) this.requireUnchanged(who);
+    return who;
+  }
+
+  /**
+   * Like `require`, but accepts a token whose auth revision is above this member's, as etcd does for watches and
+   * writes: this member may only be behind the one that issued it.
+   */
+  requirePermission(request: Partial<InternalRaftRequest>, caller: Caller): Requester {
     if (!this.#auth.isEnabled) return nobody;
     const who = this.whoIs(caller);
     refuse(this.#options.replica.applier.access.refusalOf(request, who));

@@ -146,7 +146,10 @@ export class WatchService {
     // The hub refuses requests that are invalid for every caller.
     if (!callers.isAuthEnabled || startRevision < 0) return undefined;
     try {
-      callers.require({ range: codecs.RangeRequest.create({ key: watchKey(key), rangeEnd }) }, call);
+      callers.requirePermission(
+        { range: codecs.RangeRequest.create({ key: watchKey(key), rangeEnd }) },
+        call,
+      );
       return undefined;
     } catch (error) {
       if (!(error instanceof ApiError)) throw error;
