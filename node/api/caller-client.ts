@@ -49,6 +49,7 @@ export class CallerClient {
   readonly #who: Requester;
   /** Wakes the watch that waits for a response. */
   #wake = (): void => {};
+  #isInterrupted = false;
 
   /** Throws ApiError for an invalid token. */
   constructor(parts: CallerClientParts, call: Call) {
@@ -59,7 +60,18 @@ export class CallerClient {
   }
 
   get isCancelled(): boolean {
-    return this.#call.isCancelled;
+    return this.#isInterrupted || this.#call.isCancelled;
+  }
+
+  /** Ends this client's waiting as if the call were cancelled, but leaves the call open. */
+  interrupt(): void {
+    this.#isInterrupted = true;
+    this.#wake();
+  }
+
+  /** Fails the call with this error. */
+  abort(error: ApiError): void {
+    this.#call.abort(error);
   }
 
   /** Returns the named lease. If none is named, it grants one, which expires unless the client keeps it alive. */
@@ -108,13 +120,13 @@ export class CallerClient {
   }
 
   /**
-   * Proposes a transaction that cleans up after the call. Nobody waits for its outcome: if it fails, the keys are deleted
-   * when their lease ends.
+   * Proposes a transaction that cleans up after the call, and resolves whatever its outcome is. If it fails, the keys are
+   * deleted when their lease ends.
    */
-  leave(fields: Partial<TxnRequest>): void {
+  leave(fields: Partial<TxnRequest>): Promise<unknown> {
     const { api } = this.#parts;
     const who = api.callers.afterwards(this.#who);
-    api.replica.propose({ txn: codecs.TxnRequest.create(fields) }, () => {}, who);
+    return new Promise((done) => api.replica.propose({ txn: codecs.TxnRequest.create(fields) }, done, who));
   }
 
   /**
@@ -129,7 +141,7 @@ export class CallerClient {
     const stream = hub.openStream(() => this.#wake(), this.#parts.api.options.clock.nowMs());
     try {
       stream.create(codecs.WatchCreateRequest.create({ key, rangeEnd, startRevision }));
-      while (!this.#call.isCancelled) {
+      while (!this.isCancelled) {
         const response = stream.next();
         if (response === undefined) await new Promise<void>((resolve) => (this.#wake = resolve));
         else if (response.canceled) return;

@@ -101,3 +101,26 @@ test("an observer sees every leader and what it proclaims, and may come before t
   call.cancel();
   assert.equal((await end).done, true);
 });
+
+test("a candidate whose lease ends while it waits does not become the leader", async () => {
+  const { lease } = callerParts(member.api);
+  await lease.leaseGrant({ ID: leaseId(9n), TTL: 600 }, new FakeCall());
+  const first = await campaign("d", 1n, "one");
+  const waiting = campaign("d", 9n, "two");
+  await eventually(() => member.api.replica.hub.watcherCount > 0);
+  await lease.leaseRevoke({ ID: leaseId(9n) }, new FakeCall());
+  await service.resign({ leader: first }, new FakeCall());
+  await assert.rejects(waiting, notLeader);
+});
+
+test("a candidate that waits when the member stops has left the election before its call fails", async () => {
+  const first = await campaign("e", 1n, "one");
+  const call = new FakeCall();
+  const waiting = campaign("e", 2n, "two", call);
+  await eventually(() => member.api.replica.hub.watcherCount > 0);
+  service.stop();
+  await assert.rejects(waiting);
+  assert.equal(call.aborted?.code, "Unavailable");
+  await service.resign({ leader: first }, new FakeCall());
+  await assert.rejects(leaderOf("e"), /no leader/);
+});

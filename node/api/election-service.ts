@@ -21,6 +21,7 @@ import type { Call } from "./call.ts";
 import { CallerClient, type CallerClientParts, withoutCodes } from "./caller-client.ts";
 import { ApiError, apiError } from "./errors.ts";
 import { createdAt, firstIn, KeyQueue, leaving, putOp, rangeOp, revisionOf } from "./key-queue.ts";
+import { QueueWaiters } from "./queue-waiters.ts";
 
 interface Candidate {
   readonly lease: LeaseId;
@@ -29,6 +30,7 @@ interface Candidate {
 
 export class ElectionService {
   readonly #parts: CallerClientParts;
+  readonly #waiters = new QueueWaiters();
 
   constructor(parts: CallerClientParts) {
     this.#parts = parts;
@@ -60,6 +62,11 @@ export class ElectionService {
     }
   }
 
+  /** Fails the campaigns that wait, after removing their keys. */
+  stop(): void {
+    this.#waiters.stop();
+  }
+
   async #campaign(queue: KeyQueue, { lease, value }: Candidate, call: Call): Promise<CampaignResponse> {
     const client = new CallerClient(this.#parts, call);
     const id = await client.leaseOr(lease);
@@ -72,14 +79,10 @@ export class ElectionService {
     const before = firstIn(queued.responses[0]);
     const rev = before?.createRevision ?? revisionOf(queued);
     const leader: LeaderKey = { name: queue.name, key, rev, lease: id };
-    try {
-      if (before !== undefined && !equalBytes(before.value, value)) await put(client, leader, value);
-      await queue.waitForTurn(client, rev);
-    } catch (error) {
-      // A key that existed before belongs to another call with the same lease, and may be the leader's.
-      if (queued.succeeded) client.leave(leaving(key, rev));
-      throw error;
-    }
+    if (before !== undefined && !equalBytes(before.value, value)) await put(client, leader, value);
+    const place = { queue, key, createRevision: rev, isNew: queued.succeeded };
+    // etcd does not look again, and tells a candidate whose lease has ended that it leads.
+    if ((await this.#waiters.wait(client, place)) === undefined) throw apiError("electionNotLeader");
     return { header: queued.header, leader };
   }
 

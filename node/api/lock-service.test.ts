@@ -103,6 +103,27 @@ test("a client whose lease ends while it waits does not get the lock", async () 
   await assert.rejects(waiting, { code: "Unknown", message: "mutex: session is expired" });
 });
 
+test("a client that is gone when its key is created does not keep the lock", async () => {
+  const call = new FakeCall();
+  const locking = lock("g", 1n, call);
+  call.cancel();
+  await assert.rejects(locking);
+  await queued("g", 0);
+});
+
+test("calls that wait when the member stops, or come later, have removed their keys before they fail", async () => {
+  const stopping = new LockService(callerParts(member.api));
+  await lock("h", 1n);
+  const calls = [new FakeCall(), new FakeCall()] as const;
+  const waiting = stopping.lock({ name: utf8("h"), lease: leaseId(2n) }, calls[0]);
+  await queued("h", 2);
+  stopping.stop();
+  await assert.rejects(waiting);
+  await assert.rejects(stopping.lock({ name: utf8("h"), lease: leaseId(3n) }, calls[1]));
+  assert.deepEqual(keysOf("h"), ["h/1"]);
+  for (const call of calls) assert.equal(call.aborted?.message, "etcdserver: server stopped");
+});
+
 test("with authentication on, the caller's permissions count, also for leaving when the token has expired", async () => {
   const asRoot = () => ({ username: root, authRevision: member.api.replica.applier.auth.revision });
   const perm = { permType: PermissionType.READWRITE, key: utf8("e/"), rangeEnd: utf8("e0") };

@@ -6,12 +6,14 @@ import type { LeaseId } from "../lib/ids.ts";
 import { codecs } from "../wire/codecs.ts";
 import type { LockRequest, LockResponse, UnlockRequest, UnlockResponse } from "../wire/rpc.ts";
 import type { Call } from "./call.ts";
-import { CallerClient, type CallerClientParts, type KeysRead, withoutCodes } from "./caller-client.ts";
+import { CallerClient, type CallerClientParts, withoutCodes } from "./caller-client.ts";
 import { apiError } from "./errors.ts";
-import { createdAt, firstIn, KeyQueue, leaving, putOp, rangeOp, revisionOf } from "./key-queue.ts";
+import { createdAt, firstIn, KeyQueue, putOp, rangeOp, revisionOf } from "./key-queue.ts";
+import { QueueWaiters } from "./queue-waiters.ts";
 
 export class LockService {
   readonly #parts: CallerClientParts;
+  readonly #waiters = new QueueWaiters();
 
   constructor(parts: CallerClientParts) {
     this.#parts = parts;
@@ -23,6 +25,11 @@ export class LockService {
 
   unlock({ key }: UnlockRequest, call: Call): Promise<UnlockResponse> {
     return withoutCodes(this.#unlock(key, call));
+  }
+
+  /** Fails the calls that wait for a lock, after removing their keys. */
+  stop(): void {
+    this.#waiters.stop();
   }
 
   async #lock(queue: KeyQueue, lease: LeaseId, call: Call): Promise<LockResponse> {
@@ -38,20 +45,11 @@ export class LockService {
     const createRevision = queued.succeeded
       ? revisionOf(queued)
       : (firstIn(queued.responses[0])?.createRevision ?? 0);
-    if (firstIn(queued.responses[1])?.createRevision === createRevision)
-      return { header: queued.header, key };
-    let found: KeysRead;
-    try {
-      await queue.waitForTurn(client, createRevision);
-      found = await client.range(own);
-    } catch (error) {
-      // A key that existed before belongs to another call with the same lease.
-      if (queued.succeeded) client.leave(leaving(key, createRevision));
-      throw error;
-    }
-    // If the lease ended meanwhile, the key is gone. It may also have been created again, behind other keys.
-    if (found.kvs[0]?.createRevision !== createRevision) throw apiError("lockSessionExpired");
-    return { header: found.header, key };
+    const isFirst = firstIn(queued.responses[1])?.createRevision === createRevision;
+    if (isFirst && !client.isCancelled) return { header: queued.header, key };
+    const header = await this.#waiters.wait(client, { queue, key, createRevision, isNew: queued.succeeded });
+    if (header === undefined) throw apiError("lockSessionExpired");
+    return { header, key };
   }
 
   async #unlock(key: Uint8Array, call: Call): Promise<UnlockResponse> {
