@@ -51,8 +51,7 @@ export class Renewals {
     const [oldest = Number.POSITIVE_INFINITY] = this.#waiting.keys();
     if (oldest <= this.#awaitedNumber) return;
     this.#awaitedNumber = this.#lastNumber;
-    const { clock, heartbeatIntervalMs } = this.#options;
-    this.#parts.lessor.clock.run(clock.nowMs(), heartbeatIntervalMs + graceMs);
+    this.#runClock();
   }
 
   /**
@@ -62,6 +61,8 @@ export class Renewals {
   onTermBegins(): void {
     const { lessor, isLeader } = this.#parts;
     if (!isLeader() || lessor.isPrimary) return;
+    // A single member leads before its first tick.
+    this.#runClock();
     lessor.promote(this.#options.clock.nowMs(), electionTimeoutMs(this.#options));
   }
 
@@ -71,5 +72,10 @@ export class Renewals {
     const waiting = [...this.#waiting.values()];
     this.#waiting.clear();
     for (const done of waiting) done({ ok: false, reason: "leaderChanged" });
+  }
+
+  #runClock(): void {
+    const { clock, heartbeatIntervalMs } = this.#options;
+    this.#parts.lessor.clock.run(clock.nowMs(), heartbeatIntervalMs + graceMs);
   }
 }
