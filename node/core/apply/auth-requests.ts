@@ -38,8 +38,9 @@ export function applyAuthRequest(
     const { name, simpleToken } = request.authenticate;
     const refusal = auth.refusalOfLogin(name);
     if (refusal !== undefined) return { refusal };
-    // The index makes the token unique. It also tells other members whether they have applied this login yet.
-    const token = `${simpleToken}.${index}`;
+    // The number makes the token unique, and tells other members whether they have applied this login yet. It is the
+    // index of the entry before, as in etcd, whose members compute the same token.
+    const token = `${simpleToken}.${index - 1}`;
     tokens?.assign(token, name);
     return { applied: { case: "authenticate", token, authRevision: auth.revision } };
   }
