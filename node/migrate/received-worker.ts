@@ -3,6 +3,7 @@
 // error.
 
 import { parentPort, workerData } from "node:worker_threads";
+import { hasStorageVersion } from "../core/membership/cluster-version.ts";
 import { writeDurableState } from "../core/replica/durable-state.ts";
 import { must } from "../lib/assert.ts";
 import { utf8 } from "../lib/bytes.ts";
@@ -63,7 +64,7 @@ async function build(data: ReceivedWorkerData): Promise<void> {
     const filled = fillStore(engine, new BoltReader(source), {
       complete(backend) {
         writeDurableState(backend, { index, term, confState });
-        if (store.storageVersion === undefined) {
+        if (store.storageVersion === undefined && hasStorageVersion(store.clusterVersion)) {
           backend.put("meta", utf8("storageVersion"), utf8(storageVersion));
         }
       },

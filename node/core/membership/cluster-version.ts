@@ -33,6 +33,13 @@ export function compareVersions(a: ClusterVersion, b: ClusterVersion): number {
   return a.major - b.major || a.minor - b.minor;
 }
 
+/** Says whether the store of a cluster at this version records its storage version. Those of 3.5 do not. */
+export function hasStorageVersion(clusterVersion: string | undefined): boolean {
+  return (
+    clusterVersion === undefined || compareVersions(versionOf(clusterVersion), { major: 3, minor: 6 }) >= 0
+  );
+}
+
 /** Says whether `to` is one minor version below `from`. A downgrade can only go this far at a time. */
 export function isDowngrade(from: ClusterVersion, to: ClusterVersion): boolean {
   return to.major === from.major && to.minor === from.minor - 1;

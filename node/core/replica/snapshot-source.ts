@@ -8,7 +8,7 @@ import { must } from "../../lib/assert.ts";
 import { type Backend, type BackendReader, type Bucket, smallBucketsByName } from "../../lib/backend.ts";
 import { emptyBytes, textOf, utf8 } from "../../lib/bytes.ts";
 import { storageVersion } from "../../lib/version.ts";
-import { compareVersions, versionOf } from "../membership/cluster-version.ts";
+import { hasStorageVersion } from "../membership/cluster-version.ts";
 import type { SliceLimits } from "../mvcc/range.ts";
 import { type Revision, recordKey } from "../mvcc/revision.ts";
 import { SmallBuckets } from "../mvcc/small-buckets.ts";
@@ -61,9 +61,6 @@ export class SnapshotSource {
   }
 }
 
-/** The layout of 3.6 is the first that is noted. */
-const noting = versionOf(storageVersion);
-
 /**
  * Returns the records of `meta` in order. The stored index, term and configuration are those of the last flush; the
  * snapshot's are those of now.
@@ -73,10 +70,7 @@ function metaOf(reader: BackendReader, state: AppliedState): readonly (readonly 
   const cursor = reader.cursor("meta", { start: emptyBytes });
   while (cursor.next()) records.set(textOf(cursor.key), cursor.value);
   cursor.close();
-  // A store of a cluster that went down to 3.5 has no note of its layout.
-  const { clusterVersion } = state;
-  const isOlder = clusterVersion !== undefined && compareVersions(versionOf(clusterVersion), noting) < 0;
-  if (!isOlder) records.set("storageVersion", utf8(storageVersion));
+  if (hasStorageVersion(state.clusterVersion)) records.set("storageVersion", utf8(storageVersion));
   writeDurableState({ put: (_bucket, key, value) => void records.set(textOf(key), value) }, state);
   return [...records].sort(([a], [b]) => (a < b ? -1 : 1));
 }
