@@ -12,6 +12,8 @@ export interface ClusterOptions {
   /** One a member. */
   readonly kinds: readonly MemberKind[];
   /** As in MemberOptions. */
+  readonly tool?: string;
+  /** As in MemberOptions. */
   readonly program?: string | undefined;
   readonly flags?: readonly string[];
   /** Real members check themselves at every step, unless they are measured. */
@@ -113,6 +115,7 @@ export class Cluster {
     const initialCluster = state === "new" ? this.#initialCluster : this.#initialClusterText();
     const process = await start({
       kind: member.kind,
+      tool: this.#options.tool ?? "etcd",
       program: this.#options.program,
       ports: member.ports,
       dataDir: member.dataDir,

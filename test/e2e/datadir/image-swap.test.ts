@@ -1,25 +1,15 @@
 // A cluster of three changes its program member by member, each on its own data directory, while clients write.
 import assert from "node:assert/strict";
-import { rename, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
 import { freePort, scratchFolder } from "../../../node/lib/testing/scratch.ts";
 import { etcdctl, hashKv, makeHistory, tool } from "../snapshot/support.ts";
 import { ClusterLoad } from "../support/cluster-load.ts";
-import { expectAgreement, expectNoPanic, type Place, TestCluster } from "../support/clusters.ts";
+import { expectAgreement, expectNoPanic, TestCluster } from "../support/clusters.ts";
 import { keyValue, put, succeed } from "../support/kv.ts";
-import { offline, startOn } from "./support.ts";
+import { exportInPlace, offline, startOn } from "./support.ts";
 
 const timeout = 300_000;
-
-/** The directory becomes one of a real etcd, in its place. */
-async function exportInPlace({ dataDir }: Place): Promise<void> {
-  const out = `${dataDir}.out`;
-  const { code, stderr } = await offline("export-datadir", "--data-dir", dataDir, "--out", out);
-  assert.equal(code, 0, stderr);
-  await rm(dataDir, { recursive: true });
-  await rename(out, dataDir);
-}
 
 test("three real members become ours one by one under load, and real again by export", {
   timeout,

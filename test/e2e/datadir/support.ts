@@ -1,7 +1,8 @@
 // Data directories of real members, and what a member says of its whole state.
 
+import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
-import { cp, readdir, readFile } from "node:fs/promises";
+import { cp, readdir, readFile, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
 import { must } from "../../../node/lib/assert.ts";
@@ -21,6 +22,15 @@ const commandTimeoutMs = 120_000;
 /** Runs a command on files to its end. */
 export function offline(...args: readonly string[]): Promise<Finished> {
   return runCommand(args, { timeoutMs: commandTimeoutMs });
+}
+
+/** Replaces a stopped member's data directory by its export for a real etcd. */
+export async function exportInPlace({ dataDir }: { readonly dataDir: string }): Promise<void> {
+  const out = `${dataDir}.out`;
+  const { code, stderr } = await offline("export-datadir", "--data-dir", dataDir, "--out", out);
+  assert.equal(code, 0, stderr);
+  await rm(dataDir, { recursive: true });
+  await rename(out, dataDir);
 }
 
 /** All that must be the same when a member goes on under another program. */

@@ -16,6 +16,7 @@ import { toolPath } from "../../tools/toolchain.ts";
 import { hashKv, revisionOf, succeed } from "./kv.ts";
 
 const leaderTimeoutMs = 60_000;
+const transferTimeoutMs = 5_000;
 const pollMs = 20;
 const healthyTimeoutMs = 60_000;
 const healthyRetryMs = 500;
@@ -187,9 +188,21 @@ export class TestCluster {
     );
   }
 
+  /** Raft gives a transfer up after one election timeout, which a busy machine can exceed. So this asks until it is done. */
   async moveLeader(to: Place): Promise<void> {
-    const from = await this.leader();
-    if (from !== to) await this.etcdctl(from, ["move-leader", await this.hexIdOf(to, from)]);
+    await eventually(
+      `${to.name} leads`,
+      async () => {
+        const from = await this.leader();
+        if (from === to) return true;
+        const targetID = BigInt(`0x${await this.hexIdOf(to, from)}`);
+        const client = new TestClient(from.endpoint, transferTimeoutMs);
+        await client.call("MoveLeader", { targetID });
+        client.close();
+        return false;
+      },
+      leaderTimeoutMs,
+    );
   }
 
   async hexIdOf(place: Place, via: Place): Promise<string> {

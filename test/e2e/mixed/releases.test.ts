@@ -1,0 +1,181 @@
+// Every etcd release that the documentation names works as a peer: in a swap and back, as leader and follower, with
+// snapshots in both directions, and with authentication.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { eventually } from "../../../node/lib/testing/eventually.ts";
+import type { InputMessage } from "../../conformance/messages.ts";
+import { clusterVersionIs, exportInPlace } from "../datadir/support.ts";
+import { ClusterLoad } from "../support/cluster-load.ts";
+import { expectAgreement, expectNoPanic, type Place, TestCluster } from "../support/clusters.ts";
+import { keyValue, put, succeed } from "../support/kv.ts";
+
+const timeout = 600_000;
+
+const releases = [
+  { version: "3.5", tool: "etcd-3.5" },
+  { version: "3.6", tool: "etcd" },
+  { version: "3.7", tool: "etcd-3.7" },
+] as const;
+
+/** Our members accept every message of the real ones, and those find nothing wrong in ours. */
+async function expectSoundPeers(cluster: TestCluster): Promise<void> {
+  await expectAgreement(cluster);
+  await expectNoPanic(cluster);
+  for (const place of cluster.running)
+    assert.doesNotMatch(await place.log(), /"fault":"(malformed|outOfBounds)"/);
+}
+
+async function versionIs(cluster: TestCluster, version: string): Promise<void> {
+  for (const place of cluster.running) await clusterVersionIs(place.process, `${version}.0`);
+}
+
+async function downgrade(cluster: TestCluster, from: string, to: string): Promise<void> {
+  await versionIs(cluster, from);
+  await cluster.etcdctl(await cluster.leader(), ["downgrade", "enable", to]);
+  await versionIs(cluster, to);
+  await eventually(
+    `every store is at ${to}`,
+    async () => {
+      const all = await Promise.all(cluster.running.map(({ client }) => succeed(client, "Status", {})));
+      return all.every(({ storageVersion }) => storageVersion === `${to}.0`);
+    },
+    60_000,
+  );
+}
+
+for (const { version, tool } of releases) {
+  test(`three members of etcd ${version} are swapped for ours under load, and back by export`, {
+    timeout,
+  }, async (t) => {
+    const flags = ["--snapshot-count=200"];
+    const cluster = await TestCluster.start(t, { kinds: ["etcd", "etcd", "etcd"], tool, flags });
+    await succeed(cluster.place(0).client, "LeaseGrant", { ID: 77n, TTL: 3000n });
+    await succeed(cluster.place(0).client, "Put", { key: "leased", value: "1", lease: 77n });
+    if (version === "3.7") await downgrade(cluster, "3.7", "3.6");
+    const load = new ClusterLoad(cluster);
+    load.start();
+    for (const kind of ["etcdlike", "etcd"] as const) {
+      if (kind === "etcd" && version === "3.5") await downgrade(cluster, "3.6", "3.5");
+      for (const place of cluster.places) {
+        await place.stop();
+        if (kind === "etcd") await exportInPlace(place);
+        await place.start("new", { kind });
+        await load.goesOn();
+        await cluster.moveLeader(place);
+        await load.goesOn();
+      }
+      await versionIs(cluster, kind === "etcd" ? version : "3.6");
+    }
+    await load.stop();
+    await load.expectKept();
+    await expectSoundPeers(cluster);
+    assert.equal(await keyValue(cluster.place(0).client, "leased"), "1");
+  });
+
+  test(`ours joins etcd ${version} by a snapshot, leads, and sends a snapshot to a new member of it`, {
+    timeout,
+  }, async (t) => {
+    const flags = ["--snapshot-count=200"];
+    const cluster = await TestCluster.start(t, { kinds: ["etcd", "etcd"], tool, flags });
+    const first = cluster.place(0);
+    if (version === "3.7") await downgrade(cluster, "3.7", "3.6");
+    for (const kind of ["etcdlike", "etcd"] as const) {
+      // A leader keeps 5,000 entries before its last snapshot, and 3.5 has no flag for that.
+      for (let round = 0; round < 56; round++) {
+        await Promise.all(
+          Array.from({ length: 100 }, () => put(first.client, `before ${kind}`, String(round))),
+        );
+      }
+      const joined = await cluster.join(kind, first, { isLearner: true });
+      const [follower = first] = await cluster.followers();
+      await cluster.promote(joined, follower);
+      assert.match(await joined.log(), /received and saved database snapshot/);
+      assert.equal(await keyValue(joined.client, `before ${kind}`), "55");
+      // No 3.7 member joins during a downgrade. The cluster stays at 3.6 without it, since ours is a member now.
+      if (version === "3.7" && kind === "etcdlike") await cluster.etcdctl(first, ["downgrade", "cancel"]);
+      await cluster.moveLeader(joined);
+      await put(first.client, `led by ${kind}`, "1");
+      await expectSoundPeers(cluster);
+    }
+  });
+
+  test(`users, tokens and leases work across etcd ${version} and ours, whichever leads`, {
+    timeout,
+  }, async (t) => {
+    const flags = ["--bcrypt-cost=4"];
+    const cluster = await TestCluster.start(t, { kinds: ["etcd", "etcdlike", "etcdlike"], tool, flags });
+    const [real, ours] = [cluster.place(0), cluster.place(1)];
+    const asRoot = ["--user", "root:secret"];
+    await cluster.moveLeader(real);
+    await cluster.etcdctl(real, ["user", "add", "root:secret"]);
+    await cluster.etcdctl(ours, ["auth", "enable"]);
+    for (const [leader, follower] of [
+      [real, ours],
+      [ours, real],
+    ] as const) {
+      const name = `user of ${follower.kind}`;
+      for (const args of [
+        ["user", "add", `${name}:password`],
+        ["role", "add", name],
+        ["role", "grant-permission", name, "readwrite", "mine"],
+        ["user", "grant-role", name, name],
+      ]) {
+        await cluster.etcdctl(follower, [...asRoot, ...args]);
+      }
+      const token = String(
+        (await succeed(leader.client, "Authenticate", { name, password: "password" }))["token"],
+      );
+      const call = async (place: Place, method: string, request: InputMessage) => {
+        const outcome = await place.client.call(method, request, { token });
+        return outcome.ok ? outcome.response : { error: outcome.text };
+      };
+      assert.match(String((await call(follower, "Put", { key: "other" }))["error"]), /permission denied/);
+      const { ID } = await call(follower, "LeaseGrant", { TTL: 600 });
+      assert.equal((await call(follower, "Put", { key: "mine", lease: ID }))["error"], undefined);
+      const renewals = follower.client.keepAlive({ token });
+      renewals.send({ ID });
+      await renewals.until((received) => received.length > 0, 60_000);
+      renewals.cancel();
+      assert.equal(renewals.received[0]?.["TTL"], 600n);
+      assert.equal((await call(follower, "LeaseTimeToLive", { ID }))["grantedTTL"], 600n);
+
+      // The leader revokes an expired lease, and the follower accepts that as root's doing.
+      const short = await call(follower, "LeaseGrant", { TTL: 2 });
+      await call(follower, "Put", { key: "mine", lease: short["ID"] });
+      await eventually(
+        "the lease expires",
+        async () =>
+          (await call(follower, "LeaseTimeToLive", { ID: short["ID"] }))["grantedTTL"] === undefined,
+        60_000,
+      );
+      const id = /"member_id":(\d+)/.exec(
+        await cluster.etcdctl(follower, [...asRoot, "get", "a", "-w", "json"]),
+      );
+      await cluster.etcdctl(leader, [...asRoot, "move-leader", BigInt(id?.[1] ?? 0).toString(16)]);
+    }
+    await cluster.etcdctl(ours, [...asRoot, "auth", "disable"]);
+    await expectSoundPeers(cluster);
+  });
+}
+
+test("v2 requests to a member of etcd 3.5 leave ours running, which warn of the writes", {
+  timeout,
+}, async (t) => {
+  const cluster = await TestCluster.start(t, { kinds: ["etcd", "etcdlike", "etcdlike"], tool: "etcd-3.5" });
+  const [real, ours] = [cluster.place(0), cluster.place(1)];
+  await real.stop();
+  await real.start("new", { flags: ["--enable-v2"] });
+  await cluster.leader();
+  for (const [method, path] of [
+    ["GET", "/health"],
+    ["PUT", "/v2/keys/a?value=1&ttl=1"],
+    ["POST", "/v2/keys/queue?value=1"],
+    ["GET", "/v2/keys/queue?quorum=true"],
+    ["DELETE", "/v2/keys/queue?recursive=true"],
+  ] as const) {
+    assert.ok((await fetch(`http://${real.endpoint}${path}`, { method })).ok, `${method} ${path}`);
+  }
+  await put(ours.client, "after", "1");
+  await expectSoundPeers(cluster);
+  assert.match(await ours.log(), /"level":"warn".*ignored a write to the v2 store.*"path":"\/1\/a"/);
+});
