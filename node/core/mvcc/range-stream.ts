@@ -31,7 +31,6 @@ export class RangeStreamJob {
   #chunkKeys = firstChunkKeys;
   #kvs: Uint8Array[] = [];
   #kvsBytes = 0;
-  #sent = 0;
   #count = 0;
   /** Counts the keys behind the limit in place of the walk. */
   #rest: RangeCount | undefined;
@@ -59,18 +58,22 @@ export class RangeStreamJob {
   step({ recordsMax, bytesMax }: SliceLimits): StreamProgress {
     assert(!this.#isDone, "a slice ran after the stream was finished");
     const walk = this.#walk;
-    if (this.#sent >= this.#limit) this.#rest ??= this.#startRest();
+    if (this.#count >= this.#limit) this.#rest ??= this.#startRest();
     if (this.#rest !== undefined) return this.#countRest(this.#rest, recordsMax);
     walk.allow(recordsMax);
     let bytesLeft = bytesMax;
-    while (bytesLeft > 0 && !this.#isChunkFull() && walk.next()) {
-      this.#count++;
-      if (this.#sent + this.#kvs.length >= this.#limit) continue;
+    let full: RangeChunk | undefined;
+    while (bytesLeft > 0 && full === undefined && walk.next()) {
+      if (++this.#count > this.#limit) continue;
+      // A full chunk is only sent once another key follows. As in etcd, the last chunk must not be empty.
+      if (this.#isChunkFull()) full = this.#nextChunk();
       bytesLeft -= this.#collect(walk);
+      // There may be a quicker way to count the remaining keys.
+      if (this.#count === this.#limit) break;
     }
     if (walk.isDone) return { kind: "chunk", chunk: this.#lastChunk() };
     walk.pause();
-    return this.#isChunkFull() ? { kind: "chunk", chunk: this.#nextChunk() } : { kind: "working" };
+    return full === undefined ? { kind: "working" } : { kind: "chunk", chunk: full };
   }
 
   /** Releases the revision. The caller must call this for a stream that it drops before the end. */
@@ -105,12 +108,7 @@ export class RangeStreamJob {
 
   #isChunkFull(): boolean {
     if (this.#kvs.length === 0) return false;
-    return (
-      this.#kvs.length >= this.#chunkKeys ||
-      this.#kvsBytes >= this.#chunkBytes ||
-      // The remaining keys are only counted, which may take a while, so this chunk is sent first.
-      this.#sent + this.#kvs.length >= this.#limit
-    );
+    return this.#kvs.length >= this.#chunkKeys || this.#kvsBytes >= this.#chunkBytes;
   }
 
   #nextChunk(): RangeChunk {
@@ -129,7 +127,6 @@ export class RangeStreamJob {
 
   #takeKvs(): readonly Uint8Array[] {
     const kvs = this.#kvs;
-    this.#sent += kvs.length;
     this.#kvs = [];
     this.#kvsBytes = 0;
     return kvs;

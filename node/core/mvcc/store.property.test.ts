@@ -235,6 +235,10 @@ function streamInChunks(rig: Rig): void {
       bytesMax: 1 + rig.random.below(4000),
     });
     if (progress.kind === "chunk") {
+      assert.ok(
+        progress.chunk.kvs.length > 0 || kvs.length === 0,
+        "only an empty response has an empty chunk",
+      );
       kvs.push(...progress.chunk.kvs);
       if (progress.chunk.end !== undefined) {
         assert.deepEqual({ ok: true, kvs, ...progress.chunk.end }, expected);
