@@ -35,6 +35,12 @@ const programs: Readonly<Record<string, Program>> = {
   postgres: { path: "/usr/lib/postgresql/*/bin/postgres", debianPackage: "postgresql" },
   patroni: { path: "/usr/bin/patroni", debianPackage: "patroni" },
   h2load: { path: "/usr/bin/h2load", debianPackage: "nghttp2-client" },
+  protoc: { path: "/usr/bin/protoc", debianPackage: "protobuf-compiler" },
+  // The well-known types, which protoc imports.
+  "protobuf-types": {
+    path: "/usr/include/google/protobuf/descriptor.proto",
+    debianPackage: "libprotobuf-dev",
+  },
 };
 
 /** The path of a program from Debian, installed by apt-get when it is missing. */

@@ -5,7 +5,6 @@
 import { execFileSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import {
-  chmodSync,
   cpSync,
   existsSync,
   globSync,
@@ -17,6 +16,7 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { assert } from "../../node/lib/assert.ts";
+import { copyModule, downloadModule, go } from "./go-modules.ts";
 import { exclusively, toolCache } from "./lock.ts";
 import { toolPath } from "./toolchain.ts";
 
@@ -112,10 +112,8 @@ function layOut(folder: string): void {
   for (const file of ["go.mod", "go.sum"]) cpSync(join(source, file), join(folder, file));
   const version = /v3 (v\S+)/.exec(readFileSync(join(source, "go.mod"), "utf8"))?.[1];
   const tests = join(folder, "tests");
-  cpSync(download(folder, `${testsModule}@${version}`), tests, { recursive: true });
-  cpSync(join(download(folder, rootModule), sampleFile), join(folder, sampleFile));
-  // Go keeps what it downloads read-only.
-  for (const path of [".", ...globSync("**/*", { cwd: tests })]) chmodSync(join(tests, path), 0o755);
+  copyModule(folder, `${testsModule}@${version}`, tests);
+  cpSync(join(downloadModule(folder, rootModule), sampleFile), join(folder, sampleFile));
   for (const part of ["failpoint", "scenarios"]) {
     cpSync(join(source, part), join(tests, "robustness", part), { recursive: true });
   }
@@ -135,20 +133,6 @@ function extendLimits(tests: string): void {
     writeFileSync(join(tests, file), text.replace(limits, `$&${patience}*`));
   }
   assert(count >= limitsMin, "tests limit their time as they did", { count, limitsMin });
-}
-
-/** Returns the folder in which Go keeps the module. */
-function download(cwd: string, module: string): string {
-  return (JSON.parse(go(cwd, ["mod", "download", "-json", module])) as { readonly Dir: string }).Dir;
-}
-
-function go(cwd: string, args: readonly string[]): string {
-  const env = { ...process.env, CGO_ENABLED: "0", GOFLAGS: "-mod=mod -buildvcs=false" };
-  try {
-    return execFileSync("go", args, { cwd, env, encoding: "utf8", stdio: ["ignore", "pipe", "inherit"] });
-  } catch (cause) {
-    throw new Error(`etcd's tests need Go 1.26 or newer on PATH; go ${args.join(" ")} failed`, { cause });
-  }
 }
 
 /**

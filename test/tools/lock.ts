@@ -1,7 +1,8 @@
 // Locks between all processes of this machine, for what must not be made twice at once.
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdir } from "node:fs/promises";
+import { existsSync } from "node:fs";
+import { mkdir, mkdtemp, rename, rm } from "node:fs/promises";
 import { homedir } from "node:os";
 import { join } from "node:path";
 
@@ -22,4 +23,28 @@ export async function exclusively<T>(name: string, work: () => Promise<T>): Prom
     holder.stdin.end();
     await once(holder, "close");
   }
+}
+
+/**
+ * Returns the folder `name` of the tool cache. If it does not exist, `build` fills `output`, which then gets that name.
+ * `scratch` is for intermediate files and is removed afterwards.
+ */
+export async function builtOnce(
+  name: string,
+  build: (output: string, scratch: string) => Promise<void>,
+): Promise<string> {
+  const target = join(toolCache, name);
+  await exclusively(name, async () => {
+    if (existsSync(target)) return;
+    const scratch = await mkdtemp(join(toolCache, `.building-${name}-`));
+    try {
+      const output = join(scratch, "output");
+      await mkdir(output);
+      await build(output, scratch);
+      await rename(output, target);
+    } finally {
+      await rm(scratch, { recursive: true, force: true });
+    }
+  });
+  return target;
 }

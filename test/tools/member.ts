@@ -131,7 +131,8 @@ export async function start(options: MemberOptions): Promise<Member> {
   };
 }
 
-async function commandOf({
+/** Returns the program of a member, and the arguments that come before its flags. */
+export async function commandOf({
   kind,
   tool,
   program = join(checkout, "node", "bin.mjs"),

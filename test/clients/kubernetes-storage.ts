@@ -1,0 +1,47 @@
+// The storage tests of Kubernetes' API server (k8s.io/apiserver/pkg/storage), with our member in the place of etcd.
+//
+//   npm run test:kubernetes-storage -- [--etcd] [PART...]
+//
+// Runs every test whose name contains one of the parts (all without any), each in a process of its own. It needs Go, and
+// root for a network namespace.
+import { execFileSync } from "node:child_process";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { basename, join } from "node:path";
+import { buildKubernetesStorageTests } from "../tools/kubernetes-storage-tests.ts";
+import { commandOf } from "../tools/member.ts";
+import { diesWithParent } from "../tools/network.ts";
+import { isChosen, isolate, kind, runProgram } from "./programs.ts";
+import { Report } from "./report.ts";
+
+/** After this time a test ends itself and prints where it was. Some start dozens of members, one after the other. */
+const limitMs = 600_000;
+const graceMs = 10_000;
+
+const programs = await buildKubernetesStorageTests();
+await isolate();
+const scratch = mkdtempSync(join(tmpdir(), "kubernetes-storage-"));
+const server = [...diesWithParent, ...(await commandOf({ kind }))].map((word) => `"${word}"`).join(" ");
+writeFileSync(join(scratch, "etcd"), `#!/bin/sh\nexec ${server} "$@"\n`, { mode: 0o755 });
+const env = { PATH: `${scratch}:${process.env["PATH"]}`, TMPDIR: scratch };
+
+const report = new Report();
+for (const program of programs) {
+  const tests =
+    execFileSync(program, ["-test.list", "^Test"], { encoding: "utf8" }).match(/^Test\w+$/gm) ?? [];
+  for (const test of tests) {
+    const name = `${basename(program, ".test")}/${test}`;
+    if (isChosen(name)) await report.run(name, () => runTest(program, test));
+  }
+}
+rmSync(scratch, { recursive: true, force: true });
+report.end();
+
+async function runTest(program: string, test: string) {
+  const command = [program, "-test.v", "-test.run", `^${test}$`, "-test.timeout", `${limitMs}ms`];
+  const { isSuccess, output } = await runProgram(command, { timeoutMs: limitMs + graceMs, env });
+  if (isSuccess && output.includes(`--- PASS: ${test} `)) return { outcome: "passed", output } as const;
+  if (isSuccess && output.includes(`--- SKIP: ${test} `)) return { outcome: "skipped", output } as const;
+  // The lines about subtests that passed would hide the failure.
+  return { outcome: "failed", output: output.replaceAll(/^\s*(=== |--- PASS).*\n/gm, "") } as const;
+}

@@ -1,0 +1,139 @@
+// Package testserver replaces k8s.io/apiserver/pkg/storage/etcd3/testserver, which embeds etcd. This one starts the
+// program `etcd` from the PATH, so that Kubernetes' storage tests can run against any server.
+package testserver
+
+import (
+	"context"
+	"net"
+	"net/url"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"syscall"
+	"testing"
+	"time"
+
+	"go.etcd.io/etcd/client/pkg/v3/transport"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.etcd.io/etcd/client/v3/kubernetes"
+	"go.uber.org/zap"
+	storagetesting "k8s.io/apiserver/pkg/storage/testing"
+)
+
+const startTimeout = 90 * time.Second
+
+// Config has the fields of embed.Config that the tests set.
+type Config struct {
+	ListenClientUrls            []url.URL
+	AdvertiseClientUrls         []url.URL
+	ClientTLSInfo               transport.TLSInfo
+	WatchProgressNotifyInterval time.Duration
+	peerURL                     url.URL
+}
+
+// NewTestConfig returns a configuration with free loopback ports.
+func NewTestConfig(t testing.TB) *Config {
+	var urls [2]url.URL
+	for i := range urls {
+		listener, err := net.Listen("tcp", "127.0.0.1:0")
+		check(t, err)
+		defer listener.Close()
+		urls[i] = url.URL{Scheme: "http", Host: listener.Addr().String()}
+	}
+	return &Config{ListenClientUrls: []url.URL{urls[0]}, AdvertiseClientUrls: []url.URL{urls[0]}, peerURL: urls[1]}
+}
+
+// RunEtcd starts a server that lives until the test ends, and returns a client of it. The configuration may be nil.
+func RunEtcd(t testing.TB, config *Config) *kubernetes.Client {
+	t.Helper()
+	if config == nil {
+		config = NewTestConfig(t)
+	}
+	startServer(t, config)
+	tlsConfig, err := config.ClientTLSInfo.ClientConfig()
+	check(t, err)
+	client, err := kubernetes.New(clientv3.Config{
+		Endpoints: []string{config.AdvertiseClientUrls[0].String()},
+		TLS:       tlsConfig,
+		Logger:    zap.NewNop(),
+	})
+	check(t, err)
+	ctx, cancel := context.WithTimeout(context.Background(), startTimeout)
+	defer cancel()
+	_, err = client.KV.Get(ctx, "ready")
+	check(t, err)
+	client.KV = storagetesting.NewKVRecorder(client.KV)
+	client.Kubernetes = storagetesting.NewKubernetesRecorder(client.Kubernetes)
+	return client
+}
+
+// startServer returns when the client port accepts connections. A gRPC client would back off for a second instead.
+func startServer(t testing.TB, config *Config) {
+	folder := t.TempDir()
+	log, err := os.Create(filepath.Join(folder, "log"))
+	check(t, err)
+	defer log.Close()
+	server := exec.Command("etcd", flagsOf(config, filepath.Join(folder, "data"))...)
+	server.Stdout, server.Stderr = log, log
+	check(t, server.Start())
+	exited := make(chan struct{})
+	go func() {
+		_ = server.Wait()
+		close(exited)
+	}()
+	t.Cleanup(func() {
+		select {
+		case <-exited:
+			t.Errorf("the server exited during the test: %v", server.ProcessState)
+		default:
+			_ = server.Process.Signal(syscall.SIGKILL)
+			<-exited
+		}
+		if t.Failed() {
+			text, _ := os.ReadFile(log.Name())
+			t.Logf("the end of the server's log:\n%s", text[max(0, len(text)-2000):])
+		}
+	})
+	deadline := time.After(startTimeout)
+	for {
+		if connection, err := net.Dial("tcp", config.ListenClientUrls[0].Host); err == nil {
+			connection.Close()
+			return
+		}
+		select {
+		case <-exited:
+			t.FailNow()
+		case <-deadline:
+			t.Fatalf("the server did not listen within %v", startTimeout)
+		case <-time.After(20 * time.Millisecond):
+		}
+	}
+}
+
+func flagsOf(config *Config, dataDir string) []string {
+	peer := config.peerURL.String()
+	flags := []string{
+		"--unsafe-no-fsync",
+		"--data-dir", dataDir,
+		"--listen-client-urls", config.ListenClientUrls[0].String(),
+		"--advertise-client-urls", config.AdvertiseClientUrls[0].String(),
+		"--listen-peer-urls", peer,
+		"--initial-advertise-peer-urls", peer,
+		"--initial-cluster", "default=" + peer,
+	}
+	if interval := config.WatchProgressNotifyInterval; interval > 0 {
+		flags = append(flags, "--watch-progress-notify-interval", interval.String())
+	}
+	if files := config.ClientTLSInfo; !files.Empty() {
+		flags = append(flags, "--cert-file", files.CertFile, "--key-file", files.KeyFile)
+		flags = append(flags, "--trusted-ca-file", files.TrustedCAFile)
+	}
+	return flags
+}
+
+func check(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
