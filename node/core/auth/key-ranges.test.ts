@@ -39,6 +39,13 @@ test("a grant is for its keys and no byte more", () => {
   assert.ok(!new KeyRanges([]).covers(utf8("a"), emptyBytes));
 });
 
+test("a range that ends before it starts is covered when its first key is", () => {
+  for (const granted of [named("b", "d"), named("b", fromKey)]) {
+    assert.ok(covers([granted], "b", "a") && covers([granted], "c", "a") && covers([granted], "c", "b"));
+    assert.ok(!covers([granted], "a", "A"));
+  }
+});
+
 test("grants that touch cover a request together, and those with a gap do not", () => {
   assert.ok(covers([named("c", "e"), named("a", "c")], "a", "e"));
   assert.ok(covers([named("a", "d"), named("b"), named("c", fromKey)], "a", fromKey));

@@ -39,16 +39,19 @@ export class KeyRanges {
     this.#intervals = intervals;
   }
 
-  /** Says whether every key of the range was granted. This runs for every key and range of a request. */
+  /**
+   * Says whether every key of the range was granted. As in etcd, a range that ends before it starts needs only its first
+   * key. This runs for every key and range of a request.
+   */
   covers(key: Uint8Array, rangeEnd: Uint8Array = emptyBytes): boolean {
     const interval = this.#lastFrom(key);
     if (interval === undefined) return false;
-    const { start, end } = interval;
-    if (end === undefined) return !isEmpty(start, rangeEnd);
+    const { end } = interval;
+    if (end === undefined) return true;
     if (compareBytes(key, end) >= 0) return false;
     if (rangeEnd.length === 0) return true;
     const wanted = endOf(key, rangeEnd);
-    return wanted !== undefined && compareBytes(wanted, end) <= 0 && !isEmpty(start, rangeEnd);
+    return wanted !== undefined && compareBytes(wanted, end) <= 0;
   }
 
   /** Returns the last interval that starts at or before the key. */
@@ -63,11 +66,6 @@ export class KeyRanges {
     }
     return intervals[low - 1];
   }
-}
-
-/** Says whether a range ends before the granted interval starts. It then holds no granted key, and etcd refuses it. */
-function isEmpty(start: Uint8Array, rangeEnd: Uint8Array): boolean {
-  return rangeEnd.length > 0 && !isFromKey(rangeEnd) && compareBytes(rangeEnd, start) <= 0;
 }
 
 function isBefore(end: End, start: Uint8Array): boolean {
