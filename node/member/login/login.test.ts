@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { createHmac, generateKeyPairSync } from "node:crypto";
+import { createHmac, createPrivateKey, generateKeyPairSync } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
@@ -104,6 +104,14 @@ test("--auth-token is read as etcd reads it", (t) => {
   assert.equal(tokens.read(tokens.issue(login), 0)?.username, "ada");
   assert.match(open("simple").tokens.newPrefix(), /^[a-zA-Z]{16}$/);
   assert.equal(open("").tokens.read("a.1", 0), undefined);
+  const utf16 = file("utf16", Buffer.from(`\ufeff${rsa.privateKey}`, "utf16le"));
+  assert.equal(
+    open(`jwt,sign-method=PS256,priv-key=${utf16}`).tokens.read(tokens.issue(login), 0)?.username,
+    "ada",
+  );
+  const key = createPrivateKey(rsa.privateKey);
+  const encrypted = key.export({ type: "pkcs8", format: "pem", cipher: "aes-256-cbc", passphrase: "secret" });
+  const short = pairOf("rsa", { modulusLength: 1024 });
   for (const [text, reason] of [
     ["other", /invalid auth options/],
     ["jwt,sign-method", /invalid auth options/],
@@ -114,6 +122,21 @@ test("--auth-token is read as etcd reads it", (t) => {
     [`jwt,sign-method=RS256,priv-key=${own},pub-key=${other}`, /keys don't match/],
     [`jwt,sign-method=ES256,priv-key=${own}`, /ES256 needs a key of the kind/],
     [`jwt,sign-method=RS256,priv-key=${own},ttl=long`, /invalid duration "long"/],
+    [
+      `jwt,sign-method=RS256,priv-key=${other},pub-key=${own}`,
+      /priv-key holds a public key, .* swapped with pub-key/,
+    ],
+    [`jwt,sign-method=RS256,priv-key=${folder}/none`, /the file of priv-key does not exist$/],
+    [
+      `jwt,sign-method=RS256,priv-key=${file("der", key.export({ type: "pkcs8", format: "der" }))}`,
+      /private key in DER/,
+    ],
+    [`jwt,sign-method=RS256,priv-key=${file("locked", Buffer.from(encrypted))}`, /priv-key is encrypted/],
+    [`jwt,sign-method=RS256,pub-key=${file("ssh", Buffer.from("ssh-rsa AAAAB3Nz a@b"))}`, /OpenSSH format/],
+    [
+      `jwt,sign-method=PS512,priv-key=${file("short", short.privateKey)}`,
+      /cannot sign with a key of 1024 bits/,
+    ],
   ] as const) {
     assert.throws(() => open(text), reason, text);
   }

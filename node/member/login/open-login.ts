@@ -1,11 +1,11 @@
 // Sets up how users sign in, as `--auth-token` and related flags say.
 
-import { readFileSync } from "node:fs";
 import type { Tokens } from "../../api/tokens.ts";
 import type { MemberConfig } from "../../config/member-config.ts";
 import { parseDurationMs } from "../../config/values.ts";
 import { SimpleTokens } from "../../core/auth/simple-tokens.ts";
 import type { Logger } from "../../lib/log.ts";
+import { readBytes } from "../../lib/pem-files.ts";
 import { realClock } from "../../observe/real-clock.ts";
 import { JwtLogin, noLogin } from "./jwt-login.ts";
 import { openSigning } from "./signing.ts";
@@ -44,7 +44,7 @@ function openJwt(authToken: string, options: ReadonlyMap<string, string>, log: L
   if (keys.length > 0) log.warn("unknown JWT options", { keys });
   const fileOf = (name: string): Buffer => {
     const path = options.get(name) ?? "";
-    return path === "" ? Buffer.alloc(0) : readFileSync(path);
+    return path === "" ? Buffer.alloc(0) : readBytes(path, `the file of ${name}`);
   };
   try {
     const ttl = options.get("ttl") ?? "";

@@ -4,13 +4,13 @@
 import {
   constants,
   createHmac,
-  createPrivateKey,
   createPublicKey,
   type KeyObject,
   sign,
   timingSafeEqual,
   verify,
 } from "node:crypto";
+import { privateKeyOf, publicKeyOf } from "../../lib/pem-files.ts";
 
 export interface Signing {
   readonly method: string;
@@ -91,14 +91,19 @@ function secretSigning(method: string, hash: string, secret: Buffer): Signing {
 }
 
 function keySigning(method: string, kind: Kind, { publicKey, privateKey }: KeyFiles): Signing {
-  const own = privateKey.length === 0 ? undefined : createPrivateKey(privateKey);
-  const named = publicKey.length === 0 ? undefined : createPublicKey(publicKey);
+  const own =
+    privateKey.length === 0
+      ? undefined
+      : privateKeyOf({ name: "the file of priv-key", bytes: privateKey, other: "pub-key" });
+  const named =
+    publicKey.length === 0 ? undefined : publicKeyOf({ name: "the file of pub-key", bytes: publicKey });
   const known = own === undefined ? named : createPublicKey(own);
   if (known === undefined) throw new Error("auth: missing key data");
   if (named !== undefined && !named.equals(known)) {
     throw new Error("auth: public and private keys don't match");
   }
   checkKey(method, kind, known);
+  if (own !== undefined) checkSize(method, kind, own);
   return {
     method,
     canSign: own !== undefined,
@@ -109,6 +114,16 @@ function keySigning(method: string, kind: Kind, { publicKey, privateKey }: KeyFi
     verify: (text, signature) =>
       verify(kind.hash, Buffer.from(text), { key: known, ...kind.forVerifying }, signature),
   };
+}
+
+/** An RSA key must be longer than the hash and its padding. Otherwise every login would fail. */
+function checkSize(method: string, { hash, forSigning }: Kind, key: KeyObject): void {
+  try {
+    sign(hash, Buffer.alloc(0), { key, ...forSigning });
+  } catch (cause) {
+    const bits = key.asymmetricKeyDetails?.modulusLength;
+    throw new Error(`${method} cannot sign with a key of ${bits} bits; use one of at least 2048`, { cause });
+  }
 }
 
 function checkKey(method: string, { keyType, curve }: Kind, key: KeyObject): void {

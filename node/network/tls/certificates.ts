@@ -52,13 +52,12 @@ export async function makeSelfSigned(
 }
 
 /**
- * Returns the serial numbers of a revocation list, which is PEM or DER, in lower-case hex without leading zeros.
+ * Returns the serial numbers of a revocation list, which is in DER, in lower-case hex without leading zeros.
  * Rejects when the bytes are not such a list.
  */
 export async function readRevoked(bytes: Uint8Array): Promise<ReadonlySet<string>> {
   await import("reflect-metadata");
   const { X509Crl } = await import("@peculiar/x509");
-  const text = Buffer.from(bytes).toString("latin1");
-  const crl = new X509Crl(text.includes("-----BEGIN") ? text : new Uint8Array(bytes));
+  const crl = new X509Crl(new Uint8Array(bytes));
   return new Set(crl.entries.map(({ serialNumber }) => serialNumber.toLowerCase().replace(/^0+(?=.)/, "")));
 }

@@ -2,13 +2,20 @@
 // what they began with. When a new pair cannot be used, the one before stays in force, and the log says so.
 
 import { constants } from "node:crypto";
-import { readFileSync, statSync } from "node:fs";
-import { createSecureContext, getCACertificates, type SecureContext } from "node:tls";
+import { statSync } from "node:fs";
+import { getCACertificates, type SecureContext } from "node:tls";
 import type { Logger } from "../../lib/log.ts";
+import {
+  type NamedFile,
+  type PairFiles,
+  readCertificates,
+  readNamed,
+  revocationListOf,
+  secureContextOf,
+} from "../../lib/pem-files.ts";
 import { readRevoked } from "./certificates.ts";
 import { type Certificate, readCertificate } from "./go/certificate.ts";
 import { signatureAlgorithms } from "./go-names.ts";
-import { type NamedFile, type PairFiles, readNamed, readPair } from "./pair-files.ts";
 import type { TlsSettings } from "./settings.ts";
 
 export type Side = "server" | "client";
@@ -115,7 +122,7 @@ export class Credentials {
     // A resumed session would skip the checks of the certificate and of its issuers. So would another certificate that
     // is shown later in the same connection.
     const noTickets = this.#side === "server" && this.asksForCertificate ? constants.SSL_OP_NO_TICKET : 0;
-    const context = createSecureContext({
+    const context = secureContextOf(pair, {
       minVersion,
       ...(maxVersion === undefined ? {} : { maxVersion }),
       ciphers,
@@ -123,7 +130,6 @@ export class Credentials {
       secureOptions: constants.SSL_OP_NO_RENEGOTIATION | noTickets,
       sessionIdContext,
       honorCipherOrder: true,
-      ...readPair(pair),
       // Servers name these authorities to clients, which may choose their certificate by them.
       ...(trustedCaFile === "" ? {} : { ca: trusted.map(({ x509 }) => x509.toString()) }),
     });
@@ -160,16 +166,19 @@ export class Credentials {
     const fingerprint = fingerprintOf(crlFile);
     if (fingerprint === this.#crlFingerprint) return;
     this.#crlFingerprint = fingerprint;
-    this.#revoked = { ok: true, serials: await readRevoked(readFileSync(crlFile)) };
+    const source = readNamed({ flag: `${this.settings.flagPrefix || "client-"}crl-file`, path: crlFile });
+    const serials = await readRevoked(revocationListOf(source)).catch((cause: unknown) => {
+      throw new Error(`${source.name} holds no certificate revocation list that can be read`, { cause });
+    });
+    this.#revoked = { ok: true, serials };
   }
 }
 
 function readAuthorities(file: NamedFile): readonly Certificate[] {
   const place = `--${file.flag}: ${file.path}`;
-  const certificates = readNamed(file)
+  const certificates = readCertificates(file)
     .toString("latin1")
-    .match(/-----BEGIN CERTIFICATE-----[\s\S]*?-----END CERTIFICATE-----/g);
-  if (certificates === null) throw new Error(`${place} holds no certificate in PEM`);
+    .split(/(?=-----BEGIN )/);
   return certificates.map((text) => {
     try {
       return readCertificate(text);

@@ -1,0 +1,314 @@
+// Reads certificates and keys from files, for TLS and for JWTs. PEM is accepted however an editor, a shell or a template
+// has encoded it. Any other format is named, with the command that converts it. OpenSSL's own errors are never passed on:
+// they name neither the file nor the problem.
+
+import { createPrivateKey, createPublicKey, type KeyObject, X509Certificate } from "node:crypto";
+import { readFileSync } from "node:fs";
+import { createSecureContext, type SecureContext, type SecureContextOptions } from "node:tls";
+import { fileKindOf, insteadOf } from "./file-kind.ts";
+import { systemWords } from "./system-words.ts";
+
+export interface NamedFile {
+  /** The name of the flag without dashes. */
+  readonly flag: string;
+  readonly path: string;
+}
+
+export interface PairFiles {
+  readonly certificate: NamedFile;
+  readonly key: NamedFile;
+}
+
+/** The content of a file, and how errors name it. */
+export interface PemSource {
+  readonly name: string;
+  readonly bytes: Uint8Array;
+  /** The option that gets the other half of the pair, which has the expected content if the two were swapped. */
+  readonly other?: string;
+}
+
+/** Returns the chain and its key in plain PEM. Throws an Error that names the flag, the file and what is wrong with it. */
+export function readPair({ certificate, key }: PairFiles): { readonly cert: Buffer; readonly key: Buffer } {
+  const [certSource, keySource] = [readNamed(certificate), readNamed(key)];
+  const chainBlocks = blocksOf(
+    { ...certSource, other: `--${key.flag}` },
+    "certificate",
+    /^(TRUSTED |X509 )?CERTIFICATE$/,
+  );
+  const chain = certificatesOf(certSource, chainBlocks);
+  const privateKey = privateKeyOf({ ...keySource, other: `--${certificate.flag}` });
+  const position = chain.findIndex((one) => one.checkPrivateKey(privateKey));
+  if (position < 0)
+    throw new Error(`${keySource.name} is not the key of the certificate in ${certSource.name}`);
+  if (position > 0) {
+    throw new Error(
+      `${certSource.name} has the certificate of the key in position ${position + 1}: it must come first, before its CAs`,
+    );
+  }
+  const type = privateKey.asymmetricKeyDetails?.namedCurve ?? privateKey.asymmetricKeyType ?? "unknown";
+  if (!/^(rsa|rsa-pss|ed25519|prime256v1|secp384r1|secp521r1)$/.test(type)) {
+    throw new Error(
+      `${keySource.name} holds a key of type ${type}; use RSA, Ed25519, or ECDSA with P-256, P-384 or P-521`,
+    );
+  }
+  return { cert: pemOf(chain), key: Buffer.from(privateKey.export({ type: "pkcs8", format: "pem" })) };
+}
+
+/** Creates a TLS context that presents the pair, if there is one. Throws as `readPair` does. */
+export function secureContextOf(pair: PairFiles | undefined, options: SecureContextOptions): SecureContext {
+  if (pair === undefined) return createSecureContext(options);
+  const files = readPair(pair);
+  try {
+    return createSecureContext({ ...options, ...files });
+  } catch (cause) {
+    const { reason = "the TLS library rejects it" } = cause as { readonly reason?: string };
+    const why = /too (small|weak)/.test(reason)
+      ? "a key in it is too short, or a signature too weak"
+      : reason;
+    const { flag, path } = pair.certificate;
+    throw new Error(`--${flag}: ${path} cannot be used for TLS: ${why}`, { cause });
+  }
+}
+
+/** Returns the certificates of a CA file in plain PEM. Throws as `readPair` does. */
+export function readCertificates(file: NamedFile): Buffer {
+  const source = readNamed(file);
+  // A TRUSTED CERTIFICATE may carry the mark that it is not trusted, so it does not count here.
+  const blocks = blocksOf(source, "certificate", /^CERTIFICATE$/);
+  // As in etcd, a certificate without its end is skipped.
+  const whole = blocks.filter(({ isTruncated }) => !isTruncated);
+  return pemOf(certificatesOf(source, whole.length > 0 ? whole : blocks));
+}
+
+export function readNamed({ flag, path }: NamedFile): PemSource {
+  const name = `--${flag}: ${path}`;
+  return { name, bytes: readBytes(path, name) };
+}
+
+/** `name` is how the error names the file. */
+export function readBytes(path: string, name: string): Buffer {
+  try {
+    return readFileSync(path);
+  } catch (error) {
+    const reason = reasons.get((error as NodeJS.ErrnoException).code ?? "");
+    throw new Error(`${name} ${reason ?? `cannot be read: ${systemWords(error)}`}`, { cause: error });
+  }
+}
+
+const reasons = new Map([
+  ["ENOENT", "does not exist"],
+  ["EISDIR", "is a directory"],
+  ["EACCES", "may not be read by this user"],
+]);
+
+function certificatesOf(source: PemSource, blocks: readonly Block[]): readonly X509Certificate[] {
+  return blocks.map((block, at) => {
+    const certificate = orUndefined(() => new X509Certificate(block.pem));
+    if (certificate !== undefined) return certificate;
+    throw unreadable(source, block, `a certificate${at === 0 ? "" : ` in position ${at + 1}`}`);
+  });
+}
+
+const privateKeyLabel = /^((RSA|EC|DSA|ED25519|ENCRYPTED) )?PRIVATE KEY$/;
+
+export function privateKeyOf(source: PemSource): KeyObject {
+  const [block] = blocksOf(source, "private key", privateKeyLabel);
+  return keyOf(source, block, createPrivateKey);
+}
+
+/** Also takes the public key out of a certificate or a private key. */
+export function publicKeyOf(source: PemSource): KeyObject {
+  const [block] = blocksOf(
+    source,
+    "public key",
+    new RegExp(`^((RSA |EC )?PUBLIC KEY|CERTIFICATE)$|${privateKeyLabel.source}`),
+  );
+  return keyOf(source, block, createPublicKey);
+}
+
+/** Returns a revocation list in DER. The file may have it in PEM or in DER. */
+export function revocationListOf(source: PemSource): Uint8Array {
+  if (source.bytes[0] === 0x30) return source.bytes;
+  return blocksOf(source, "certificate revocation list", /^(X509 )?CRL$/)[0].der;
+}
+
+interface Block {
+  readonly label: string;
+  readonly der: Buffer;
+  /** The block as OpenSSL would have written it. */
+  readonly pem: string;
+  readonly isEncrypted: boolean;
+  readonly isTruncated: boolean;
+}
+
+function keyOf(source: PemSource, block: Block, create: (pem: string) => KeyObject): KeyObject {
+  if (block.isEncrypted) {
+    throw new Error(
+      `${source.name} is encrypted; only a key without a password can be used (openssl pkey -in FILE -out key.pem)`,
+    );
+  }
+  // Some tools put PKCS #8 under the label of PKCS #1, or the reverse. Go goes by the content.
+  const kind = /(PRIVATE|PUBLIC) KEY$/.exec(block.label)?.[0];
+  const labels = kind === undefined ? [block.label] : [block.label, kind, `RSA ${kind}`, `EC ${kind}`];
+  for (const label of labels) {
+    const key = orUndefined(() => create(block.pem.replaceAll(`${block.label}-----`, `${label}-----`)));
+    if (key !== undefined) return key;
+  }
+  throw unreadable(source, block, `a ${kind?.toLowerCase() ?? "certificate"}`);
+}
+
+function unreadable({ name }: PemSource, { label, isTruncated }: Block, what: string): Error {
+  if (isTruncated)
+    return new Error(`${name} holds ${what} that is truncated: the line "-----END ${label}-----" is missing`);
+  return new Error(`${name} holds ${what} that cannot be read`);
+}
+
+/** Returns the blocks with a wanted label. Throws an Error that says what the file holds when there is none. */
+function blocksOf(source: PemSource, kind: string, wanted: RegExp): readonly [Block, ...Block[]] {
+  const text = decodeText(source.bytes);
+  // Line breaks may be of any system, spaces (after `echo $KEY`), or escaped as in JSON. Lines may be indented.
+  const found = text
+    .replace(/^[ \t]*#.*/gm, "")
+    .replace(/\\[rn]/g, "\n")
+    .matchAll(/-----BEGIN ([A-Z0-9 #]+)-----((?:(?!-----)[\s\S])*)(-----END \1-----)?/g);
+  const all = [...found].map(([, label = "", body = "", end]): Block => {
+    const der = Buffer.from(body.replace(/^\s*[\w-]+:.*$/gm, ""), "base64");
+    const lines = der.toString("base64").replace(/.{1,64}/g, "$&\n");
+    return {
+      label,
+      der,
+      pem: end === undefined ? "" : `-----BEGIN ${label}-----\n${lines}-----END ${label}-----\n`,
+      isEncrypted: label.startsWith("ENCRYPTED") || /Proc-Type: *4,ENCRYPTED/.test(body),
+      isTruncated: end === undefined,
+    };
+  });
+  const [first, ...more] = all.filter(({ label }) => wanted.test(label));
+  if (first !== undefined) return [first, ...more];
+  const label = (all.find((block) => !block.label.endsWith("PARAMETERS")) ?? all[0])?.label;
+  throw new Error(
+    `${source.name} ${label === undefined ? otherFormat(source, text, kind) : otherBlock(source, label, kind)}`,
+  );
+}
+
+/** Windows PowerShell writes UTF-16 when output is redirected. The decoder drops a byte order mark. */
+function decodeText(bytes: Uint8Array): string {
+  const [a, b] = bytes;
+  if ((a === 0xff && b === 0xfe) || (a !== 0 && b === 0)) return new TextDecoder("utf-16le").decode(bytes);
+  if ((a === 0xfe && b === 0xff) || (a === 0 && b !== 0)) return new TextDecoder("utf-16be").decode(bytes);
+  return new TextDecoder().decode(bytes);
+}
+
+function otherBlock({ other }: PemSource, label: string, kind: string): string {
+  if (label === "OPENSSH PRIVATE KEY") {
+    return (
+      `holds a private key in OpenSSH format, not a ${kind} in PEM: convert an RSA or ECDSA key in place with ` +
+      `"ssh-keygen -p -N '' -m PKCS8 -f FILE", or create a key with "openssl genpkey"`
+    );
+  }
+  if (/^(PKCS ?#?7|CMS)/.test(label)) {
+    return `holds a PKCS #7 bundle, not a ${kind}: get its certificates with "openssl pkcs7 -print_certs -in FILE"`;
+  }
+  if (label.endsWith("CERTIFICATE REQUEST")) {
+    return `holds a certificate signing request (CSR), not a ${kind}: a CA has to sign it first`;
+  }
+  const plain = label.replace(/^(RSA|EC|DSA|ENCRYPTED) (?=P.* KEY$)/, "");
+  const isHalf = /^(PRIVATE KEY|CERTIFICATE)$/.test(plain) || (plain === "PUBLIC KEY" && other === "pub-key");
+  const found =
+    isHalf || plain === "PUBLIC KEY" ? `a ${plain.toLowerCase()}` : `a PEM block of type "${label}"`;
+  return `holds ${found}, not a ${kind}${isHalf && other !== undefined ? `: is it swapped with ${other}?` : ""}`;
+}
+
+const textFormats: readonly (readonly [pattern: RegExp, what: string, advice: string])[] = [
+  [
+    /^(ssh-|ecdsa-sha2-|sk-)\S+ AAAA/,
+    "a public key in OpenSSH format",
+    "convert it (ssh-keygen -e -m PKCS8 -f FILE)",
+  ],
+  [
+    /^---- BEGIN SSH2 /,
+    "a key in SSH2 format",
+    "convert it (ssh-keygen -i -f FILE, then ssh-keygen -e -m PKCS8)",
+  ],
+  [/^PuTTY-User-Key-File/, "a PuTTY key", "convert it (puttygen FILE -O private-openssh -o key.pem)"],
+  [/^[{[].*"kty"\s*:/s, "a JSON Web Key (JWK)", "convert it to PEM"],
+  [
+    /^LS0tLS1CRUdJT/,
+    "PEM that is encoded in base64, as in a Kubernetes Secret",
+    "decode it (base64 -d FILE)",
+  ],
+  [/^M[A-I][A-Za-z0-9+/=\s]{40,}$/, "base64 without the BEGIN and END lines of PEM", "add these lines"],
+];
+
+function otherFormat({ bytes }: PemSource, text: string, kind: string): string {
+  if (text.trim() === "") return "is empty";
+  const [, name, advice] =
+    derFormat(bytes) ?? textFormats.find(([pattern]) => pattern.test(text.trim())) ?? [];
+  if (name !== undefined) return `holds ${name}, not a ${kind} in PEM: ${advice}`;
+  const other = fileKindOf(bytes);
+  return other === undefined ? `holds no ${kind} in PEM` : `is ${insteadOf(other, `a ${kind} in PEM`)}`;
+}
+
+function derFormat(bytes: Uint8Array): readonly [unknown, what: string, advice: string] | undefined {
+  const key = Buffer.from(bytes);
+  const isPrivate = (type: "pkcs8" | "pkcs1" | "sec1") => createPrivateKey({ key, format: "der", type });
+  const start = key.toString("hex", 0, 24);
+  const formats: readonly (readonly [matches: () => unknown, what: string, advice: string])[] = [
+    [
+      () => /^30(80|81..|82....|83......)02010330/.test(start),
+      "a PKCS #12 bundle (.p12, .pfx)",
+      "extract its key and certificates (openssl pkcs12 -in FILE -nodes -out bundle.pem)",
+    ],
+    [
+      () => /^30(80|81..|82....)06092a864886f70d010702/.test(start),
+      "a PKCS #7 bundle in DER",
+      "convert it (openssl pkcs7 -inform DER -print_certs -in FILE)",
+    ],
+    [
+      () => /^30(..|81..|82....)30..06..2a864886f70d01(05|0c)/.test(start),
+      "an encrypted private key in DER",
+      "decrypt and convert it (openssl pkey -inform DER -in FILE)",
+    ],
+    [
+      () => /^(feedfeed|cececece)/.test(start),
+      "a Java keystore",
+      "convert it to PKCS #12 (keytool -importkeystore) and that to PEM (openssl pkcs12 -nodes)",
+    ],
+    [
+      () => new X509Certificate(key),
+      "a certificate in DER",
+      "convert it (openssl x509 -inform DER -in FILE)",
+    ],
+    ...(["pkcs8", "pkcs1", "sec1"] as const).map(
+      (type) =>
+        [
+          () => isPrivate(type),
+          "a private key in DER",
+          "convert it (openssl pkey -inform DER -in FILE)",
+        ] as const,
+    ),
+    ...(["spki", "pkcs1"] as const).map(
+      (type) =>
+        [
+          () => createPublicKey({ key, format: "der", type }),
+          "a public key in DER",
+          "convert it (openssl pkey -pubin -inform DER -in FILE)",
+        ] as const,
+    ),
+    [() => /^308[12]/.test(start), "DER data of another kind", "check that it is the right file"],
+  ];
+  return formats.find(([matches]) => orUndefined(matches));
+}
+
+function pemOf(certificates: readonly X509Certificate[]): Buffer {
+  return Buffer.from(certificates.map((certificate) => certificate.toString()).join(""));
+}
+
+/** Returns undefined when OpenSSL cannot parse its input. The caller says in its own words what that means. */
+function orUndefined<T>(parse: () => T): T | undefined {
+  try {
+    return parse();
+  } catch (error) {
+    if (error instanceof Error) return undefined;
+    throw error;
+  }
+}

@@ -1,0 +1,137 @@
+import assert from "node:assert/strict";
+import { generateKeyPairSync, X509Certificate } from "node:crypto";
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { test } from "node:test";
+import { gzipSync } from "node:zlib";
+import { silentLogger } from "../../lib/log.ts";
+import { type PairFiles, readPair } from "../../lib/pem-files.ts";
+import { Credentials } from "./credentials.ts";
+import { makeBed } from "./testing/bed.ts";
+
+test("a file that cannot be used is named with its flag, in words", async (t) => {
+  const { folder, server, ca } = await makeBed(t);
+  const other = await ca.issue({ name: "other" });
+  const cert = readFileSync(server.certFile, "utf8");
+  const key = readFileSync(server.keyFile, "utf8");
+  const { privateKey, publicKey } = generateKeyPairSync("ed25519");
+  const encrypted = { cipher: "aes-256-cbc", passphrase: "secret", format: "pem" } as const;
+  const rsa = generateKeyPairSync("rsa", { modulusLength: 1024 }).privateKey;
+  const cases: [{ cert?: string | Uint8Array; key?: string | Uint8Array }, RegExp][] = [
+    [{ key: "" }, /^--key-file: .*\/key is empty$/],
+    [{ key: "\n" }, /^--key-file: .*\/key is empty$/],
+    [{ cert: "" }, /^--cert-file: .*\/cert is empty$/],
+    [{ key: "none" }, /^--key-file: .*\/key holds no private key in PEM$/],
+    [
+      { key: privateKey.export({ type: "pkcs8", format: "der" }) },
+      /holds a private key in DER, .*openssl pkey -inform DER/,
+    ],
+    [{ key: rsa.export({ type: "pkcs1", format: "der" }) }, /holds a private key in DER/],
+    [
+      { key: rsa.export({ type: "pkcs8", ...encrypted, format: "der" }) },
+      /holds an encrypted private key in DER/,
+    ],
+    [{ key: publicKey.export({ type: "spki", format: "der" }) }, /holds a public key in DER/],
+    [{ cert: new X509Certificate(cert).raw }, /holds a certificate in DER, .*openssl x509 -inform DER/],
+    [
+      { key: Buffer.from("308209a90201033082096f06092a864886f70d010701", "hex") },
+      /PKCS #12 .*openssl pkcs12/,
+    ],
+    [{ key: Buffer.from("feedfeed00000002", "hex") }, /Java keystore/],
+    [{ key: key.replaceAll("PRIVATE KEY", "OPENSSH PRIVATE KEY") }, /OpenSSH format, .*ssh-keygen/],
+    [{ key: "PuTTY-User-Key-File-3: ssh-rsa\n" }, /PuTTY key/],
+    [{ key: JSON.stringify(rsa.export({ format: "jwk" })) }, /JSON Web Key/],
+    [{ key: Buffer.from(key).toString("base64") }, /encoded in base64, as in a Kubernetes Secret/],
+    [{ key: key.replace(/-----.*\n?/g, "") }, /base64 without the BEGIN and END lines/],
+    [{ key: gzipSync(key) }, /is compressed with gzip, not a private key in PEM/],
+    [{ key: key.slice(0, 100) }, /holds a private key that is truncated/],
+    [{ cert: cert.replaceAll("CERTIFICATE", "CERTIFICATE REQUEST") }, /signing request \(CSR\)/],
+    [{ cert: cert.replaceAll("CERTIFICATE", "PKCS7") }, /PKCS #7 bundle/],
+    [{ cert: `${cert}\n${cert.slice(0, 100)}` }, /holds a certificate in position 2 that is truncated/],
+    [{ cert: `${readFileSync(ca.caFile)}\n${cert}` }, /in position 2: it must come first/],
+    [{ key: privateKey.export({ type: "pkcs8", ...encrypted }) }, /^--key-file: .* is encrypted;/],
+    [{ key: rsa.export({ type: "pkcs1", ...encrypted }) }, /^--key-file: .* is encrypted;/],
+    [{ key: publicKey.export({ type: "spki", format: "pem" }) }, /holds a public key, not a private key$/],
+    [
+      { cert: key, key: cert },
+      /^--cert-file: .* holds a private key, not a certificate: is it swapped with --key-file\?$/,
+    ],
+    [{ key: cert }, /holds a certificate, not a private key: is it swapped with --cert-file\?$/],
+    [{ key: readFileSync(other.keyFile) }, /^--key-file: .* is not the key of .* --cert-file: /],
+    [{ key: privateKey.export({ type: "pkcs8", format: "pem" }) }, /^--key-file: .* is not the key of /],
+    [{ key: key.replace(/\n[^-]+\n/, "\nbm9uZQ==\n") }, /^--key-file: .* private key that cannot be read$/],
+    [{ cert: cert.replace(/\n[^-]+\n/, "\nbm9uZQ==\n") }, /^--cert-file: .* that cannot be read$/],
+  ];
+  const files: PairFiles = {
+    certificate: { flag: "cert-file", path: `${folder}/cert` },
+    key: { flag: "key-file", path: `${folder}/key` },
+  };
+  for (const [given, expected] of cases) {
+    writeFileSync(files.certificate.path, given.cert ?? cert);
+    writeFileSync(files.key.path, given.key ?? key);
+    assert.throws(() => readPair(files), { message: expected }, String(expected));
+  }
+  mkdirSync(`${folder}/folder`);
+  const at = (name: string): PairFiles => ({
+    ...files,
+    certificate: { flag: "cert-file", path: `${folder}/${name}` },
+  });
+  assert.throws(() => readPair(at("folder")), /^Error: --cert-file: .*\/folder is a directory$/);
+  assert.throws(() => readPair(at("missing")), /^Error: --cert-file: .*\/missing does not exist$/);
+});
+
+test("one file may hold both, in any order, with words between them", async (t) => {
+  const { folder, server } = await makeBed(t);
+  const [cert, key] = [readFileSync(server.certFile, "utf8"), readFileSync(server.keyFile, "utf8")];
+  for (const text of [
+    `${cert}\n${key}`,
+    `${key}\n${cert}`,
+    `\r\nBag Attributes\r\n${key}\r\nsubject=x\r\n${cert}`,
+  ]) {
+    const path = `${folder}/both`;
+    writeFileSync(path, text);
+    readPair({ certificate: { flag: "cert-file", path }, key: { flag: "key-file", path } });
+  }
+});
+
+test("PEM is read however an editor, a shell or a template has encoded it", async (t) => {
+  const { folder, server, ca, settings } = await makeBed(t);
+  await ca.revoke(`${folder}/list`, [server.serial]);
+  const utf16 = (text: string): Buffer => Buffer.from(text.replaceAll("\n", "\r\n"), "utf16le");
+  const forms: Readonly<Record<string, (text: string) => string | Buffer>> = {
+    bom: (text) => `\ufeff${text}`,
+    crlf: (text) => text.replaceAll("\n", "\r\n"),
+    cr: (text) => text.replaceAll("\n", "\r"),
+    "utf-16le": (text) => utf16(`\ufeff${text}`),
+    "utf-16be": (text) => utf16(`\ufeff${text}`).swap16(),
+    "utf-16 without bom": utf16,
+    indented: (text) => text.replace(/^/gm, "    "),
+    "one line": (text) => text.replaceAll("\n", " "),
+    escaped: (text) => JSON.stringify(text),
+    "double-spaced": (text) => text.replaceAll("\n", " \n\n"),
+    mislabelled: (text) => text.replaceAll("PRIVATE KEY", "RSA PRIVATE KEY"),
+  };
+  for (const [name, form] of Object.entries(forms)) {
+    const [certFile = "", keyFile = "", trustedCaFile = "", crlFile = ""] = [
+      ...[server.certFile, server.keyFile, ca.caFile, `${folder}/list`],
+    ].map((path) => {
+      writeFileSync(`${path}.form`, form(readFileSync(path, "utf8")));
+      return `${path}.form`;
+    });
+    const files = { certFile, keyFile, trustedCaFile, crlFile };
+    const credentials = await Credentials.open({ ...settings, ...files }, "server", silentLogger);
+    assert.equal(credentials.current().trusted.length, 1, name);
+    const revoked = await credentials.revoked();
+    assert.equal(revoked.ok && revoked.serials.size, 1, name);
+  }
+});
+
+test("a certificate that is commented out or has trust settings is not a trusted CA", async (t) => {
+  const { folder, ca, settings } = await makeBed(t);
+  const text = readFileSync(ca.caFile, "utf8");
+  const trustedCaFile = `${folder}/cas`;
+  for (const content of [text.replace(/^/gm, "# "), text.replaceAll("CERTIFICATE", "TRUSTED CERTIFICATE")]) {
+    writeFileSync(trustedCaFile, content);
+    const opening = Credentials.open({ ...settings, trustedCaFile }, "server", silentLogger);
+    await assert.rejects(opening, /--trusted-ca-file: \S+ holds (no certificate|a PEM block of type)/);
+  }
+});
