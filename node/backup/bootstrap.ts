@@ -3,7 +3,7 @@
 import { join } from "node:path";
 import { type Bootstrapped, type FirstMemberOptions, formFirstMember } from "./first-member.ts";
 import type { ArtifactStore } from "./store.ts";
-import { digestFault, fetchTo, mayLackSum } from "./verify.ts";
+import { digestFault, fetchTo, hashCheckOf } from "./verify.ts";
 
 export interface BootstrapOptions extends FirstMemberOptions {
   readonly store: ArtifactStore;
@@ -18,6 +18,6 @@ export function bootstrap(options: BootstrapOptions): Promise<Bootstrapped> {
     const digest = await fetchTo(options.store, path);
     const fault = digestFault(digest, options.sha256);
     if (fault !== undefined) throw new Error(`the artifact is refused: ${fault.message}`);
-    return { path, digest, skipHashCheck: mayLackSum(path, options.sha256 !== undefined) };
+    return { path, digest, hashCheck: hashCheckOf(options.sha256 !== undefined) };
   });
 }

@@ -3,6 +3,7 @@
 import { createReadStream } from "node:fs";
 import { link, mkdir, open, readdir, rename, stat, unlink } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
+import { refuseStaleFile } from "../migrate/open-snapshot.ts";
 import { nodeDisk, syncParent } from "../storage/disk.ts";
 import type { ArtifactStore } from "./store.ts";
 
@@ -42,6 +43,8 @@ export class FileStore implements ArtifactStore {
 
   async *read(): AsyncGenerator<Uint8Array> {
     if (!(await this.exists())) throw new Error(`there is no artifact at ${this.#path}`);
+    // The copy could no longer be recognised.
+    refuseStaleFile(this.#path);
     yield* createReadStream(this.#path, { highWaterMark: blockBytes });
   }
 

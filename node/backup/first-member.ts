@@ -4,7 +4,7 @@
 import { mkdir, readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import type { Logger } from "../lib/log.ts";
-import { restoreSnapshot } from "../migrate/snapshot-restore.ts";
+import { type RestoreOptions, restoreSnapshot } from "../migrate/snapshot-restore.ts";
 import { restoringPath } from "../storage/data-dir.ts";
 import type { Digest } from "./digest.ts";
 
@@ -23,8 +23,7 @@ export interface FirstMemberOptions {
 export interface SnapshotFile {
   readonly path: string;
   readonly digest: Digest;
-  /** True when the file need not end with a checksum of its own. */
-  readonly skipHashCheck: boolean;
+  readonly hashCheck: RestoreOptions["hashCheck"];
 }
 
 export type Bootstrapped =
@@ -50,7 +49,7 @@ export async function formFirstMember(
   if ((await readdir(dataDir)).length > 0) return { restored: false, reason: "DataExists" };
   try {
     await mkdir(folder, { mode: 0o700 });
-    const { path, digest, skipHashCheck } = await obtain(folder);
+    const { path, digest, hashCheck } = await obtain(folder);
     await restoreSnapshot({
       path,
       name,
@@ -59,7 +58,7 @@ export async function formFirstMember(
       initialCluster: [{ name, url: peerUrl }],
       initialClusterToken: clusterToken,
       initialAdvertisePeerUrls: [peerUrl],
-      skipHashCheck,
+      hashCheck,
       bumpRevision,
       log,
     });

@@ -42,7 +42,7 @@ export function salvage(options: SalvageOptions): Promise<Bootstrapped> {
     const count = logExists(location) ? commitLog(location) : 0;
     options.log.info("treating every entry of the survivor's log as committed", { "added-entries": count });
     const path = join(folder, "snapshot.db");
-    return { path, digest: await snapshotOf(data, path, options), skipHashCheck: false };
+    return { path, digest: await snapshotOf(data, path, options), hashCheck: "required" };
   });
 }
 

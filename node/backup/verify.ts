@@ -6,11 +6,10 @@ import { mkdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import type { Logger } from "../lib/log.ts";
-import { restoreSnapshot } from "../migrate/snapshot-restore.ts";
+import { withSnapshot } from "../migrate/open-snapshot.ts";
+import { type RestoreOptions, restoreSnapshot } from "../migrate/snapshot-restore.ts";
 import { snapshotStatus } from "../migrate/snapshot-status.ts";
-import { StoredSnapshot } from "../storage/bbolt/snapshot-file.ts";
 import { dataDirPaths } from "../storage/data-dir.ts";
-import { nodeDisk } from "../storage/disk.ts";
 import { type Digest, DigestOf } from "./digest.ts";
 import type { HashAnswer } from "./member-client.ts";
 import { hashOfStore } from "./scratch-store.ts";
@@ -100,15 +99,9 @@ export function digestFault({ sha256 }: Digest, expected: string | undefined) {
   return { isSound: false, reason: "DigestDiffers", message } as const;
 }
 
-/**
- * Says whether a file may lack a checksum of its own. Files copied from a data directory do, and are accepted only when
- * their SHA-256 is known from elsewhere.
- */
-export function mayLackSum(file: string, isSumKnown: boolean): boolean {
-  const stored = new StoredSnapshot(nodeDisk, file);
-  const { hasDigest } = stored;
-  stored.close();
-  return !hasDigest && isSumKnown;
+/** Files copied from a data directory have no checksum, and are accepted only when their SHA-256 is known from elsewhere. */
+export function hashCheckOf(isSumKnown: boolean): RestoreOptions["hashCheck"] {
+  return isSumKnown ? "ifPresent" : "required";
 }
 
 async function restoredContent(
@@ -128,12 +121,14 @@ async function restoredContent(
       initialCluster: [{ name, url }],
       initialClusterToken: name,
       initialAdvertisePeerUrls: [url],
-      skipHashCheck: mayLackSum(file, isSumKnown),
+      hashCheck: hashCheckOf(isSumKnown),
       bumpRevision: 0,
       log,
     });
     const { hash, hashRevision, compactRevision } = await hashOfStore(dataDirPaths(dataDir).member);
-    const { totalKey, version } = snapshotStatus(file);
+    const { totalKey, version } = await withSnapshot({ path: file, scratchDir: dataDir }, (snapshot) =>
+      snapshotStatus(snapshot.file),
+    );
     return { revision: hashRevision, compactRevision, hash, totalKeys: totalKey, storageVersion: version };
   } catch (error) {
     // An error of the disk, such as a full one, says nothing about the artifact.

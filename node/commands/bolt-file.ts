@@ -1,7 +1,22 @@
-// Tools of etcd read the file member/snap/db of a data directory. Ours has none, and says where to get one.
+// Tools of etcd read the file member/snap/db of a data directory. Ours has none or a stale one, and says where to get one.
 
 import { existsSync } from "node:fs";
+import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { plainLine } from "../lib/plain-text.ts";
+import { type OpenedSnapshot, withSnapshot } from "../migrate/open-snapshot.ts";
+
+/** Returns the output of a command that prints one text about a snapshot. A stale file is described, with a warning. */
+export function describeSnapshot(
+  path: string,
+  describe: (file: OpenedSnapshot["file"]) => string,
+): Promise<{ readonly stdout: string; readonly stderr: string }> {
+  refuseOwnStore(path);
+  return withSnapshot({ path, scratchDir: tmpdir() }, ({ file, warning }) => ({
+    stdout: `${describe(file)}\n`,
+    stderr: warning === undefined ? "" : `Warning: ${plainLine(warning)}\n`,
+  }));
+}
 
 /** Throws an Error for the path of a file that only a data directory of etcd has. */
 export function refuseOwnStore(path: string): void {

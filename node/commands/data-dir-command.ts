@@ -55,7 +55,7 @@ const exportFlags: OfflineFlags = {
 
 /** Runs `etcdlike inspect` with the arguments after that word. */
 export async function runInspect(argv: readonly string[]): Promise<CommandResult> {
-  return run(inspectUsage, () => {
+  return run(inspectUsage, async () => {
     const flags = readOfflineArguments(argv, inspectFlags);
     const [dataDir, ...more] = flags.positionals;
     if (dataDir === undefined || more.length > 0)
@@ -66,7 +66,7 @@ export async function runInspect(argv: readonly string[]): Promise<CommandResult
     if (resultFile !== "") {
       writeFileSync(resultFile, `${plainText(JSON.stringify(endOfLog(dataDir, walDirOf(flags))))}\n`);
     }
-    const inspection = inspectDataDir(dataDir, walDirOf(flags));
+    const inspection = await inspectDataDir(dataDir, walDirOf(flags));
     const stdout = `${JSON.stringify(inspection, null, 2)}\n`;
     return { exitCode: inspection.problems.length > 0 ? 1 : 0, stdout, stderr: "" };
   });
@@ -100,10 +100,7 @@ export async function runDefrag(argv: readonly string[], log: Logger): Promise<C
   });
 }
 
-async function run(
-  usage: string,
-  command: () => CommandResult | Promise<CommandResult>,
-): Promise<CommandResult> {
+async function run(usage: string, command: () => Promise<CommandResult>): Promise<CommandResult> {
   try {
     return await command();
   } catch (error) {

@@ -1,47 +1,16 @@
 import assert from "node:assert/strict";
-import { createHash } from "node:crypto";
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { recordKey } from "../core/mvcc/revision.ts";
-import { concatBytes, utf8 } from "../lib/bytes.ts";
+import { utf8 } from "../lib/bytes.ts";
 import { silentLogger } from "../lib/log.ts";
 import { SeededRandom } from "../lib/random.ts";
 import { scratchFolder } from "../lib/testing/scratch.ts";
 import { humanBytes } from "../migrate/snapshot-status.ts";
-import { BoltWriter } from "../storage/bbolt/writer.ts";
 import { nodeDisk } from "../storage/disk.ts";
 import { openLog } from "../storage/wal/open-log.ts";
-import { codecs } from "../wire/codecs.ts";
 import { type CommandResult, runSnapshotCommand } from "./snapshot-command.ts";
-
-type Content = Readonly<Record<string, readonly (readonly [Uint8Array, Uint8Array])[]>>;
-
-function snapshotFile(content: Content): Uint8Array {
-  const pages: Uint8Array[] = [];
-  const writer = new BoltWriter((page) => pages.push(page));
-  for (const [bucket, records] of Object.entries(content)) {
-    writer.beginBucket(bucket);
-    for (const [key, value] of records) writer.add(key, value);
-  }
-  const file = concatBytes([writer.finish(), ...pages]);
-  return concatBytes([file, createHash("sha256").update(file).digest()]);
-}
-
-function kv(key: string, value: string, revision: number): readonly [Uint8Array, Uint8Array] {
-  const fields = { key: utf8(key), value: utf8(value), createRevision: revision };
-  const message = codecs.KeyValue.create({ ...fields, modRevision: revision, version: 1 });
-  return [recordKey(revision, 0, false), codecs.KeyValue.encode(message)];
-}
-
-const small: Content = {
-  key: [
-    kv("a", "1", 2),
-    kv("b", "2", 3),
-    [recordKey(4, 0, true), codecs.KeyValue.encode(codecs.KeyValue.create({ key: utf8("a") }))],
-  ],
-  meta: [[utf8("storageVersion"), utf8("3.6.0")]],
-};
+import { type Content, kv, small, snapshotFile } from "./testing/snapshots.ts";
 
 function snapshot(...argv: readonly string[]): Promise<CommandResult> {
   return runSnapshotCommand(argv, silentLogger);

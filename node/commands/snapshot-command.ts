@@ -6,7 +6,7 @@ import type { Logger } from "../lib/log.ts";
 import { plainLine } from "../lib/plain-text.ts";
 import { restoreSnapshot } from "../migrate/snapshot-restore.ts";
 import { formatStatus, outputFormat, snapshotStatus } from "../migrate/snapshot-status.ts";
-import { refuseOwnStore } from "./bolt-file.ts";
+import { describeSnapshot, refuseOwnStore } from "./bolt-file.ts";
 import { OfflineUsageError, readOfflineArguments, usageWith } from "./offline-flags.ts";
 import { restoreFlags, statusFlags } from "./snapshot-flags.ts";
 
@@ -19,6 +19,8 @@ export interface CommandResult {
 const usageText = `Usage:
   etcdlike snapshot status FILE [-w simple|table|json|fields]
   etcdlike snapshot restore FILE --data-dir DIR [options]
+
+FILE is a snapshot, also as gzip, zstd, tar or zip, or the data directory of a stopped etcdlike member.
 
 Options of restore:
   --data-dir DIR                     data directory to make (default: NAME.etcd)
@@ -45,7 +47,7 @@ export async function runSnapshotCommand(argv: readonly string[], log: Logger): 
     const [command, ...rest] = argv;
     switch (command) {
       case "status":
-        return { exitCode: 0, stdout: `${status(rest)}\n`, stderr: "" };
+        return { exitCode: 0, ...(await status(rest)) };
       case "restore":
         await restore(rest, log);
         return { exitCode: 0, stdout: "", stderr: "" };
@@ -72,12 +74,11 @@ function failed(error: unknown): CommandResult {
   return { exitCode, stdout: "", stderr: `Error: ${plainLine(error.message)}\n` };
 }
 
-function status(argv: readonly string[]): string {
+function status(argv: readonly string[]): Promise<Omit<CommandResult, "exitCode">> {
   const { text, positionals } = readOfflineArguments(argv, statusFlags);
   const path = onlyArgument(positionals, "status");
   const format = outputFormat(text("write-out"));
-  refuseOwnStore(path);
-  return formatStatus(snapshotStatus(path), format);
+  return describeSnapshot(path, (file) => formatStatus(snapshotStatus(file), format));
 }
 
 async function restore(argv: readonly string[], log: Logger): Promise<void> {
@@ -99,7 +100,7 @@ async function restore(argv: readonly string[], log: Logger): Promise<void> {
     initialCluster: parseInitialCluster(text("initial-cluster")),
     initialClusterToken: text("initial-cluster-token"),
     initialAdvertisePeerUrls: advertised.value.map((url) => url.text),
-    skipHashCheck: isSet("skip-hash-check"),
+    hashCheck: isSet("skip-hash-check") ? "skipped" : "required",
     bumpRevision,
     log,
   });

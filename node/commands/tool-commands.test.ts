@@ -9,16 +9,16 @@ import { buildVersion } from "../lib/version.ts";
 import { runSnapshotCommand } from "./snapshot-command.ts";
 import { runToolCommand } from "./tool-commands.ts";
 
-test("the version is that of etcd and its API, then our own", () => {
-  const { stdout, exitCode } = runToolCommand("version", []);
+test("the version is that of etcd and its API, then our own", async () => {
+  const { stdout, exitCode } = await runToolCommand("version", []);
   assert.match(stdout, /^etcd version: 3\.6\.\d+\nAPI version: 3\.6\n/);
   assert.ok(stdout.endsWith(`etcdlike version: ${buildVersion}\n`));
   assert.equal(exitCode, 0);
-  assert.equal(runToolCommand("version", ["more"]).exitCode, 1);
+  assert.equal((await runToolCommand("version", ["more"])).exitCode, 1);
 });
 
-test("bash completes commands, their flags and those of a member", () => {
-  const { stdout: script } = runToolCommand("completion", ["bash"]);
+test("bash completes commands, their flags and those of a member", async () => {
+  const { stdout: script } = await runToolCommand("completion", ["bash"]);
   const complete = (...words: readonly string[]): string => {
     const typed = ["etcdlike", ...words].map((word) => `'${word}'`).join(" ");
     const call = `COMP_WORDS=(${typed}); COMP_CWORD=${words.length}; _etcdlike; echo "\${COMPREPLY[*]}"`;
@@ -31,9 +31,9 @@ test("bash completes commands, their flags and those of a member", () => {
   assert.equal(complete("completion", ""), "bash zsh fish powershell");
   assert.equal(complete("version", ""), "");
   for (const shell of ["zsh", "fish", "powershell"]) {
-    assert.match(runToolCommand("completion", [shell]).stdout, /--listen-peer-urls/);
+    assert.match((await runToolCommand("completion", [shell])).stdout, /--listen-peer-urls/);
   }
-  assert.match(runToolCommand("completion", ["sh"]).stderr, /invalid argument "sh"/);
+  assert.match((await runToolCommand("completion", ["sh"])).stderr, /invalid argument "sh"/);
 });
 
 test("who looks for etcd's file in a data directory of ours is told how to get one", async (t) => {
@@ -43,7 +43,7 @@ test("who looks for etcd's file in a data directory of ours is told how to get o
   const path = join(folder, "member", "snap", "db");
   const advice = `etcdlike export-datadir --data-dir ${folder} --out NEW-DIR`;
   const answers = [
-    runToolCommand("hashkv", [path]),
+    await runToolCommand("hashkv", [path]),
     await runSnapshotCommand(["status", path], silentLogger),
     await runSnapshotCommand(["restore", path, "--skip-hash-check"], silentLogger),
   ];
@@ -51,6 +51,6 @@ test("who looks for etcd's file in a data directory of ours is told how to get o
     assert.ok(stderr.includes(advice), stderr);
     assert.equal(exitCode, 1);
   }
-  assert.match(runToolCommand("migrate", ["--data-dir", "d"]).stderr, /export-datadir/);
-  assert.match(runToolCommand("hashkv", [join(folder, "none")]).stderr, /no such file/);
+  assert.match((await runToolCommand("migrate", ["--data-dir", "d"])).stderr, /export-datadir/);
+  assert.match((await runToolCommand("hashkv", [join(folder, "none")])).stderr, /no such file/);
 });

@@ -4,7 +4,7 @@ import { plainLine } from "../lib/plain-text.ts";
 import { buildVersion, compatibleVersion } from "../lib/version.ts";
 import { formatHash, hashOfFile } from "../migrate/file-hash.ts";
 import { outputFormat } from "../migrate/snapshot-status.ts";
-import { migrateRefusal, refuseOwnStore } from "./bolt-file.ts";
+import { describeSnapshot, migrateRefusal } from "./bolt-file.ts";
 import { completionScript, shells } from "./completion.ts";
 import { OfflineUsageError, readOfflineArguments, usageWith } from "./offline-flags.ts";
 import type { CommandResult } from "./snapshot-command.ts";
@@ -36,8 +36,9 @@ Prints a script that lets the shell complete commands and flags. In bash: source
 export type ToolCommand = keyof typeof usageTexts;
 
 /** Runs a command. `argv` holds the arguments after its word. */
-export function runToolCommand(command: ToolCommand, argv: readonly string[]): CommandResult {
+export async function runToolCommand(command: ToolCommand, argv: readonly string[]): Promise<CommandResult> {
   try {
+    if (command === "hashkv") return { exitCode: 0, ...(await hashKv(argv)) };
     return { exitCode: 0, stdout: `${outputOf(command, argv)}\n`, stderr: "" };
   } catch (error) {
     if (!(error instanceof Error)) throw error;
@@ -49,15 +50,15 @@ export function runToolCommand(command: ToolCommand, argv: readonly string[]): C
   }
 }
 
-function outputOf(command: ToolCommand, argv: readonly string[]): string {
+function hashKv(argv: readonly string[]): Promise<Omit<CommandResult, "exitCode">> {
+  const { positionals, text, number } = readOfflineArguments(argv, hashFlags);
+  const path = onlyArgument(positionals, 1);
+  const format = outputFormat(text("write-out"));
+  return describeSnapshot(path, (file) => formatHash(hashOfFile(file, number("rev")), format));
+}
+
+function outputOf(command: Exclude<ToolCommand, "hashkv">, argv: readonly string[]): string {
   switch (command) {
-    case "hashkv": {
-      const { positionals, text, number } = readOfflineArguments(argv, hashFlags);
-      const path = onlyArgument(positionals, 1);
-      const format = outputFormat(text("write-out"));
-      refuseOwnStore(path);
-      return formatHash(hashOfFile(path, number("rev")), format);
-    }
     case "version": {
       onlyArgument(readOfflineArguments(argv, {}).positionals, 0);
       const api = compatibleVersion.split(".").slice(0, 2).join(".");

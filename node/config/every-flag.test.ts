@@ -34,6 +34,7 @@ const samples: Readonly<Record<string, string | readonly [value: string, others:
   "discovery-cert": ["other.crt", { ...service, "discovery-key": "a.key" }],
   "discovery-key": ["other.key", { ...service, "discovery-cert": "a.crt" }],
   "discovery-password": ["secret", { ...service, "discovery-user": "root" }],
+  "v2-deprecation": "write-only-skip-check",
   "log-level": "debug",
   "enable-log-rotation": ["true", { "log-outputs": "a.log" }],
   "log-rotation-config-json": [

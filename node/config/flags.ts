@@ -41,6 +41,12 @@ const memberFlags: readonly FlagSpec[] = [
     "5000",
     "Number of entries older than the snapshot that stay in memory for slow followers.",
   ),
+  flag(
+    "v2-deprecation",
+    "string",
+    "write-only",
+    "With write-only-skip-check, v2 data in a snapshot of etcd 3.5 is dropped instead of rejected. Other values have no effect.",
+  ),
   flag("heartbeat-interval", "uint", "100", "Milliseconds between two heartbeats of the leader."),
   flag(
     "election-timeout",
@@ -397,7 +403,6 @@ const inertFlags: readonly FlagSpec[] = [
   inert("max-wals", "uint", "5", otherFormat),
   inert("max-snapshots", "uint", "5", otherFormat),
   inert("backend-bbolt-freelist-type", "string", "map", otherFormat),
-  inert("v2-deprecation", "string", "write-only", removedFromEtcd),
   inert("enable-v2", "boolean", "false", removedFromEtcd),
   inert("discovery-proxy", "string", "", removedFromEtcd),
   inert("discovery-fallback", "string", "exit", removedFromEtcd),

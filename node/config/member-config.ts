@@ -50,6 +50,8 @@ export interface MemberConfig {
   readonly strictLearnerCheck: boolean;
   readonly enableGrpcGateway: boolean;
   readonly forceNewCluster: boolean;
+  /** Whether data of the v2 API is dropped instead of rejected. */
+  readonly skipsV2Check: boolean;
   readonly raftReadTimeoutMs: number;
   readonly raftWriteTimeoutMs: number;
 
@@ -238,6 +240,7 @@ export function buildConfig(settings: Settings, { notices, isFile }: ConfigSourc
     strictLearnerCheck: get("strict-learner-check"),
     enableGrpcGateway: get("enable-grpc-gateway"),
     forceNewCluster: get("force-new-cluster"),
+    skipsV2Check: get<string>("v2-deprecation") === "write-only-skip-check",
     raftReadTimeoutMs: raftTimeoutMs("raft-read-timeout"),
     raftWriteTimeoutMs: raftTimeoutMs("raft-write-timeout"),
     heartbeatIntervalMs,

@@ -38,8 +38,8 @@ export function shownConfig(config: MemberConfig): Readonly<Record<string, unkno
     "auto-compaction-mode": config.autoCompaction?.mode ?? "periodic",
     "auto-compaction-retention": formatDuration(retentionMs(config.autoCompaction)),
     "max-learners": config.learnersMax,
-    // There is no v2 store; etcd enforces this value, too, whatever is given.
-    "v2-deprecation": "write-only",
+    // etcd knows only these two stages, whatever is given.
+    "v2-deprecation": config.skipsV2Check ? "write-only-skip-check" : "write-only",
   };
 }
 

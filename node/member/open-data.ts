@@ -3,13 +3,19 @@
 
 import type { MemberConfig } from "../config/member-config.ts";
 import type { Member } from "../core/membership/member.ts";
+import { FatalError } from "../lib/fatal.ts";
 import type { Logger } from "../lib/log.ts";
+import { checkDataDir } from "../migrate/check-data-dir.ts";
+import { etcdStorePath } from "../migrate/etcd-store.ts";
 import { forceNewCluster } from "../migrate/force-new-cluster.ts";
 import { planTakeover, takeOver } from "../migrate/import-store.ts";
+import { noteStaleStore } from "../migrate/stale-store.ts";
 import { storedState } from "../migrate/stored-state.ts";
+import { checkV2Entries, checkV2Snapshot } from "../migrate/v2-content.ts";
 import type { Connect } from "../network/peer/dialer.ts";
 import type { DataDir } from "../storage/data-dir.ts";
 import { nodeDisk, withoutSyncs } from "../storage/disk.ts";
+import { refuseWhileEtcdRuns } from "../storage/etcd-lock.ts";
 import { finishInstall } from "../storage/lmdb/store-folder.ts";
 import {
   createLog,
@@ -19,6 +25,7 @@ import {
   openLog,
   walDirectory,
 } from "../storage/wal/open-log.ts";
+import { snapName } from "../storage/wal/snap-file.ts";
 import type { Entry } from "../wire/raft.ts";
 import { beginMember, firstEntries, hasBegun } from "./bootstrap.ts";
 import { findCluster } from "./find-cluster.ts";
@@ -52,15 +59,29 @@ export async function openData(
   { connect, log }: { readonly connect: Connect; readonly log: Logger },
 ): Promise<MemberData> {
   const location = locationOf(config, dataDir);
-  if (!logExists(location)) {
+  const walPath = walDirectory(location);
+  if (nodeDisk.stat(etcdStorePath(dataDir.member)) !== undefined) refuseWhileEtcdRuns(nodeDisk, walPath);
+  const checked = await checkDataDir(location);
+  if (checked === undefined) {
     const found = await findCluster(config, log);
     const { nodeId, clusterId, existing } = await beginMember(found, connect, log);
     const opened = createLog(location, { nodeId, clusterId });
     return { opened, existing, first: firstEntries(found, opened.contents) };
   }
-  const place = { memberPath: dataDir.member, walDirectory: walDirectory(location) };
-  const takeover = await planTakeover(place, log);
-  const opened = openLog(location, takeover?.store?.index ?? takeover?.ownIndex);
+  const { reading, snapshot, etcdStore } = checked;
+  const ownIndex = checked.own?.index ?? 0;
+  // With a store of ours that is up to date, the decision about v2 data was made at an earlier start.
+  if (checked.takeover !== undefined || ownIndex === 0) {
+    const { skipsV2Check } = config;
+    checkV2Snapshot(snapshot.data, `${dataDir.snap}/${snapName(snapshot)}`, { skipsV2Check, log });
+    checkV2Entries(checked, walPath);
+  }
+  const takeover = checked.takeover && planTakeover(checked.takeover, checked);
+  const opened = openLog(
+    location,
+    etcdStore === undefined ? 0 : (takeover?.store.index ?? ownIndex),
+    reading,
+  );
   if (config.exitOnClusterMismatch && !config.forceNewCluster) {
     const { initialAdvertisePeerUrls: peerUrls, initialCluster, name } = config;
     const others = initialCluster.filter((member) => member.name !== name).map(({ url }) => url);
@@ -71,7 +92,18 @@ export async function openData(
   if (recovered !== undefined) log.info("Recovering from snapshot backend", { "snapshot-index": recovered });
   if (opened.repaired !== undefined)
     log.warn("removed an incomplete write from the end of the write-ahead log", opened.repaired);
-  if (takeover !== undefined) await takeOver(place, takeover, opened.contents, log);
+  if (takeover !== undefined) await takeOver(dataDir.member, takeover, log);
+  if (etcdStore instanceof FatalError) {
+    log.warn("ignored the store of etcd because it cannot be read; the store of etcdlike is used", {
+      path: etcdStorePath(dataDir.member),
+      error: etcdStore.message,
+    });
+  } else {
+    noteStaleStore(
+      { memberDir: dataDir.member, index: etcdStore?.index, snapshotIndex: snapshot.index },
+      log,
+    );
+  }
   const kept = config.forceNewCluster
     ? forceNewCluster(location, opened, await storedState(dataDir.member), log)
     : opened;
@@ -84,7 +116,7 @@ export async function openData(
   }
   if (config.discovery?.kind === "service") {
     log.warn("discovery token is ignored since cluster already initialized; valid logs are found", {
-      "wal-dir": place.walDirectory,
+      "wal-dir": walPath,
     });
   }
   return { opened: kept, existing: [], first: [] };

@@ -11,6 +11,7 @@ import { utf8 } from "../lib/bytes.ts";
 import { FatalError } from "../lib/fatal.ts";
 import type { Metrics } from "../lib/metrics.ts";
 import { buildReceivedStore } from "../migrate/received-store.ts";
+import { checkV2Snapshot, type V2Policy } from "../migrate/v2-content.ts";
 import type { IncomingSnapshot, OutgoingSnapshot, SnapshotPort } from "../network/peer/port.ts";
 import { realClock } from "../observe/real-clock.ts";
 import { ReceivedFile } from "../storage/bbolt/received-file.ts";
@@ -29,6 +30,7 @@ export interface PeerSnapshotsOptions {
   /** The folder `member/snap`. */
   readonly snapPath: string;
   readonly files: SnapshotFiles;
+  readonly v2Policy: V2Policy;
   readonly metrics: Pick<Metrics, "snapDbSyncSeconds" | "snapDbSaveTotalSeconds">;
   /** Called when a received store must not be served, nor the log that follows it. */
   readonly onFatal: (error: FatalError) => void;
@@ -81,6 +83,9 @@ export class PeerSnapshots implements SnapshotPort {
 
   async begin(message: Message, fileBytes: number | undefined): Promise<IncomingSnapshot> {
     if (this.#isReceiving) throw new Error("another snapshot is being received");
+    // This only rejects the snapshot. The member lives, and takes the next one once the leader's data are cleaned up.
+    const { data } = must(message.snapshot, "a snapshot message has no snapshot");
+    checkV2Snapshot(data, "the leader's snapshot", this.#options.v2Policy);
     this.#isReceiving = true;
     const { snapPath, metrics } = this.#options;
     const startMs = realClock.nowMs();

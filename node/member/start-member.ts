@@ -127,6 +127,7 @@ export async function startMember(options: MemberOptions): Promise<RunningMember
     memberPath: dataDir.member,
     snapPath: dataDir.snap,
     files: snapshotFiles,
+    v2Policy: { skipsV2Check: config.skipsV2Check, log },
     metrics: metrics.core,
     onFatal: options.onFatal,
   });

@@ -1,22 +1,19 @@
 // Reads from a real etcd's store, `member/snap/db`, what decides whether this member can take it over: the entry that
 // was applied last, and versions with data that this program could not serve correctly.
 
-import { counterOf, decodeConfState } from "../core/replica/durable-state.ts";
-import type { Bucket } from "../lib/backend.ts";
+import { decodeConfState } from "../core/replica/durable-state.ts";
 import { textOf } from "../lib/bytes.ts";
 import { FatalError } from "../lib/fatal.ts";
 import { compatibleVersion, storageVersion } from "../lib/version.ts";
+import { BoltError } from "../storage/bbolt/format.ts";
 import { BoltReader } from "../storage/bbolt/reader.ts";
 import { StoredSnapshot } from "../storage/bbolt/snapshot-file.ts";
-import type { Disk } from "../storage/disk.ts";
+import { type Disk, fatalOfDisk } from "../storage/disk.ts";
 import type { ConfState } from "../wire/raft.ts";
+import { contentsOfBolt, type StoreSummary, summaryOf } from "./store-summary.ts";
 
-export interface EtcdStore {
+export interface EtcdStore extends StoreSummary {
   readonly path: string;
-  /** The index of the last applied entry, or 0 when none was applied. */
-  readonly index: number;
-  /** Undefined when etcd 3.4 or older was the last to write the store. */
-  readonly term: number | undefined;
   /** Undefined when etcd 3.4 or older was the last to write the store. */
   readonly confState: ConfState | undefined;
   /** For example "3.6.0"; undefined for etcd 3.5 and older. */
@@ -33,16 +30,14 @@ export function etcdStorePath(memberPath: string): string {
 /** Throws the disk's error, BoltError, or an Error for a counter that cannot be decoded. */
 export function readEtcdStore(disk: Disk, path: string): EtcdStore {
   return withBolt(disk, path, (reader) => {
-    const meta = recordsOf(reader, "meta");
-    const index = meta.get("consistent_index");
-    const term = meta.get("term");
+    const contents = contentsOfBolt(reader);
+    const meta = contents.small("meta");
     const confState = meta.get("confState");
     const version = meta.get("storageVersion");
-    const clusterVersion = recordsOf(reader, "cluster").get("clusterVersion");
+    const clusterVersion = contents.small("cluster").get("clusterVersion");
     return {
       path,
-      index: index === undefined ? 0 : counterOf(index),
-      term: term === undefined ? undefined : counterOf(term),
+      ...summaryOf(contents),
       confState: confState === undefined ? undefined : decodeConfState(textOf(confState)),
       storageVersion: version === undefined ? undefined : textOf(version),
       clusterVersion: clusterVersion === undefined ? undefined : textOf(clusterVersion),
@@ -60,9 +55,14 @@ export function withBolt<T>(disk: Disk, path: string, read: (reader: BoltReader)
   }
 }
 
-/** Returns the records of a bucket by name. All of them are held in memory, so this is only for small buckets. */
-export function recordsOf(reader: BoltReader, bucket: Bucket): ReadonlyMap<string, Uint8Array> {
-  return new Map([...reader.records(bucket)].map(({ key, value }) => [textOf(key), value]));
+/** Returns the FatalError for a store of etcd that cannot be read or copied. */
+export function unreadable(path: string, error: unknown): FatalError {
+  if (error instanceof FatalError) return error;
+  // A file that may not be read, for example, is not damaged.
+  if (error instanceof Error && "syscall" in error) return fatalOfDisk(error, path);
+  const text = error instanceof Error ? error.message : String(error);
+  const what = error instanceof BoltError ? text : `it cannot be taken over: ${text}`;
+  return new FatalError("STORE_DAMAGED", `${path}: ${what}`, { file: path }, error);
 }
 
 /**

@@ -12,12 +12,13 @@ import { storageVersion } from "../lib/version.ts";
 import { BoltWriter, metaPagesBytes } from "../storage/bbolt/writer.ts";
 import { dataDirPaths, openDataDir } from "../storage/data-dir.ts";
 import { type Disk, type DiskFile, makeDirectory, nodeDisk } from "../storage/disk.ts";
-import { LmdbEngine } from "../storage/lmdb/engine.ts";
-import { contentsOf } from "../storage/wal/open-log.ts";
-import { readWal, type WalReading } from "../storage/wal/read.ts";
+import { refuseWhileEtcdRuns } from "../storage/etcd-lock.ts";
+import type { WalReading } from "../storage/wal/read.ts";
 import { segmentName } from "../storage/wal/segments.ts";
 import { snapName } from "../storage/wal/snap-file.ts";
-import { storedState } from "./stored-state.ts";
+import { checkDataDir } from "./check-data-dir.ts";
+import { misfitOf } from "./store-fit.ts";
+import { withStore } from "./stored-state.ts";
 
 export interface ExportOptions {
   readonly dataDir: string;
@@ -45,12 +46,13 @@ export async function exportDataDir({ dataDir, walDir, out, log }: ExportOptions
   const building = `${out}/member.exporting`;
   try {
     const walDirectory = walDir ?? wal;
-    const reading = readWal(nodeDisk, walDirectory);
-    await checkFit(member, reading);
+    const { reading, generation } = await partsOf(member, walDirectory);
     for (const folder of ["wal", "snap"]) makeDirectory(nodeDisk, `${building}/${folder}`);
     copyLog(reading, walDirectory, `${building}/wal`);
     copySnapFiles(reading, snap, `${building}/snap`);
-    await writeStore(member, `${building}/snap/db`);
+    await withStore({ memberPath: member, generation }, (reader) =>
+      writeNew(nodeDisk, `${building}/snap/db`, (file) => writeBuckets(reader, file)),
+    );
     for (const folder of ["wal", "snap"]) nodeDisk.fsyncDir(`${building}/${folder}`);
     nodeDisk.rename(building, `${out}/member`);
     nodeDisk.fsyncDir(out);
@@ -63,16 +65,22 @@ export async function exportDataDir({ dataDir, walDir, out, log }: ExportOptions
   log.info("exported data directory", { "data-dir": dataDir, out });
 }
 
-/** Refuses a directory on which a member of our own would not start either. */
-async function checkFit(memberDir: string, reading: WalReading): Promise<void> {
-  const { snapshot } = contentsOf(nodeDisk, memberDir, reading);
-  const index = (await storedState(memberDir))?.index ?? 0;
-  if (index < snapshot.index || index > reading.lastIndex) {
+/** Returns the WAL and the folder of the live store. Rejects a directory on which a member of ours would not start. */
+async function partsOf(
+  memberDir: string,
+  walDir: string,
+): Promise<{ reading: WalReading; generation: string }> {
+  refuseWhileEtcdRuns(nodeDisk, walDir);
+  const checked = await checkDataDir({ memberDir, walDir });
+  if (checked?.own === undefined) throw new Error(`there is no write-ahead log in ${walDir}`);
+  const { own, takeover, reading } = checked;
+  if (takeover !== undefined && (own.index === 0 || misfitOf(own, checked) !== undefined)) {
     throw new Error(
-      `the store in ${memberDir} has applied index ${index}, but the log has only the indexes from ` +
-        `${snapshot.index} (its snapshot) to ${reading.lastIndex}`,
+      `${takeover.path} is newer than ${own.path}, so there is nothing to export: etcd starts on this data ` +
+        "directory as it is",
     );
   }
+  return { reading, generation: own.path };
 }
 
 /** Copies the log without the zeros after the last record, and without what a torn write left there. */
@@ -111,20 +119,8 @@ function copyFile(from: string, to: string, bytesMax: number | undefined): void 
   }
 }
 
-async function writeStore(memberPath: string, path: string): Promise<void> {
-  let failure: Error | undefined;
-  const onFatal = (error: Error): void => {
-    failure = error;
-  };
-  const engine = new LmdbEngine({ memberPath, onFatal });
-  try {
-    writeNew(nodeDisk, path, (file) => writeBuckets(engine, file));
-  } finally {
-    if (failure === undefined) await new Promise<void>((done) => engine.close(done));
-  }
-}
-
-function writeBuckets(reader: BackendReader, file: DiskFile): void {
+/** Writes a store into an empty file, in the format of etcd. Returns the size of the file. */
+export function writeBuckets(reader: BackendReader, file: DiskFile): number {
   let position = metaPagesBytes;
   const writer = new BoltWriter((pages) => {
     nodeDisk.pwrite(file, pages, position);
@@ -135,6 +131,7 @@ function writeBuckets(reader: BackendReader, file: DiskFile): void {
     for (const [key, value] of recordsOf(reader, bucket)) writer.add(key, value);
   }
   nodeDisk.pwrite(file, writer.finish(), 0);
+  return position;
 }
 
 /** Returns a bucket's records in key order. The storage version is this program's, whatever the store says. */

@@ -4,9 +4,7 @@ import { keyOfRecord } from "../core/mvcc/records.ts";
 import { isTombstoneKey, mainOf, type Revision, recordKeyBytes } from "../core/mvcc/revision.ts";
 import { utf8 } from "../lib/bytes.ts";
 import { updateCrc32c } from "../lib/crc32c.ts";
-import { BoltReader } from "../storage/bbolt/reader.ts";
-import { StoredSnapshot } from "../storage/bbolt/snapshot-file.ts";
-import { nodeDisk } from "../storage/disk.ts";
+import { BoltReader, type ByteSource } from "../storage/bbolt/reader.ts";
 import { type OutputFormat, tableOf } from "./snapshot-status.ts";
 
 export interface FileHash {
@@ -17,25 +15,18 @@ export interface FileHash {
 }
 
 /** Zero for `revision` means the last one. Throws an Error when the file does not have it, or cannot be read. */
-export function hashOfFile(path: string, revision: Revision): FileHash {
-  const file = new StoredSnapshot(nodeDisk, path);
-  try {
-    const reader = new BoltReader(file);
-    const lastKey = reader.lastKey("key");
-    const current = lastKey === undefined ? 1 : mainOf(lastKey);
-    const compactRevision = compactRevisionOf(reader);
-    if (revision > current) {
-      throw new Error(`mvcc: required revision is a future revision (${revision}, the last is ${current})`);
-    }
-    if (revision !== 0 && revision < compactRevision) {
-      throw new Error(
-        `mvcc: required revision has been compacted (${revision}, compacted ${compactRevision})`,
-      );
-    }
-    return hashAt(reader, revision === 0 ? current : revision, compactRevision);
-  } finally {
-    file.close();
+export function hashOfFile(file: ByteSource, revision: Revision): FileHash {
+  const reader = new BoltReader(file);
+  const lastKey = reader.lastRecord("key")?.key;
+  const current = lastKey === undefined ? 1 : mainOf(lastKey);
+  const compactRevision = compactRevisionOf(reader);
+  if (revision > current) {
+    throw new Error(`mvcc: required revision is a future revision (${revision}, the last is ${current})`);
   }
+  if (revision !== 0 && revision < compactRevision) {
+    throw new Error(`mvcc: required revision has been compacted (${revision}, compacted ${compactRevision})`);
+  }
+  return hashAt(reader, revision === 0 ? current : revision, compactRevision);
 }
 
 export function formatHash(file: FileHash, format: OutputFormat): string {

@@ -1,20 +1,29 @@
 import assert from "node:assert/strict";
-import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { type TestContext, test } from "node:test";
 import { decodeMember, encodeMember } from "../core/membership/member.ts";
+import { recordKey } from "../core/mvcc/revision.ts";
 import { readDurableState, writeDurableState } from "../core/replica/durable-state.ts";
-import type { LogContents } from "../core/replica/log-store.ts";
+import type { LogSnapshot } from "../core/replica/log-store.ts";
+import { must } from "../lib/assert.ts";
 import { concatBytes, emptyBytes, textOf, utf8 } from "../lib/bytes.ts";
 import { FatalError } from "../lib/fatal.ts";
-import { hexId, type NodeId, nodeId } from "../lib/ids.ts";
+import { hexId, leaseId, type NodeId, nodeId } from "../lib/ids.ts";
 import { silentLogger } from "../lib/log.ts";
 import { scratchFolder } from "../lib/testing/scratch.ts";
 import { BoltWriter } from "../storage/bbolt/writer.ts";
+import { nodeDisk, withoutSyncs } from "../storage/disk.ts";
 import { LmdbEngine } from "../storage/lmdb/engine.ts";
 import { StoreFolder } from "../storage/lmdb/store-folder.ts";
-import { noSnapshot } from "../storage/wal/open-log.ts";
+import { createLog, saveSnapshot, walOptions } from "../storage/wal/open-log.ts";
+import { Wal } from "../storage/wal/wal.ts";
+import { codecs } from "../wire/codecs.ts";
 import type { ConfState, Entry } from "../wire/raft.ts";
+import { raftCodecs } from "../wire/raft-codec.ts";
+import { AlarmAction, type InternalRaftRequest, type PutRequest } from "../wire/rpc.ts";
+import { type CheckedDataDir, checkDataDir } from "./check-data-dir.ts";
 import { planTakeover, takeOver } from "./import-store.ts";
+import { checkV2Entries, checkV2Snapshot } from "./v2-content.ts";
 
 const [first, second, zombie] = [1n, 2n, 3n].map(nodeId) as [NodeId, NodeId, NodeId];
 const confState: ConfState = {
@@ -54,22 +63,50 @@ function place(t: TestContext, buckets: Readonly<Record<string, Records>>) {
   }
   const head = writer.finish();
   writeFileSync(`${memberPath}/snap/db`, concatBytes([head, ...pages]));
-  return { memberPath, walDirectory: `${memberPath}/wal` };
+  return { memberPath };
 }
 
-function logOf(count: number, term: number): LogContents {
-  const entries = Array.from(
-    { length: count },
-    (_, i): Entry => ({ type: "EntryNormal", term, index: i + 1, data: emptyBytes }),
-  );
-  const hardState = { term, vote: first, commit: count };
-  return { clusterId: 9n, nodeId: first, hardState, snapshot: noSnapshot, entries };
+interface Log {
+  readonly count: number;
+  readonly term: number;
+  /** The data of the last entries; the others are empty. */
+  readonly last?: readonly Partial<Entry>[];
+  readonly snapshot?: LogSnapshot;
 }
 
-async function takenOver(at: ReturnType<typeof place>, contents: LogContents): Promise<void> {
-  const plan = await planTakeover(at, silentLogger);
-  assert.ok(plan !== undefined);
-  await takeOver(at, plan, contents, silentLogger);
+function logOf(count: number, term: number): Log {
+  return { count, term };
+}
+
+function writeLog(memberDir: string, { count, term, last = [], snapshot }: Log): void {
+  rmSync(`${memberDir}/wal`, { recursive: true, force: true });
+  const options = { disk: withoutSyncs(nodeDisk), memberDir, segmentBytes: 65_536 };
+  const wal = new Wal(walOptions(options), createLog(options, { nodeId: first, clusterId: 9n }).position);
+  for (let index = 1; index <= count; index++) {
+    wal.appendEntry({
+      type: "EntryNormal",
+      term,
+      index,
+      data: emptyBytes,
+      ...last[index - 1 - count + last.length],
+    });
+  }
+  wal.appendHardState({ term, vote: first, commit: count });
+  if (snapshot !== undefined) saveSnapshot(wal, options, snapshot, 0);
+  wal.write();
+  wal.sync();
+  wal.close();
+}
+
+function checked({ memberPath }: ReturnType<typeof place>, log: Log): Promise<CheckedDataDir> {
+  writeLog(memberPath, log);
+  return checkDataDir({ memberDir: memberPath }).then((found) => must(found, "the directory has data"));
+}
+
+async function takenOver(at: ReturnType<typeof place>, log: Log): Promise<void> {
+  const found = await checked(at, log);
+  assert.ok(found.takeover !== undefined);
+  await takeOver(at.memberPath, planTakeover(found.takeover, found), silentLogger);
 }
 
 async function withEngine(memberPath: string, look: (engine: LmdbEngine) => void): Promise<void> {
@@ -126,8 +163,8 @@ test("the store that has applied more counts, whoever ran last", async (t) => {
     cluster: { a: utf8("old") },
   });
   await takenOver(at, logOf(9, 3));
-  const again = await planTakeover(at, silentLogger);
-  assert.deepEqual(again, { ownIndex: 7, store: undefined });
+  const again = await checked(at, logOf(9, 3));
+  assert.deepEqual([again.own?.index, again.takeover], [7, undefined]);
 
   const later = place(t, {
     meta: metaAt(9, 3),
@@ -144,13 +181,14 @@ test("the store that has applied more counts, whoever ran last", async (t) => {
 
   // One that cannot be read says nothing against ours, which the log is held against in any case.
   writeFileSync(`${at.memberPath}/snap/db`, "no database");
-  assert.deepEqual(await planTakeover(at, silentLogger), { ownIndex: 9, store: undefined });
+  const last = await checked(at, logOf(9, 3));
+  assert.deepEqual([last.own?.index, last.takeover], [9, undefined]);
 });
 
 test("newer versions are refused by name, and damage where there is nothing else", async (t) => {
   const refused = async (buckets: Readonly<Record<string, Records>>, reason: string, text: RegExp) => {
     const at = place(t, { members: memberRecord(first), key: {}, ...buckets });
-    await assert.rejects(planTakeover(at, silentLogger), (error) => {
+    await assert.rejects(checked(at, logOf(9, 3)), (error) => {
       assert.ok(error instanceof FatalError);
       assert.equal(error.reason, reason);
       assert.match(error.message, text);
@@ -168,4 +206,121 @@ test("newer versions are refused by name, and damage where there is nothing else
   await refused({ meta, cluster: { clusterVersion } }, "UNKNOWN_ENTRY", /has cluster version 4\.0\.0/);
   const broken = { ...meta, consistent_index: Uint8Array.of(1) };
   await refused({ meta: broken }, "STORE_DAMAGED", /stored counter of 1 bytes, expected 8/);
+});
+
+test("the configuration that etcdutl's restore left from the old cluster is replaced by that of the log", async (t) => {
+  const restored = { ...confState, voters: [first] };
+  const snapshot = { index: 5, term: 3, confState: restored, data: emptyBytes };
+  const data = raftCodecs.ConfChange.encode({
+    id: 0n,
+    type: "ConfChangeAddNode",
+    nodeId: second,
+    context: emptyBytes,
+  });
+  for (const [last, expected] of [
+    [[], restored],
+    [[{ type: "EntryConfChange", data }], confState],
+  ] as const) {
+    const at = place(t, { meta: metaAt(7, 3), members: memberRecord(first), key: {} });
+    await takenOver(at, { count: 7, term: 3, snapshot, last });
+    await withEngine(at.memberPath, (engine) =>
+      assert.deepEqual(readDurableState(engine)?.confState, expected),
+    );
+  }
+});
+
+test("v2 keys, users and roles in a snapshot are rejected, unless the flag drops them", () => {
+  const tree = (path: string, ...names: readonly string[]): object => {
+    const [name, ...rest] = names;
+    return {
+      Path: path || "/",
+      Children: name === undefined ? null : { [name]: tree(`${path}/${name}`, ...rest) },
+    };
+  };
+  const outcome = (path: string, skipsV2Check = false): string => {
+    const data = utf8(JSON.stringify({ Root: tree("", ...path.split("/")) }));
+    let said = "accepted";
+    const warn = (): void => {
+      said = "warned";
+    };
+    checkV2Snapshot(data, "a.snap", { skipsV2Check, log: { ...silentLogger, warn } });
+    return said;
+  };
+  for (const path of ["0/members/1", "1", "2/users", "2/enabled"]) assert.equal(outcome(path), "accepted");
+  assert.throws(
+    () => outcome("1/shop/network"),
+    /disallowed custom content in v2store.* a\.snap .*\(\/shop\).*skip-check/,
+  );
+  assert.throws(() => outcome("2/users/ada"), /\(\/users\/ada\)/);
+  assert.equal(outcome("1/shop", true), "warned");
+  assert.equal(outcome("1/_hidden"), "warned");
+});
+
+test("v2 requests after the snapshot are rejected, except those about members", async (t) => {
+  const at = place(t, { meta: metaAt(7, 3), members: memberRecord(first), key: {} });
+  const check = async (
+    Method: string,
+    Path: string,
+    isBare: boolean,
+    snapshot?: LogSnapshot,
+  ): Promise<void> => {
+    const v2 = codecs.Request.create({ ID: 1n, Method, Path, Val: "3.5.0" });
+    const data = isBare
+      ? codecs.Request.encode(v2)
+      : codecs.InternalRaftRequest.encode(codecs.InternalRaftRequest.create({ v2 }));
+    const log = { count: 7, term: 3, last: [{ data }], ...(snapshot && { snapshot }) };
+    checkV2Entries(await checked(at, log), "wal");
+  };
+  for (const isBare of [true, false]) {
+    await check("PUT", "/0/version", isBare);
+    await assert.rejects(
+      check("PUT", "/1/shop", isBare),
+      /disallowed v2 WAL.*entry 7 in wal .*\(PUT \/shop\)/,
+    );
+    await check("PUT", "/1/shop", isBare, { index: 7, term: 3, confState, data: emptyBytes });
+  }
+});
+
+test("a store with data is never left beside a new, empty WAL", async (t) => {
+  const { memberPath } = place(t, { meta: metaAt(7, 3), members: memberRecord(first), key: {} });
+  await assert.rejects(checkDataDir({ memberDir: memberPath }), {
+    reason: "DATA_LOST",
+    message: /no write-ahead log in \S+\/wal, but the data directory has \S+\/snap\/db/,
+  });
+  assert.equal(await checkDataDir({ memberDir: place(t, { meta: {}, key: {} }).memberPath }), undefined);
+});
+
+test("a store with the same index and term is rejected only when no entry explains its last change", async (t) => {
+  const entry = (request: Partial<InternalRaftRequest>): Partial<Entry> => ({
+    data: codecs.InternalRaftRequest.encode(codecs.InternalRaftRequest.create(request)),
+  });
+  const put = (key: string, value: string, more: Partial<PutRequest> = {}): Partial<Entry> =>
+    entry({ put: codecs.PutRequest.create({ key: utf8(key), value: utf8(value), ...more }) });
+  const disarm = entry({ alarm: codecs.AlarmRequest.create({ action: AlarmAction.DEACTIVATE }) });
+  const record = codecs.KeyValue.encode(codecs.KeyValue.create({ key: utf8("a"), value: utf8("1") }));
+  const stored = {
+    meta: metaAt(7, 3),
+    members: memberRecord(first),
+    key: { [textOf(recordKey(2, 0, false))]: record },
+  };
+  const withPeer = { members: { ...memberRecord(first), ...memberRecord(second) } };
+  const withAuth = { auth: { authEnabled: Uint8Array.of(1) } };
+  const cases: [string, boolean, readonly Partial<Entry>[], Record<string, Records>?][] = [
+    ["the last put", true, [put("b", "2"), put("a", "1")]],
+    ["a put that keeps the value", true, [put("a", "", { ignoreValue: true })]],
+    ["a later put whose lease may be gone", true, [put("a", "1"), put("b", "2", { lease: leaseId(5n) })]],
+    ["a later put during an alarm", true, [put("a", "1"), put("b", "2"), disarm]],
+    ["a later put that may lack permission", true, [put("a", "1"), put("b", "2")], withAuth],
+    ["another value, which peers compare by hash", true, [put("a", "2")], withPeer],
+    ["another value", false, [put("a", "2")]],
+    ["another key", false, [put("b", "1")], withPeer],
+    ["another key, with authentication", false, [put("b", "1")], withAuth],
+    ["a later put", false, [put("a", "1"), put("b", "2")]],
+    ["no put at all", false, []],
+  ];
+  for (const [name, fits, last, buckets] of cases) {
+    const checking = checked(place(t, { ...stored, ...buckets }), { count: 7, term: 3, last });
+    if (fits) await assert.doesNotReject(checking, name);
+    else await assert.rejects(checking, /snap\/db does not fit the WAL .* another history/, name);
+  }
 });

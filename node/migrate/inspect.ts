@@ -10,14 +10,17 @@ import { dataFileName } from "../storage/lmdb/environment.ts";
 import { faultOfFreeList } from "../storage/lmdb/free-list.ts";
 import { surveyWal, walExists } from "../storage/wal/read.ts";
 import { readSnapFile, snapName } from "../storage/wal/snap-file.ts";
+import { checkDataDir, type Place } from "./check-data-dir.ts";
 import { etcdStorePath, withBolt } from "./etcd-store.ts";
+import { staleStoreMessage } from "./stale-store.ts";
 import {
   type ConfStateFacts,
   confStateFacts,
-  factsOfBolt,
-  factsOfStore,
+  factsOf,
+  readStoreAside,
   type StoreFacts,
 } from "./store-facts.ts";
+import { contentsOfBolt } from "./store-summary.ts";
 
 export interface Inspection {
   readonly dataDir: string;
@@ -30,6 +33,7 @@ export interface Inspection {
   readonly etcdStore: StoreFacts | null;
   /** The damaged parts; the list is empty when everything is whole. */
   readonly problems: readonly Problem[];
+  readonly warnings: readonly string[];
 }
 
 export interface LogFacts {
@@ -52,7 +56,8 @@ export interface SnapshotFacts {
 }
 
 export interface Problem {
-  readonly part: "log" | "snapshot" | "store" | "etcd store";
+  /** "directory" means that the parts are whole but do not belong together. */
+  readonly part: "log" | "snapshot" | "store" | "etcd store" | "directory";
   readonly message: string;
   readonly file: string;
   readonly offset?: number;
@@ -63,7 +68,7 @@ export interface Problem {
  * Reads all parts of a data directory. `walDir` is the folder of the log, when it is not inside. Throws an Error when
  * there is no data directory.
  */
-export function inspectDataDir(dataDir: string, walDir?: string): Inspection {
+export async function inspectDataDir(dataDir: string, walDir?: string): Promise<Inspection> {
   const { member, wal, snap } = dataDirPaths(dataDir);
   if (nodeDisk.stat(member)?.isDirectory !== true)
     throw new Error(`${dataDir} is not a data directory: it has no folder ${member}`);
@@ -83,9 +88,9 @@ export function inspectDataDir(dataDir: string, walDir?: string): Inspection {
   const own = attempt("store", `${member}/CURRENT`, () => ownStore(member));
   const etcdPath = etcdStorePath(member);
   const theirs =
-    nodeDisk.stat(etcdPath) === undefined
-      ? null
-      : attempt("etcd store", etcdPath, () => withBolt(nodeDisk, etcdPath, factsOfBolt));
+    nodeDisk.stat(etcdPath) === undefined ? null : attempt("etcd store", etcdPath, () => etcdFacts(etcdPath));
+  if (problems.length === 0)
+    problems.push(...(await conflictsIn({ memberDir: member, walDir }, [own, theirs])));
   const isTheirs = theirs !== null && (theirs.appliedIndex ?? 0) > (own?.appliedIndex ?? 0);
   const hasOwn = nodeDisk.stat(`${member}/CURRENT`) !== undefined;
   return {
@@ -96,7 +101,32 @@ export function inspectDataDir(dataDir: string, walDir?: string): Inspection {
     store: isTheirs ? theirs : (own ?? theirs),
     etcdStore: isTheirs || own === null ? null : theirs,
     problems,
+    warnings: isTheirs || own === null || theirs === null ? [] : [staleStoreMessage],
   };
+}
+
+function etcdFacts(path: string): StoreFacts {
+  return withBolt(nodeDisk, path, (reader) => {
+    const { small, lastRecord } = contentsOfBolt(reader);
+    return factsOf({ small, lastRecordKey: lastRecord?.key });
+  });
+}
+
+/** Judges the parts together, as a start does. `before` has our store and etcd's, as they were read a moment ago. */
+async function conflictsIn(place: Place, before: readonly (StoreFacts | null)[]): Promise<Problem[]> {
+  try {
+    await checkDataDir(place, async (_memberDir, folder) => readStoreAside(folder).summary);
+    return [];
+  } catch (error) {
+    // The data of a newer version are not damaged.
+    if (error instanceof FatalError && error.reason === "UNKNOWN_ENTRY") return [];
+    // A running member changes the files between two reads, so that they seem to conflict.
+    const [own, theirs] = before;
+    const hasMoved =
+      own?.appliedIndex !== ownStore(place.memberDir)?.appliedIndex ||
+      (theirs != null && theirs.appliedIndex !== etcdFacts(etcdStorePath(place.memberDir)).appliedIndex);
+    return hasMoved ? [] : [problemOf("directory", place.memberDir, error)];
+  }
 }
 
 function logFacts(survey: ReturnType<typeof surveyWal>): LogFacts {
@@ -148,7 +178,7 @@ function ownStore(member: string): StoreFacts | null {
     });
   }
   try {
-    return factsOfStore(folder);
+    return readStoreAside(folder).facts;
   } catch (error) {
     throw new FatalError("STORE_DAMAGED", (error as Error).message, { file }, error);
   }

@@ -4,6 +4,7 @@
 // whole at the end.
 
 import { rmSync } from "node:fs";
+import { dirname } from "node:path";
 import { type InitialMember, ownMemberProblem } from "../config/member-config.ts";
 import { SameUrls } from "../config/same-urls.ts";
 import { bootstrapClusterId, bootstrapMemberId } from "../core/membership/identity.ts";
@@ -19,7 +20,7 @@ import type { Logger } from "../lib/log.ts";
 import { sha1 } from "../lib/sha1.ts";
 import { storageVersion } from "../lib/version.ts";
 import { BoltReader } from "../storage/bbolt/reader.ts";
-import { StoredSnapshot } from "../storage/bbolt/snapshot-file.ts";
+import type { StoredSnapshot } from "../storage/bbolt/snapshot-file.ts";
 import { restoringPath } from "../storage/data-dir.ts";
 import { makeDirectory, nodeDisk } from "../storage/disk.ts";
 import { buildGeneration } from "../storage/lmdb/build-generation.ts";
@@ -28,6 +29,7 @@ import { Wal } from "../storage/wal/wal.ts";
 import type { ConfState, Entry } from "../wire/raft.ts";
 import { raftCodecs } from "../wire/raft-codec.ts";
 import { fillStore } from "./fill-store.ts";
+import { refuseStale, withSnapshot } from "./open-snapshot.ts";
 
 export interface RestoreOptions {
   readonly path: string;
@@ -38,8 +40,8 @@ export interface RestoreOptions {
   readonly initialCluster: readonly InitialMember[];
   readonly initialClusterToken: string;
   readonly initialAdvertisePeerUrls: readonly string[];
-  /** Set this for a file that was copied from a data directory, because such a file does not end with a checksum. */
-  readonly skipHashCheck: boolean;
+  /** A file that was copied from a data directory does not end with a checksum, so it fails with "required". */
+  readonly hashCheck: "required" | "ifPresent" | "skipped";
   /** How much the revision is raised. Zero leaves it as it is; else everything up to the new revision is compacted. */
   readonly bumpRevision: number;
   readonly log: Logger;
@@ -63,7 +65,6 @@ export async function restoreSnapshot(options: RestoreOptions): Promise<void> {
   const { path, dataDir, walDir, log } = options;
   const cluster = await newCluster(options);
   checkTarget(options);
-  const file = new StoredSnapshot(nodeDisk, path);
   const fields = {
     path,
     "wal-dir": walDir ?? `${dataDir}/member/wal`,
@@ -71,14 +72,13 @@ export async function restoreSnapshot(options: RestoreOptions): Promise<void> {
     "snap-dir": `${dataDir}/member/snap`,
   };
   log.info("restoring snapshot", fields);
-  try {
-    checkDigest(file, options);
-    const reader = new BoltReader(file);
+  await withSnapshot({ path, scratchDir: nearestDirectory(dataDir) }, (snapshot) => {
+    refuseStale(snapshot);
+    const reader = checkedReader(snapshot.file, options);
     checkContent(reader);
-    await build(reader, cluster, options);
-  } finally {
-    file.close();
-  }
+    if (snapshot.warning !== undefined) log.warn("the file may be stale", { path, reason: snapshot.warning });
+    return build(reader, cluster, options);
+  });
   log.info("restored snapshot", fields);
 }
 
@@ -117,10 +117,18 @@ function checkTarget({ dataDir, walDir }: RestoreOptions): void {
     throw new Error(`wal-dir "${walDir}" exists`);
 }
 
-function checkDigest(file: StoredSnapshot, { skipHashCheck }: RestoreOptions): void {
-  if (skipHashCheck) return;
-  if (!file.hasDigest) throw new Error("snapshot missing hash but --skip-hash-check=false");
-  file.verifyDigest();
+/** A packed file is unpacked on the volume of the data directory, since a container may have no other that is writable. */
+function nearestDirectory(path: string): string {
+  return nodeDisk.stat(path) === undefined ? nearestDirectory(dirname(path)) : path;
+}
+
+function checkedReader(file: StoredSnapshot, { hashCheck }: RestoreOptions): BoltReader {
+  if (file.hasDigest && hashCheck !== "skipped") file.verifyDigest();
+  // A truncated file has lost its checksum, too. The reader names the real problem, so it comes first.
+  const reader = new BoltReader(file);
+  if (!file.hasDigest && hashCheck === "required")
+    throw new Error("snapshot missing hash but --skip-hash-check=false");
+  return reader;
 }
 
 /** Refuses a file that is not a store of etcd, and one that this version could not serve correctly. */

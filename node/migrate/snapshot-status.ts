@@ -5,9 +5,7 @@ import { isTombstoneKey, mainOf, recordKeyBytes } from "../core/mvcc/revision.ts
 import { textOf, utf8 } from "../lib/bytes.ts";
 import { updateCrc32c } from "../lib/crc32c.ts";
 import { plainLine } from "../lib/plain-text.ts";
-import { BoltReader } from "../storage/bbolt/reader.ts";
-import { StoredSnapshot } from "../storage/bbolt/snapshot-file.ts";
-import { nodeDisk } from "../storage/disk.ts";
+import { BoltReader, type ByteSource } from "../storage/bbolt/reader.ts";
 
 export interface SnapshotStatus {
   /** The CRC-32C over the names, keys and values of all buckets, as in etcdutl. The Hash call gives another value. */
@@ -30,17 +28,9 @@ export function outputFormat(word: string): OutputFormat {
   return format;
 }
 
-/** Reads a snapshot file. Throws an Error that says what is wrong with it. */
-export function snapshotStatus(path: string): SnapshotStatus {
-  const file = new StoredSnapshot(nodeDisk, path);
-  try {
-    return statusOf(new BoltReader(file));
-  } finally {
-    file.close();
-  }
-}
-
-function statusOf(reader: BoltReader): SnapshotStatus {
+/** Throws an Error that says what is wrong with the file. */
+export function snapshotStatus(file: ByteSource): SnapshotStatus {
+  const reader = new BoltReader(file);
   let hash = 0;
   let revision = 0;
   let version = "";

@@ -6,13 +6,11 @@ import { fileURLToPath } from "node:url";
 import { decodeMember } from "../core/membership/member.ts";
 import { mainOf } from "../core/mvcc/revision.ts";
 import { counterOf, decodeConfState } from "../core/replica/durable-state.ts";
-import type { Bucket } from "../lib/backend.ts";
 import { textOf } from "../lib/bytes.ts";
 import { hexId } from "../lib/ids.ts";
 import { siblingModule } from "../lib/sibling-module.ts";
-import type { BoltReader } from "../storage/bbolt/reader.ts";
 import type { ConfState } from "../wire/raft.ts";
-import { recordsOf } from "./etcd-store.ts";
+import type { StoreContents, StoreSummary } from "./store-summary.ts";
 
 export interface StoreFacts {
   /** Null means that the store does not have the value. */
@@ -41,32 +39,34 @@ export interface MemberFacts {
   readonly isLearner: boolean;
 }
 
-/** The records of the small buckets, and the last key of the bucket `key`. */
-interface Contents {
-  readonly small: (bucket: Bucket) => ReadonlyMap<string, Uint8Array>;
-  readonly lastRecordKey: Uint8Array | undefined;
+export interface StoreReport {
+  readonly facts: StoreFacts;
+  readonly summary: StoreSummary;
 }
 
-/** Returns the facts about a store of etcd. Throws BoltError. */
-export function factsOfBolt(reader: BoltReader): StoreFacts {
-  return factsOf({
-    small: (bucket) => recordsOf(reader, bucket),
-    lastRecordKey: reader.lastKey("key"),
-  });
-}
-
-/** Returns the facts about a store of ours. Throws an Error that says why the store cannot be read. */
-export function factsOfStore(folder: string): StoreFacts {
+/** Reads a store of ours without the lock of its data directory. Throws an Error that says why it cannot be read. */
+export function readStoreAside(folder: string): StoreReport {
   const file = fileURLToPath(siblingModule(import.meta.url, "store-facts-process"));
   const result = spawnSync(process.execPath, [file, folder], { encoding: "utf8", maxBuffer: 1 << 26 });
   if (result.error !== undefined) throw result.error;
   if (result.signal !== null)
     throw new Error(`the process that reads the store was ended by ${result.signal}`);
   if (result.status !== 0) throw new Error(result.stderr.trim());
-  return JSON.parse(result.stdout) as StoreFacts;
+  const facts = JSON.parse(result.stdout) as StoreFacts;
+  const summary: StoreSummary = {
+    index: facts.appliedIndex ?? 0,
+    term: facts.appliedTerm ?? undefined,
+    memberIds: facts.members.map(({ id }) => id),
+    lastChange: facts.appliedIndex === null ? "none" : "unknown",
+    mayRejectPuts: true,
+  };
+  return { facts, summary };
 }
 
-export function factsOf({ small, lastRecordKey }: Contents): StoreFacts {
+export function factsOf({
+  small,
+  lastRecordKey,
+}: Pick<StoreContents, "small"> & { readonly lastRecordKey: Uint8Array | undefined }): StoreFacts {
   const meta = small("meta");
   const cluster = small("cluster");
   const confState = textIn(meta, "confState");

@@ -71,10 +71,10 @@ test("the last key of a bucket is found, whatever its shape", () => {
     ["small", [[utf8("k"), utf8("")]]],
   ]);
   const reader = new BoltReader(sourceOf(bytes));
-  assert.equal(reader.lastKey("a"), undefined);
-  assert.deepEqual(reader.lastKey("deep"), utf8("key00039999"));
-  assert.deepEqual(reader.lastKey("small"), utf8("k"));
-  assert.equal(reader.lastKey("none"), undefined);
+  assert.equal(reader.lastRecord("a")?.key, undefined);
+  assert.deepEqual(reader.lastRecord("deep")?.key, utf8("key00039999"));
+  assert.deepEqual(reader.lastRecord("small")?.key, utf8("k"));
+  assert.equal(reader.lastRecord("none")?.key, undefined);
 });
 
 test("a record fills a page to its last byte, and one byte more goes over", () => {

@@ -4,6 +4,7 @@
 // read twice in one walk. So a damaged file leads to a BoltError, and never to an endless loop.
 
 import { compareBytes, textOf } from "../../lib/bytes.ts";
+import { fileKindOf, headBytes, insteadOf } from "../../lib/file-kind.ts";
 import {
   BoltError,
   bucketFlag,
@@ -11,6 +12,7 @@ import {
   decodeMeta,
   elementBytes,
   type Meta,
+  magic,
   metaBytes,
   pageFlags,
   pageHeaderBytes,
@@ -62,7 +64,7 @@ export class BoltReader {
     const { pages, pageBytes } = this.#meta;
     if (pages * pageBytes > source.bytes) {
       throw new BoltError(
-        `the file has ${source.bytes} bytes, but its ${pages} pages take ${pages * pageBytes}`,
+        `the file has ${source.bytes} bytes, but its ${pages} pages take ${pages * pageBytes}: it is truncated`,
       );
     }
     this.#buckets = [...this.#readBuckets(new PageSet(pages))];
@@ -88,19 +90,19 @@ export class BoltReader {
     }
   }
 
-  /** Returns the last key of a bucket without reading all others; undefined for an empty bucket. Throws BoltError. */
-  lastKey(name: string): Uint8Array | undefined {
+  /** Returns the last record of a bucket without reading all others; undefined for an empty bucket. Throws BoltError. */
+  lastRecord(name: string): BoltRecord | undefined {
     const bucket = this.#buckets.find((one) => one.name === name);
     if (bucket === undefined) return undefined;
     const seen = new PageSet(this.#meta.pages);
-    if (bucket.root === 0) return [...this.#elementsOf(bucket, seen)].at(-1)?.key;
+    if (bucket.root === 0) return [...this.#elementsOf(bucket, seen)].at(-1);
     let page = this.#readPage(bucket.root, seen);
     // This loop ends, because no page may be read twice.
     while (!page.isLeaf) {
       if (page.count === 0) throw new BoltError(`page ${page.number} is a branch without children`);
       page = this.#readPage(childOf(page, page.count - 1), seen);
     }
-    return [...leafElements(page, undefined)].at(-1)?.key;
+    return [...leafElements(page, undefined)].at(-1);
   }
 
   *#readBuckets(seen: PageSet): Generator<Bucket, void, undefined> {
@@ -203,14 +205,51 @@ class PageSet {
 function readMeta(source: ByteSource): Meta {
   const found: Meta[] = [];
   const bytes = new Uint8Array(metaBytes);
-  for (let position = 0; position <= 65_536; position = position === 0 ? 1024 : position * 2) {
+  for (const position of metaPositions) {
     const read = source.read(bytes, position + pageHeaderBytes);
     const meta = decodeMeta(bytes.subarray(0, read));
     if (meta !== undefined && (position === 0 || position === meta.pageBytes)) found.push(meta);
   }
   const [newest] = found.sort((a, b) => b.transactionId - a.transactionId);
-  if (newest === undefined) throw new BoltError("invalid database: both of its meta pages are damaged");
-  return newest;
+  if (newest !== undefined) return newest;
+  const reason = notBoltReason(source);
+  throw new BoltError(
+    `invalid database: ${reason === undefined ? "both of its meta pages are damaged" : `the file is ${reason}`}`,
+  );
+}
+
+const metaPositions = [0, 1024, 2048, 4096, 8192, 16_384, 32_768, 65_536];
+const magicBytes = Buffer.from(Uint32Array.of(magic).buffer);
+
+/** Says whether a page begins as a meta page does. */
+export function hasBoltMagic(page: Uint8Array): boolean {
+  return magicBytes.equals(page.subarray(pageHeaderBytes, pageHeaderBytes + magicBytes.length));
+}
+
+/** Returns what a file is instead of a bbolt file, to follow "the file is"; undefined for one, even if it is damaged. */
+export function notBoltReason(source: ByteSource): string | undefined {
+  const read = (position: number, count: number): Buffer => {
+    const bytes = Buffer.alloc(count);
+    return bytes.subarray(0, source.read(bytes, position));
+  };
+  const head = read(0, headBytes);
+  const kind = fileKindOf(head);
+  // An archive may hold a bbolt file at just the position of a meta page.
+  if (kind?.packing === undefined && metaPositions.some((at) => hasBoltMagic(read(at, metaBytes))))
+    return undefined;
+  const expected = "an etcd snapshot";
+  if (kind !== undefined) return insteadOf(kind, expected);
+  if (head.length === 0) return `empty, not ${expected}`;
+  if (head.every((byte) => byte === 0)) return `filled with zeros at its start, not ${expected}`;
+  const again = "copy it again as binary data, without a terminal or a shell that converts text";
+  if (head[0] === 0xff && head[1] === 0xfe)
+    return `UTF-16 text, as PowerShell's ">" writes it, not ${expected}: ${again}`;
+  const extraBytes = head.indexOf(magicBytes) - pageHeaderBytes;
+  if (extraBytes > 0) return `a snapshot with ${extraBytes} bytes of other output before it: ${again}`;
+  const isText = head.every((byte) => byte >= 0x20 || (byte >= 0x09 && byte <= 0x0d));
+  return isText
+    ? `text, not ${expected}`
+    : `not ${expected}: it has no bbolt header, and its format is unknown`;
 }
 
 function parsePage(bytes: Uint8Array, number: number): Page {

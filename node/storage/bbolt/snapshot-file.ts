@@ -11,27 +11,42 @@ const digestBytes = 32;
 const pageUnitBytes = 512;
 const blockBytes = 1 << 20;
 
+/** A part of an open file. */
+export interface FileRange {
+  readonly file: DiskFile;
+  readonly start: number;
+  readonly bytes: number;
+}
+
+/** Opens a whole file for reading. Throws the disk's error. */
+export function openRange(disk: Disk, path: string): FileRange {
+  const stat = disk.stat(path);
+  if (stat === undefined) throw new Error(`stat ${path}: no such file or directory`);
+  if (stat.isDirectory) throw new Error(`read ${path}: is a directory`);
+  return { file: disk.open(path, "readOnly"), start: 0, bytes: stat.bytes };
+}
+
 export class StoredSnapshot implements ByteSource {
   readonly #disk: Disk;
   readonly #file: DiskFile;
+  readonly #start: number;
   /** The length of the file without the checksum. */
   readonly bytes: number;
   readonly hasDigest: boolean;
 
-  /** Throws the disk's error. */
-  constructor(disk: Disk, path: string) {
-    const stat = disk.stat(path);
-    if (stat === undefined) throw new Error(`stat ${path}: no such file or directory`);
-    if (stat.isDirectory) throw new Error(`read ${path}: is a directory`);
+  /** `source` is a path, or a part of a file that is open already. Throws the disk's error. */
+  constructor(disk: Disk, source: string | FileRange) {
+    const { file, start, bytes } = typeof source === "string" ? openRange(disk, source) : source;
     this.#disk = disk;
-    this.#file = disk.open(path, "readOnly");
-    this.hasDigest = stat.bytes % pageUnitBytes === digestBytes;
-    this.bytes = this.hasDigest ? stat.bytes - digestBytes : stat.bytes;
+    this.#file = file;
+    this.#start = start;
+    this.hasDigest = bytes > digestBytes && bytes % pageUnitBytes === digestBytes;
+    this.bytes = this.hasDigest ? bytes - digestBytes : bytes;
   }
 
   read(target: Uint8Array, position: number): number {
     const wanted = Math.max(0, Math.min(target.length, this.bytes - position));
-    return this.#disk.pread(this.#file, target.subarray(0, wanted), position);
+    return this.#disk.pread(this.#file, target.subarray(0, wanted), this.#start + position);
   }
 
   /** Compares the content with the checksum. Throws an Error that names both when they differ. */
@@ -46,7 +61,7 @@ export class StoredSnapshot implements ByteSource {
     }
     const found = sha.digest();
     const expected = new Uint8Array(digestBytes);
-    this.#disk.pread(this.#file, expected, this.bytes);
+    this.#disk.pread(this.#file, expected, this.#start + this.bytes);
     if (!equalBytes(found, expected)) {
       throw new Error(`expected sha256 [${expected.join(" ")}], got [${found.join(" ")}]`);
     }

@@ -21,13 +21,19 @@ export class LmdbGeneration implements StoreGeneration {
 /** Returns the path of the live generation after checking that it is safe to open. No environment on it may be open. */
 export function liveGeneration(storeFolder: StoreFolder, disk: StoreDisk, syncs: boolean): string {
   const live = storeFolder.livePath ?? createGeneration(storeFolder, syncs);
-  const file = `${live}/${dataFileName}`;
+  prepareGeneration(live, disk);
+  return live;
+}
+
+/** Checks that a complete generation is safe to open, and throws a FatalError if not. No environment on it may be open. */
+export function prepareGeneration(folder: string, disk: StoreDisk): void {
+  const file = `${folder}/${dataFileName}`;
   if (disk.stat(file) === undefined) {
     throw new FatalError("STORE_DAMAGED", `${file} is missing`, { file });
   }
   const dataFile = readDataFile(disk, file);
   if (dataFile.isShort) {
-    const fault = faultOfFreeList(disk, file, dataFile) ?? probeStore(live);
+    const fault = faultOfFreeList(disk, file, dataFile) ?? probeStore(folder);
     if (fault !== undefined) {
       const text = `${file} ends at byte ${dataFile.fileBytes}, before its last page: ${fault}`;
       throw new FatalError("STORE_DAMAGED", text, { file, offset: dataFile.fileBytes });
@@ -37,9 +43,8 @@ export function liveGeneration(storeFolder: StoreFolder, disk: StoreDisk, syncs:
   // The lock file holds reader slots and lock states, also of dead processes. LMDB recognizes those by their process
   // id, but in a container every process has the same one. A slot that is left behind would keep free pages from being
   // used again.
-  const lockFile = `${live}/${lockFileName}`;
+  const lockFile = `${folder}/${lockFileName}`;
   if (disk.stat(lockFile) !== undefined) disk.unlink(lockFile);
-  return live;
 }
 
 /** Creates a store with all buckets and without records. */

@@ -63,6 +63,75 @@ function announcedIn(
   throw new FatalError("STORE_DAMAGED", text, { file, offset: 0 });
 }
 
+/**
+ * Returns the folder of the generation that is live after `finishInstall`, or undefined when there is none. Unlike
+ * StoreFolder it changes nothing, so that a directory which is then rejected keeps all of its generations.
+ */
+export function findLiveStore(
+  path: string,
+  loggedSnapshotIndex: number,
+  disk: StoreDisk = nodeStoreDisk,
+): string | undefined {
+  const announced = announcedIn(path, disk);
+  if (announced !== undefined && loggedSnapshotIndex === announced.index) {
+    return `${path}/${announced.generation}`;
+  }
+  const generation = currentIn(path, disk) ?? onlyCompleteIn(path, disk);
+  return generation === undefined ? undefined : `${path}/store-${generation}`;
+}
+
+function generationsIn(path: string, disk: Disk): number[] {
+  return disk
+    .readdir(path)
+    .map((name) => /^store-([1-9][0-9]{0,14})$/.exec(name)?.[1])
+    .filter((digits) => digits !== undefined)
+    .map(Number);
+}
+
+function completeIn(path: string, disk: Disk): number[] {
+  return generationsIn(path, disk).filter(
+    (generation) => disk.stat(`${path}/store-${generation}/${formatName}`) !== undefined,
+  );
+}
+
+function namesOf(generations: readonly number[]): string {
+  return generations.map((generation) => `store-${generation}`).join(", ");
+}
+
+/** Returns the generation that CURRENT names, or undefined when there is no such file. */
+function currentIn(path: string, disk: Disk): number | undefined {
+  const file = `${path}/${currentName}`;
+  const bytes = readWhole(disk, file);
+  if (bytes === undefined) return undefined;
+  const text = textOf(bytes);
+  const digits = /^store-([1-9][0-9]{0,14})\n$/.exec(text)?.[1];
+  if (digits === undefined) {
+    const message = `${file} does not name a store: ${JSON.stringify(text)}`;
+    throw new FatalError("STORE_DAMAGED", message, { file, offset: 0 });
+  }
+  const generation = Number(digits);
+  const complete = completeIn(path, disk);
+  if (complete.includes(generation)) return generation;
+  const others = complete.length === 0 ? "" : ` (the directory has ${namesOf(complete)})`;
+  throw new FatalError(
+    "STORE_DAMAGED",
+    `${file} names store-${generation}, which is missing or incomplete${others}`,
+    { file: `${path}/store-${generation}/${formatName}` },
+  );
+}
+
+/**
+ * Returns the generation that becomes live when there is no CURRENT. This happens when the very first start was
+ * interrupted before its last step.
+ */
+function onlyCompleteIn(path: string, disk: Disk): number | undefined {
+  const complete = completeIn(path, disk);
+  if (complete.length <= 1) return complete[0];
+  const file = `${path}/${currentName}`;
+  const message = `${file} is missing, and there are several stores that it could name: ${namesOf(complete)}`;
+  throw new FatalError("STORE_DAMAGED", message, { file });
+}
+
 /** Marks a generation as complete. Its files must be complete and synced. */
 export function sealGeneration(disk: Disk, path: string, format?: StoreFormat): void {
   // Names may become durable in any order. FORMAT says that the other files are complete, so their names come first.
@@ -81,11 +150,14 @@ export class StoreFolder {
   constructor(path: string, disk: StoreDisk = nodeStoreDisk) {
     this.#disk = disk;
     this.#path = path;
-    const found = this.#generations();
+    const found = generationsIn(path, disk);
     this.#last = Math.max(0, ...found);
-    this.#live = this.#readCurrent();
-    if (this.#live === undefined) this.#adopt(found);
-    if (this.#live !== undefined) readFormat(disk, this.#pathOf(this.#live));
+    const current = currentIn(path, disk);
+    this.#live = current ?? onlyCompleteIn(path, disk);
+    if (this.#live !== undefined) {
+      readFormat(disk, this.#pathOf(this.#live));
+      if (current === undefined) this.#makeLive(this.#live);
+    }
     const announced = announcedIn(path, disk)?.generation;
     for (const generation of found) {
       if (generation !== this.#live && this.#pathOf(generation) !== `${path}/${announced}`)
@@ -137,7 +209,7 @@ export class StoreFolder {
   }
 
   #numberOf(path: string): number {
-    const generation = this.#generations().find((number) => this.#pathOf(number) === path);
+    const generation = generationsIn(this.#path, this.#disk).find((number) => this.#pathOf(number) === path);
     assert(generation !== undefined, "there is no such generation", { path });
     return generation;
   }
@@ -156,68 +228,8 @@ export class StoreFolder {
     this.#remove(generation);
   }
 
-  #generations(): number[] {
-    return this.#disk
-      .readdir(this.#path)
-      .map((name) => /^store-([1-9][0-9]{0,14})$/.exec(name)?.[1])
-      .filter((digits) => digits !== undefined)
-      .map(Number);
-  }
-
   #pathOf(generation: number): string {
     return `${this.#path}/store-${generation}`;
-  }
-
-  #isComplete(generation: number): boolean {
-    return this.#disk.stat(`${this.#pathOf(generation)}/${formatName}`) !== undefined;
-  }
-
-  #readCurrent(): number | undefined {
-    const file = `${this.#path}/${currentName}`;
-    const bytes = readWhole(this.#disk, file);
-    if (bytes === undefined) return undefined;
-    const text = textOf(bytes);
-    const digits = /^store-([1-9][0-9]{0,14})\n$/.exec(text)?.[1];
-    if (digits === undefined) {
-      throw new FatalError("STORE_DAMAGED", `${file} does not name a store: ${JSON.stringify(text)}`, {
-        file,
-        offset: 0,
-      });
-    }
-    const generation = Number(digits);
-    if (!this.#isComplete(generation)) {
-      throw new FatalError(
-        "STORE_DAMAGED",
-        `${file} names store-${generation}, which is missing or incomplete`,
-        {
-          file: `${this.#pathOf(generation)}/${formatName}`,
-        },
-      );
-    }
-    return generation;
-  }
-
-  /**
-   * Makes a complete generation live when there is no CURRENT. This happens when the very first start was interrupted
-   * before its last step.
-   */
-  #adopt(found: readonly number[]): void {
-    const complete = found.filter((generation) => this.#isComplete(generation));
-    const [only] = complete;
-    if (only === undefined) return;
-    if (complete.length > 1) {
-      const file = `${this.#path}/${currentName}`;
-      const names = complete.map((generation) => `store-${generation}`).join(", ");
-      throw new FatalError(
-        "STORE_DAMAGED",
-        `${file} is missing, and there are several stores that it could name: ${names}`,
-        {
-          file,
-        },
-      );
-    }
-    readFormat(this.#disk, this.#pathOf(only));
-    this.#makeLive(only);
   }
 
   #makeLive(generation: number): void {

@@ -180,6 +180,59 @@ test("a directory with users is taken over with them, and goes back with them", 
   await expectGuarded(await startOn(t, { kind: "etcd", dataDir: out, ports }));
 });
 
+test("a cluster that etcdutl restored with other members is taken over, before and after etcd ran on it", async (t) => {
+  const folder = scratchFolder(t);
+  const source = await startOn(t, { kind: "etcd", dataDir: join(folder, "source") });
+  await etcdctl(source, "put", "a", "1");
+  await etcdctl(source, "snapshot", "save", join(folder, "s.db"));
+  await source.stop();
+  const { ports, peerUrl } = source;
+  const dataDir = join(folder, "data");
+  const cluster = [`--initial-cluster=default=${peerUrl}`, `--initial-advertise-peer-urls=${peerUrl}`];
+  const restore = ["snapshot", "restore", join(folder, "s.db"), `--data-dir=${dataDir}`];
+  await tool("etcdutl", ...restore, ...cluster, "--initial-cluster-token=restored");
+  const unused = await copyOf(dataDir, join(folder, "unused"));
+  await (await startOn(t, { kind: "etcd", dataDir, ports })).stop();
+  for (const one of [unused, dataDir]) {
+    const ours = await startOn(t, { kind: "etcdlike", dataDir: one, ports });
+    await etcdctl(ours, "put", "b", "2");
+    assert.equal(await etcdctl(ours, "get", "--print-value-only", "a"), "1\n");
+    await ours.stop();
+  }
+});
+
+test("v2 keys of etcd 3.5 are rejected in the WAL and in a snapshot, and the advice of each error works", async (t) => {
+  const folder = scratchFolder(t);
+  const dataDir = join(folder, "data");
+  const old = { kind: "etcd", tool: "etcd-3.5", dataDir } as const;
+  const skip = "--v2-deprecation=write-only-skip-check";
+  const expectRejected = async (text: RegExp, ...flags: readonly string[]): Promise<void> => {
+    const files = await sums(dataDir);
+    const { code, stderr } = await runOn(dataDir, ...flags);
+    assert.equal(code, exitCodes.UNKNOWN_ENTRY, stderr);
+    assert.match(stderr, text);
+    assert.deepEqual(without([lockFile], await sums(dataDir)), without([lockFile], files));
+  };
+  const first = await startOn(t, { ...old, flags: ["--enable-v2"] });
+  const { ports } = first;
+  const body = new URLSearchParams({ value: "only copy" });
+  assert.ok((await fetch(`${first.clientUrl}/v2/keys/shop/network`, { method: "PUT", body })).ok);
+  await first.stop();
+  await expectRejected(/disallowed v2 WAL.*PUT \/shop\/network/, skip);
+
+  const second = await startOn(t, { ...old, ports, flags: ["--snapshot-count=1"] });
+  await etcdctl(second, "put", "a", "1");
+  await second.stop();
+  await expectRejected(/disallowed custom content in v2store.*\.snap has data of the v2 API \(\/shop\)/);
+  await expectRejected(/disallowed custom content in v2store/, "--v2-deprecation=gone");
+
+  const dropping = await startOn(t, { kind: "etcdlike", dataDir, ports, flags: [skip] });
+  assert.match(await readFile(dropping.logFile, "utf8"), /"warn".*dropping v2store content.*\/shop/);
+  await dropping.stop();
+  const ours = await startOn(t, { kind: "etcdlike", dataDir, ports });
+  assert.equal(await etcdctl(ours, "get", "--print-value-only", "a"), "1\n");
+});
+
 test("a directory on which a real etcd runs is refused as locked", async (t) => {
   const folder = scratchFolder(t);
   const dataDir = join(folder, "data");

@@ -1,0 +1,239 @@
+// Judges a data directory by all of its files: the WAL, the `.snap` files, etcd's `snap/db`, CURRENT and our stores. It
+// either finds the store that the member continues from, or rejects the directory with the files that are in conflict
+// and what to do. It runs before anything is repaired or removed. test/e2e/datadir has the table of combinations.
+//
+// Both stores are states of one log, so the one that has applied more entries counts, whichever program ran last. This
+// never loses an acknowledged write: entries that the store lacks are in the WAL.
+
+import { FatalError } from "../lib/fatal.ts";
+import { hexId } from "../lib/ids.ts";
+import { nodeDisk } from "../storage/disk.ts";
+import { findLiveStore } from "../storage/lmdb/store-folder.ts";
+import { snapDirectory, startOfLog, walDirectory } from "../storage/wal/open-log.ts";
+import { readWal, walExists } from "../storage/wal/read.ts";
+import { hex16 } from "../storage/wal/segments.ts";
+import { readSnapFile, snapName } from "../storage/wal/snap-file.ts";
+import { checkTakeover, type EtcdStore, etcdStorePath, readEtcdStore, unreadable } from "./etcd-store.ts";
+import { hasWholeHistory, idsOf, misfitOf, type ReadLog } from "./store-fit.ts";
+import { isEmptyStore, type StoreSummary } from "./store-summary.ts";
+import { summaryOfGeneration } from "./stored-state.ts";
+
+export interface Place {
+  /** The folder `member`. */
+  readonly memberDir: string;
+  /** The folder of the WAL, when it is not `member/wal`. */
+  readonly walDir?: string | undefined;
+}
+
+export interface CheckedDataDir extends ReadLog {
+  /** The live generation of our store, if there is one. */
+  readonly own: StoreAtPath | undefined;
+  /** `snap/db`; the error when it cannot be read and is not needed; undefined when there is no such file. */
+  readonly etcdStore: EtcdStore | FatalError | undefined;
+  /** The store of a real etcd that has applied more than our own. */
+  readonly takeover: EtcdStore | undefined;
+}
+
+/** Reads a generation of our store. The default does it in this process, which must have locked the directory. */
+export type ReadGeneration = (memberDir: string, folder: string) => Promise<StoreSummary>;
+
+export type StoreAtPath = StoreSummary & { readonly path: string };
+
+const startOver =
+  "replace the member (remove it from the cluster and add it again with an empty data directory), or restore a snapshot";
+const putBack = `Put back the files that belong together. If they are lost, ${startOver}`;
+
+/**
+ * Returns undefined for the directory of a member that has never started. Rejects with a FatalError: DATA_LOST for data
+ * without a WAL, UNKNOWN_ENTRY for data of a newer version, and WAL_DAMAGED or STORE_DAMAGED for the other conflicts.
+ */
+export async function checkDataDir(
+  place: Place,
+  readGeneration: ReadGeneration = summaryOfGeneration,
+): Promise<CheckedDataDir | undefined> {
+  const { memberDir } = place;
+  const etcdStore = etcdStoreAt(etcdStorePath(memberDir));
+  const readOwn = async (snapshotIndex: number): Promise<StoreAtPath | undefined> => {
+    const path = withAdvice(() => findLiveStore(memberDir, snapshotIndex));
+    if (path === undefined) return undefined;
+    return { ...(await readGeneration(memberDir, path).catch(throwWithAdvice)), path };
+  };
+  if (!walExists(nodeDisk, walDirectory(place))) {
+    await checkNoData(place, etcdStore, readOwn);
+    return undefined;
+  }
+  if (isReadable(etcdStore)) checkTakeover(etcdStore);
+  const log = withAdvice(() => readLog(place));
+  const own = await readOwn(log.snapshot.index);
+  const ownIndex = own?.index ?? 0;
+  const theirs = withAdvice(() => receivedStore(memberDir, log, [own, etcdStore])) ?? etcdStore;
+  if (theirs instanceof FatalError && ownIndex === 0) throwWithAdvice(theirs);
+  const isTheirs =
+    isReadable(theirs) && (theirs.index > ownIndex || (ownIndex === 0 && !isEmptyStore(theirs)));
+  const takeover = isTheirs ? theirs : undefined;
+  const counting = takeover ?? own;
+  if (counting === undefined || isEmptyStore(counting)) checkReplayable(place, log);
+  else checkFit(place, log, counting, isTheirs ? own : isReadable(theirs) ? theirs : undefined);
+  return { ...log, own, etcdStore, takeover };
+}
+
+function isReadable<T>(store: T | FatalError | undefined): store is T {
+  return store !== undefined && !(store instanceof FatalError);
+}
+
+/** etcd creates its file before it writes to it, so an empty one is the same as none. */
+function etcdStoreAt(path: string): EtcdStore | FatalError | undefined {
+  if ((nodeDisk.stat(path)?.bytes ?? 0) === 0) return undefined;
+  try {
+    return readEtcdStore(nodeDisk, path);
+  } catch (error) {
+    return unreadable(path, error);
+  }
+}
+
+/** Without a WAL the member would start as a new, empty one. That is right only when the other files hold nothing. */
+async function checkNoData(
+  place: Place,
+  etcdStore: EtcdStore | FatalError | undefined,
+  readOwn: (snapshotIndex: number) => Promise<StoreAtPath | undefined>,
+): Promise<void> {
+  const { memberDir } = place;
+  const snapDir = snapDirectory(memberDir);
+  const ownFiles = pathsIn(memberDir, /^(CURRENT|store-\d+)$/);
+  const own = await readOwn(0).catch((error: unknown) => {
+    if (error instanceof FatalError) return undefined;
+    throw error;
+  });
+  const hasOwn = ownFiles.length > 0 && (own === undefined || !isEmptyStore(own));
+  const hasTheirs = etcdStore !== undefined && !(isReadable(etcdStore) && isEmptyStore(etcdStore));
+  const files = [
+    ...(hasOwn ? ownFiles : []),
+    ...(hasTheirs ? [etcdStorePath(memberDir)] : []),
+    ...pathsIn(snapDir, /\.snap(\.db)?$/).slice(-1),
+  ];
+  if (files.length === 0) return;
+  const directory = walDirectory(place);
+  const inside = walDirectory({ memberDir });
+  const search = walExists(nodeDisk, inside)
+    ? `There is one in ${inside}: start without --wal-dir, or move it`
+    : "If the WAL is on another disk, mount it and check --wal-dir";
+  const source = hasOwn ? memberDir.replace(/\/member$/, "") : etcdStorePath(memberDir);
+  const lastResort =
+    hasOwn || hasTheirs
+      ? `. As a last resort, "etcdlike snapshot restore ${source} --skip-hash-check" creates a new cluster from the store`
+      : "";
+  throw new FatalError(
+    "DATA_LOST",
+    `there is no write-ahead log in ${directory}, but the data directory has ${files.join(", ")}. ` +
+      `${search}. If it is lost, ${startOver}${lastResort}`,
+    { file: directory },
+  );
+}
+
+function pathsIn(directory: string, pattern: RegExp): readonly string[] {
+  if (nodeDisk.stat(directory) === undefined) return [];
+  const names = nodeDisk.readdir(directory).filter((name) => pattern.test(name));
+  return names.map((name) => `${directory}/${name}`);
+}
+
+/** Reads the WAL, and compares the `.snap` files with it. */
+function readLog(place: Place): ReadLog {
+  const directory = walDirectory(place);
+  const snapDir = snapDirectory(place.memberDir);
+  const reading = readWal(nodeDisk, directory);
+  const snapshot = startOfLog(nodeDisk, place.memberDir, reading);
+  const conflict = (file: string, what: string): FatalError =>
+    new FatalError("WAL_DAMAGED", `${file} does not fit the WAL in ${directory}: ${what}`, { file });
+
+  const recorded = reading.snapshots.findLast(({ index }) => index === snapshot.index)?.confState;
+  const [inFile, inWal] = [snapshot.confState, recorded ?? snapshot.confState].map((state) =>
+    idsOf(state).map(hexId).sort().join(", "),
+  );
+  if (inFile !== inWal) {
+    throw conflict(
+      `${snapDir}/${snapName(snapshot)}`,
+      `its members are ${inFile}, those in the WAL ${inWal}`,
+    );
+  }
+  // A crash can leave the file of a received snapshot without its record. But nobody sends one to a single member, and
+  // no leader would notice that such a member has lost the end of its WAL.
+  for (const file of pathsIn(snapDir, /^[0-9a-f]{16}-[0-9a-f]{16}\.snap$/)) {
+    const [term = 0, index = 0] = file.slice(-38, -5).split("-").map(numberOfHex);
+    if (index <= reading.lastIndex) continue;
+    const snap = readSnapFile(nodeDisk, snapDir, { term, index });
+    if (!snap.ok || idsOf(snap.snapshot.confState).join() !== String(reading.metadata.nodeId)) continue;
+    throw conflict(
+      file,
+      `it is a snapshot at index ${index}, but the WAL ends at index ${reading.lastIndex}, so the WAL is older or from another history`,
+    );
+  }
+  return { reading, snapshot };
+}
+
+function numberOfHex(text: string): number {
+  return Number.parseInt(text, 16);
+}
+
+/**
+ * Returns a store that etcd received in a snapshot but had not put into place when it was stopped. In this case the log
+ * begins after the snapshot, and the received store still has a file name of its own.
+ */
+function receivedStore(
+  memberDir: string,
+  { snapshot }: ReadLog,
+  others: readonly (StoreSummary | FatalError | undefined)[],
+): EtcdStore | undefined {
+  if (others.some((store) => isReadable(store) && store.index >= snapshot.index)) return undefined;
+  const received = etcdStoreAt(`${snapDirectory(memberDir)}/${hex16(snapshot.index)}.snap.db`);
+  if (received instanceof FatalError) throw received;
+  if (received !== undefined) checkTakeover(received);
+  return received;
+}
+
+/** Without a store, the member applies the WAL from its first entry. */
+function checkReplayable(place: Place, log: ReadLog): void {
+  const { memberDir } = place;
+  const { index } = log.snapshot;
+  if (index === 0 && hasWholeHistory(log)) return;
+  const why =
+    index > 0
+      ? `starts from the snapshot ${snapDirectory(memberDir)}/${snapName(log.snapshot)}`
+      : "was created by a restore and does not hold the restored keys";
+  throw new FatalError(
+    "STORE_DAMAGED",
+    `the store is missing or empty (neither ${memberDir}/CURRENT nor ${etcdStorePath(memberDir)} leads to any data), ` +
+      `but the WAL in ${walDirectory(place)} ${why}. ${putBack}`,
+    { file: `${memberDir}/CURRENT`, index },
+  );
+}
+
+/** `other` is the store that has applied less. The message offers it when it fits the WAL. */
+function checkFit(place: Place, log: ReadLog, store: StoreAtPath, other: StoreAtPath | undefined): void {
+  const misfit = misfitOf(store, log);
+  if (misfit === undefined) return;
+  const isOtherUsable = other !== undefined && !isEmptyStore(other) && misfitOf(other, log) === undefined;
+  const current = store.path.endsWith("db") ? "" : ` and ${place.memberDir}/CURRENT`;
+  const advice = isOtherUsable
+    ? `${other.path} does fit: to continue from it, move ${store.path}${current} out of the data directory`
+    : putBack;
+  throw new FatalError(
+    "STORE_DAMAGED",
+    `${store.path} does not fit the WAL in ${walDirectory(place)}: the store ${misfit}. ${advice}`,
+    { file: store.path, index: store.index },
+  );
+}
+
+function withAdvice<T>(read: () => T): T {
+  try {
+    return read();
+  } catch (error) {
+    return throwWithAdvice(error);
+  }
+}
+
+/** The readers of single files say what is wrong with them. This adds what to do. */
+function throwWithAdvice(error: unknown): never {
+  if (!(error instanceof FatalError) || !error.reason.endsWith("_DAMAGED")) throw error;
+  const advice = `Put back the original file if it was moved or replaced; otherwise ${startOver}`;
+  throw new FatalError(error.reason, `${error.message}. ${advice}`, error.details, error.cause);
+}

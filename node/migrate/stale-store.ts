@@ -1,0 +1,98 @@
+// After a takeover, etcd's `member/snap/db` stays in the data directory but is no longer updated. Runbooks copy exactly
+// that file as a backup. The member says so in its log and in a note beside the file, and the commands that read bbolt
+// files ask here first. The file itself is never changed, so a copy that is alone elsewhere cannot be recognised.
+
+import { realpathSync } from "node:fs";
+import { basename, dirname } from "node:path";
+import { textOf, utf8 } from "../lib/bytes.ts";
+import type { Logger } from "../lib/log.ts";
+import { nodeDisk, readWhole, writeWhole } from "../storage/disk.ts";
+import { findLiveStore } from "../storage/lmdb/store-folder.ts";
+import { etcdStorePath } from "./etcd-store.ts";
+import { readStoreAside } from "./store-facts.ts";
+
+export const staleNoteName = "db.STALE.txt";
+export const staleStoreMessage =
+  "member/snap/db is stale: etcdlike has taken over the data directory and does not update that file; do not use it as a backup";
+
+export interface StaleStore {
+  readonly memberDir: string;
+  /** The last index that etcd's store has applied; undefined when there is no such store. */
+  readonly index: number | undefined;
+  /** The index of the snapshot that the log starts from. */
+  readonly snapshotIndex: number;
+}
+
+/** Logs that etcd's store is stale, and keeps the note beside it. A note that cannot be written does not stop the start. */
+export function noteStaleStore({ memberDir, index, snapshotIndex }: StaleStore, log: Logger): void {
+  const path = etcdStorePath(memberDir);
+  const note = `${dirname(path)}/${staleNoteName}`;
+  try {
+    if (index === undefined) {
+      if (nodeDisk.stat(note) !== undefined) nodeDisk.unlink(note);
+      return;
+    }
+    const isNew = notedIndex(dirname(path)) !== index;
+    const fields = { path, "consistent-index": index, "etcd-can-start-on-it": index >= snapshotIndex, note };
+    if (!isNew) {
+      log.info(staleStoreMessage, fields);
+      return;
+    }
+    log.warn(staleStoreMessage, fields);
+    writeWhole(nodeDisk, dirname(path), staleNoteName, utf8(noteOf(index)));
+  } catch (error) {
+    if (!(error instanceof Error && "code" in error)) throw error;
+    log.warn("failed to update the note about the stale member/snap/db", { note, error });
+  }
+}
+
+function noteOf(index: number): string {
+  return `The file "db" in this directory is STALE. Do not back it up or restore it.
+
+It is the store of etcd as it was at consistent index ${index}, when etcdlike took over
+this data directory. etcdlike keeps its data in ../store-N and does not update "db",
+so every later write is missing from it.
+
+Back up a running member:  etcdctl snapshot save FILE
+Get a current "db":        etcdlike export-datadir --data-dir DIR --out NEW-DIR
+
+etcd can start on this data directory again only until etcdlike writes its first
+.snap file (see --snapshot-count). After that, go back with export-datadir.
+You can delete "db" when you no longer need it. This note is obsolete if etcd has
+run on the directory again.
+`;
+}
+
+function notedIndex(directory: string): number | undefined {
+  const note = readWhole(nodeDisk, `${directory}/${staleNoteName}`);
+  const digits = note === undefined ? undefined : /consistent index (\d+)/.exec(textOf(note))?.[1];
+  return digits === undefined ? undefined : Number(digits);
+}
+
+/**
+ * Judges a bbolt file without a checksum that has applied `index`. It is "current" when it is in a data directory that
+ * etcd used last, and "unknown" when it was copied out of one without the note.
+ */
+export function stalenessOf(path: string, index: number): "stale" | "current" | "unknown" {
+  const directory = dirname(realpathSync(path));
+  const memberDir = dirname(directory);
+  const isNoted = notedIndex(directory) === index;
+  if (basename(directory) !== "snap") return isNoted ? "stale" : "unknown";
+  const names = nodeDisk.readdir(memberDir);
+  if (names.some((name) => /^(CURRENT|store-\d+)$/.test(name))) {
+    // Earlier versions wrote no note.
+    return isNoted || ownIndexIn(memberDir) > index ? "stale" : "current";
+  }
+  return isNoted ? "stale" : basename(memberDir) === "member" ? "current" : "unknown";
+}
+
+/** A store that cannot be read counts as ahead: its damage is the usual reason why somebody turns to the old file. */
+function ownIndexIn(memberDir: string): number {
+  try {
+    const folder = findLiveStore(memberDir, 0);
+    return folder === undefined ? Number.POSITIVE_INFINITY : readStoreAside(folder).summary.index;
+  } catch (error) {
+    if (!(error instanceof Error)) throw error;
+    return Number.POSITIVE_INFINITY;
+  }
+}

@@ -1,0 +1,156 @@
+// Decides whether a store is a state of a WAL. Index and term alone do not show it: two clusters that were created with
+// the same flags have the same ids, and both write most of their entries in term 2. So members and the last change are
+// compared, too. A wrong rejection is an outage, so each rule rejects only what cannot be explained otherwise.
+
+import { type ReadEntry, readEntry } from "../core/apply/entry.ts";
+import type { LogSnapshot } from "../core/replica/log-store.ts";
+import { updateCrc32c } from "../lib/crc32c.ts";
+import { FatalError } from "../lib/fatal.ts";
+import { hexId, type NodeId, noLease } from "../lib/ids.ts";
+import type { WalReading } from "../storage/wal/read.ts";
+import type { ConfState, Entry } from "../wire/raft.ts";
+import { raftCodecs } from "../wire/raft-codec.ts";
+import { AlarmAction, type PutRequest, type TxnRequest } from "../wire/rpc.ts";
+import type { StoreSummary } from "./store-summary.ts";
+
+export interface ReadLog {
+  readonly reading: WalReading;
+  /** The snapshot that the log starts from. */
+  readonly snapshot: LogSnapshot;
+}
+
+/** The last change is searched among this many entries, which bounds the time that a start spends on it. */
+const searchedEntriesMax = 1000;
+
+/** Returns how the store contradicts the WAL, as the rest of a sentence about the store; undefined when it fits. */
+export function misfitOf(store: StoreSummary, log: ReadLog): string | undefined {
+  return positionMisfit(store, log) ?? membersMisfit(store, log) ?? lastChangeMisfit(store, log);
+}
+
+/** True when the entries alone make the whole state. After a restore they do not: the keys came from the snapshot file. */
+export function hasWholeHistory({ reading }: ReadLog): boolean {
+  // A restore ends with a snapshot of term 1. No client writes in that term, since the first leader has term 2.
+  const isRestored = reading.snapshots.some(
+    ({ index, term }) => index > 0 && term === 1 && index <= reading.hardState.commit,
+  );
+  return reading.firstIndex === 1 && !isRestored;
+}
+
+export function termInLog({ reading, snapshot }: ReadLog, index: number): number | undefined {
+  if (index < snapshot.index) return undefined;
+  return index === snapshot.index ? snapshot.term : reading.termOf(index);
+}
+
+/** Returns the members that entries after the snapshot, up to `index`, propose to add and to remove. */
+export function proposedChanges(
+  { reading, snapshot }: ReadLog,
+  index: number,
+): { readonly added: readonly NodeId[]; readonly removed: readonly NodeId[] } {
+  const added: NodeId[] = [];
+  const removed: NodeId[] = [];
+  for (const { type, data } of reading.scan(snapshot.index + 1, index + 1)) {
+    if (type !== "EntryConfChange") continue;
+    const change = raftCodecs.ConfChange.decode(data);
+    if (change.type === "ConfChangeRemoveNode") removed.push(change.nodeId);
+    else if (change.type !== "ConfChangeUpdateNode") added.push(change.nodeId);
+  }
+  return { added, removed };
+}
+
+export function idsOf({ voters, learners }: ConfState): readonly NodeId[] {
+  return [...voters, ...learners];
+}
+
+function positionMisfit({ index, term, lastChange }: StoreSummary, log: ReadLog): string | undefined {
+  if (index === 0) return lastChange === "none" ? undefined : "has keys but no applied index";
+  const logged = termInLog(log, index);
+  if (logged !== undefined && (term ?? logged) === logged) return undefined;
+  const applied = `has applied index ${index} of term ${term ?? "unknown"}, the log has`;
+  if (logged !== undefined) return `${applied} term ${logged} there, so they are from different histories`;
+  if (index < log.snapshot.index) {
+    return `${applied} no such entry any more: it starts from a snapshot at index ${log.snapshot.index}, so the store is older than the WAL`;
+  }
+  return `${applied} no such entry: it ends at index ${log.reading.lastIndex}, so the WAL is older than the store or from another history`;
+}
+
+function membersMisfit({ index, memberIds }: StoreSummary, log: ReadLog): string | undefined {
+  const own = hexId(log.reading.metadata.nodeId);
+  if (index === 0 || memberIds.length === 0 || memberIds.includes(own)) return undefined;
+  // A member that has joined applies the entries from before its own addition first.
+  const logged = [...idsOf(log.snapshot.confState), ...proposedChanges(log, index).added].map(hexId);
+  if (memberIds.some((id) => logged.includes(id))) return undefined;
+  return `is from another cluster: its members are ${memberIds.join(", ")}, but the WAL is that of member ${own}`;
+}
+
+/**
+ * The store's last change was made by one of the applied entries, and no later entry changed a key. So it is a
+ * contradiction when a put that must have succeeded follows every entry that could have made the change, or when the WAL
+ * has the whole history and no such entry.
+ */
+function lastChangeMisfit(store: StoreSummary, log: ReadLog): string | undefined {
+  const { index, lastChange } = store;
+  if (index === 0 || lastChange === "unknown") return undefined;
+  const start = Math.max(1, index - searchedEntriesMax + 1);
+  let isExplained = lastChange === "none" || start > 1 || !hasWholeHistory(log);
+  let lostPutIndex: number | undefined;
+  for (const entry of log.reading.scan(start, index + 1)) {
+    const effect = effectOf(entry, store);
+    if (effect === "put") lostPutIndex = entry.index;
+    else if (effect !== "other") lostPutIndex = undefined;
+    if (effect === "mayBeLastChange") isExplained = true;
+  }
+  const otherHistory = "is from another history than the WAL";
+  if (lostPutIndex !== undefined && !store.mayRejectPuts) {
+    return `${otherHistory}: it has applied index ${index}, but lacks the put in entry ${lostPutIndex}`;
+  }
+  return isExplained ? undefined : `${otherHistory}: no entry up to index ${index} makes its last change`;
+}
+
+/**
+ * `put` succeeds unless authentication or an alarm is on. `gate` turns one of these on or off, so that the store does not
+ * show whether earlier puts succeeded.
+ */
+type Effect = "mayBeLastChange" | "put" | "gate" | "other";
+
+function effectOf(entry: Entry, store: StoreSummary): Effect {
+  if (entry.type !== "EntryNormal") {
+    // etcd's --force-new-cluster may replace entries that its store has applied by removals of members.
+    return entry.term === 1 ? "other" : "mayBeLastChange";
+  }
+  if (entry.data.length === 0) return "other";
+  let request: ReadEntry;
+  try {
+    request = readEntry(entry);
+  } catch (error) {
+    if (error instanceof FatalError) return "mayBeLastChange";
+    throw error;
+  }
+  if (mayMakeLastChange(request, store)) return "mayBeLastChange";
+  const { put, alarm, authEnable, authDisable } = request;
+  if (put !== undefined) {
+    const mayFail = put.key.length === 0 || put.lease !== noLease || put.ignoreValue || put.ignoreLease;
+    return mayFail ? "other" : "put";
+  }
+  const changesAlarm = alarm !== undefined && alarm.action !== AlarmAction.GET;
+  return changesAlarm || authEnable !== undefined || authDisable !== undefined ? "gate" : "other";
+}
+
+function mayMakeLastChange(request: ReadEntry, { lastChange, memberIds }: StoreSummary): boolean {
+  if (typeof lastChange === "string") return false;
+  const { put, txn, deleteRange, leaseRevoke } = request;
+  if (lastChange.isDeletion) return (txn ?? deleteRange ?? leaseRevoke) !== undefined;
+  // With peers, a differing value is left to the comparison of hashes, which raises the CORRUPT alarm as etcd does.
+  const comparesValue = memberIds.length === 1;
+  const matches = ({ key, value, ignoreValue }: PutRequest): boolean =>
+    updateCrc32c(0, key) === lastChange.keyCrc &&
+    (!comparesValue || ignoreValue || updateCrc32c(0, value) === lastChange.valueCrc);
+  return put === undefined ? txn !== undefined && somePut(txn, matches) : matches(put);
+}
+
+function somePut({ success, failure }: TxnRequest, matches: (put: PutRequest) => boolean): boolean {
+  return [...success, ...failure].some(
+    ({ request: op }) =>
+      (op?.case === "requestPut" && matches(op.value)) ||
+      (op?.case === "requestTxn" && somePut(op.value, matches)),
+  );
+}

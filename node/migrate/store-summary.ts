@@ -1,0 +1,89 @@
+// The few facts about a store, ours or etcd's, that show whether it belongs to a WAL (store-fit.ts).
+
+import { isTombstoneKey, mainOf } from "../core/mvcc/revision.ts";
+import { wholeRecords } from "../core/mvcc/unfinished.ts";
+import { counterOf } from "../core/replica/durable-state.ts";
+import type { BackendReader, Bucket } from "../lib/backend.ts";
+import { emptyBytes, textOf } from "../lib/bytes.ts";
+import { updateCrc32c } from "../lib/crc32c.ts";
+import type { BoltReader, BoltRecord } from "../storage/bbolt/reader.ts";
+import { decodeKeyValue } from "../wire/hot-kv.ts";
+
+/** Plain JSON, because a child process may have read it. */
+export interface StoreSummary {
+  /** The index of the last applied entry, or 0 when none was applied. */
+  readonly index: number;
+  /** Undefined when nothing was applied, or when etcd 3.4 or older was the last to write the store. */
+  readonly term: number | undefined;
+  /** Hexadecimal. */
+  readonly memberIds: readonly string[];
+  /** "none" for a store that never had a key; "unknown" when a compaction may have removed the last change. */
+  readonly lastChange: LastChange | "none" | "unknown";
+  /** True when authentication or an alarm is on, so that a put in the WAL may have been rejected. */
+  readonly mayRejectPuts: boolean;
+}
+
+export interface LastChange {
+  readonly revision: number;
+  readonly isDeletion: boolean;
+  readonly keyCrc: number;
+  readonly valueCrc: number;
+}
+
+export interface StoreContents {
+  /** Returns the records of a bucket by name. All of them are held in memory, so this is only for small buckets. */
+  readonly small: (bucket: Bucket) => ReadonlyMap<string, Uint8Array>;
+  /** The last record of the bucket `key`. */
+  readonly lastRecord: BoltRecord | undefined;
+}
+
+/** Throws BoltError. */
+export function contentsOfBolt(reader: BoltReader): StoreContents {
+  return {
+    small: (bucket) => new Map([...reader.records(bucket)].map(({ key, value }) => [textOf(key), value])),
+    lastRecord: reader.lastRecord("key"),
+  };
+}
+
+export function contentsOfBackend(reader: BackendReader): StoreContents {
+  const small = (bucket: Bucket): ReadonlyMap<string, Uint8Array> => {
+    const records = new Map<string, Uint8Array>();
+    const cursor = reader.cursor(bucket, { start: emptyBytes });
+    while (cursor.next()) records.set(textOf(cursor.key), cursor.value);
+    cursor.close();
+    return records;
+  };
+  const last = reader.cursor("key", { ...wholeRecords(reader), reverse: true });
+  const lastRecord = last.next() ? { key: last.key, value: last.value } : undefined;
+  last.close();
+  return { small, lastRecord };
+}
+
+/** Throws an Error for a record that cannot be decoded. */
+export function summaryOf({ small, lastRecord }: StoreContents): StoreSummary {
+  const meta = small("meta");
+  const index = meta.get("consistent_index");
+  const term = meta.get("term");
+  const compacted = meta.get("scheduledCompactRev");
+  return {
+    index: index === undefined ? 0 : counterOf(index),
+    term: term === undefined ? undefined : counterOf(term),
+    memberIds: [...small("members").keys()],
+    lastChange: lastChangeOf(lastRecord, compacted === undefined ? 0 : mainOf(compacted)),
+    mayRejectPuts: small("auth").get("authEnabled")?.[0] === 1 || small("alarm").size > 0,
+  };
+}
+
+/** True for the store that a first start leaves when it is interrupted or fails. */
+export function isEmptyStore({ index, lastChange }: StoreSummary): boolean {
+  return index === 0 && lastChange === "none";
+}
+
+function lastChangeOf(record: BoltRecord | undefined, compactRevision: number): StoreSummary["lastChange"] {
+  if (record === undefined) return compactRevision > 0 ? "unknown" : "none";
+  const revision = mainOf(record.key);
+  if (revision <= compactRevision) return "unknown";
+  const { key, value } = decodeKeyValue(record.value);
+  const isDeletion = isTombstoneKey(record.key);
+  return { revision, isDeletion, keyCrc: updateCrc32c(0, key), valueCrc: updateCrc32c(0, value) };
+}

@@ -1,0 +1,149 @@
+// What a start says about files in conflict, and what it leaves of them. combinations.test.ts has all combinations.
+
+import assert from "node:assert/strict";
+import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { runInspect } from "../../../node/commands/data-dir-command.ts";
+import { runSnapshotCommand } from "../../../node/commands/snapshot-command.ts";
+import { concatBytes } from "../../../node/lib/bytes.ts";
+import { type Logger, silentLogger } from "../../../node/lib/log.ts";
+import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
+import {
+  allKeys,
+  type Combination,
+  combine,
+  expectRightOrRejected,
+  makeSources,
+  peerUrl,
+  rejectionOf,
+  withMember,
+} from "../../../node/member/testing/data-dirs.ts";
+import { staleStoreMessage } from "../../../node/migrate/stale-store.ts";
+import { BoltWriter } from "../../../node/storage/bbolt/writer.ts";
+
+const ours: Combination = {
+  wal: "present",
+  snap: "present",
+  db: "missing",
+  current: "present",
+  store: "present",
+};
+const ofEtcd: Combination = { ...ours, db: "present", current: "missing", store: "missing" };
+
+function restore(from: string, dataDir: string): ReturnType<typeof runSnapshotCommand> {
+  const urls = [`--initial-cluster=default=${peerUrl}`, `--initial-advertise-peer-urls=${peerUrl}`];
+  return runSnapshotCommand(
+    ["restore", from, "--skip-hash-check", `--data-dir=${dataDir}`, ...urls],
+    silentLogger,
+  );
+}
+
+test("a data directory is judged by all of its files", async (t) => {
+  const folder = scratchFolder(t);
+  const sources = await makeSources(folder, true);
+
+  await t.test("what a crash or a takeover leaves is served", async () => {
+    for (const combination of [ofEtcd, { ...ours, db: "older", current: "missing" }] as const) {
+      await expectRightOrRejected(sources, combination);
+    }
+  });
+
+  await t.test("a rejection names both sides", async () => {
+    const cases: [Combination, string, RegExp][] = [
+      [
+        { ...ofEtcd, wal: "missing" },
+        "DATA_LOST",
+        /no write-ahead log in \S+\/wal, but .*snap\/db.*--wal-dir.*restore \S+\/db /,
+      ],
+      [
+        { ...ours, wal: "missing" },
+        "DATA_LOST",
+        /has \S+\/CURRENT, \S+\/store-2.*restore \S+\/combined --skip/,
+      ],
+      [
+        { ...ours, wal: "older", snap: "older" },
+        "STORE_DAMAGED",
+        /store-2 does not fit the WAL in \S+\/wal: .*WAL is older/,
+      ],
+      [{ ...ours, wal: "older" }, "WAL_DAMAGED", /\.snap does not fit the WAL in \S+\/wal: .*WAL is older/],
+      [
+        { ...ofEtcd, db: "older" },
+        "STORE_DAMAGED",
+        /snap\/db does not fit the WAL .*store is older than the WAL/,
+      ],
+      [{ ...ours, store: "otherHistory" }, "STORE_DAMAGED", /store-2 does not fit the WAL .*another history/],
+      [{ ...ours, store: "otherCluster" }, "STORE_DAMAGED", /is from another cluster: its members are/],
+      [
+        { ...ours, store: "otherHistory", db: "present" },
+        "STORE_DAMAGED",
+        /snap\/db does fit: .* move \S+\/store-2 and \S+CURRENT/,
+      ],
+      [{ ...ours, current: "older" }, "STORE_DAMAGED", /CURRENT names store-1, .*the directory has store-2/],
+      [
+        { ...ofEtcd, db: "missing" },
+        "STORE_DAMAGED",
+        /neither \S+CURRENT nor \S+snap\/db .*starts from the snapshot \S+\.snap/,
+      ],
+    ];
+    for (const [combination, reason, text] of cases) {
+      const rejection = await rejectionOf(combine(sources, combination));
+      assert.match(rejection?.message ?? "served", text);
+      assert.equal(rejection?.reason, reason, rejection?.message);
+    }
+    const elsewhere = await rejectionOf(combine(sources, ours), { flags: [`--wal-dir=${folder}/unmounted`] });
+    assert.match(elsewhere?.message ?? "", /There is one in \S+\/member\/wal: start without --wal-dir/);
+    const inspected = await runInspect([combine(sources, { ...ofEtcd, wal: "missing" })]);
+    assert.equal(inspected.exitCode, 1);
+    assert.equal(JSON.parse(inspected.stdout).problems[0].part, "directory");
+  });
+
+  await t.test("an old CURRENT does not cost the newer store", async () => {
+    const dataDir = combine(sources, { ...ours, current: "older" });
+    cpSync(`${sources.older.member}/store-1`, `${dataDir}/member/store-1`, { recursive: true });
+    assert.equal((await rejectionOf(dataDir))?.reason, "STORE_DAMAGED");
+    writeFileSync(`${dataDir}/member/CURRENT`, "store-2\n");
+    assert.equal(await withMember(dataDir, {}, allKeys), sources.present.keys);
+  });
+
+  await t.test(
+    "a store without its WAL can be restored, but a restored WAL is not replayed without its store",
+    async () => {
+      const restored = join(folder, "restored");
+      const { exitCode, stderr } = await restore(combine(sources, { ...ours, wal: "missing" }), restored);
+      assert.equal(exitCode, 0, stderr);
+      assert.equal(await withMember(restored, {}, allKeys), sources.present.keys);
+      for (const name of ["snap", "CURRENT", "store-1"])
+        rmSync(`${restored}/member/${name}`, { recursive: true });
+      assert.match((await rejectionOf(restored))?.message ?? "", /was created by a restore/);
+    },
+  );
+
+  await t.test("a takeover warns once and leaves a note, which goes when the stale file does", async () => {
+    const dataDir = combine(sources, ofEtcd);
+    const note = `${dataDir}/member/snap/db.STALE.txt`;
+    const levels: string[] = [];
+    const at = (level: string) => (message: string) => message === staleStoreMessage && levels.push(level);
+    const log: Logger = { ...silentLogger, info: at("info"), warn: at("warn") };
+    for (let starts = 0; starts < 2; starts++) assert.equal(await rejectionOf(dataDir, { log }), undefined);
+    assert.deepEqual(levels, ["warn", "info"]);
+    assert.match(readFileSync(note, "utf8"), /is STALE/);
+    rmSync(`${dataDir}/member/snap/db`);
+    assert.equal(await rejectionOf(dataDir), undefined);
+    assert.ok(!existsSync(note));
+  });
+});
+
+test("what an interrupted first start of etcd leaves is a new member", async (t) => {
+  const pages: Uint8Array[] = [];
+  const writer = new BoltWriter((page) => pages.push(page));
+  for (const bucket of ["key", "meta"]) writer.beginBucket(bucket);
+  for (const db of [new Uint8Array(0), concatBytes([writer.finish(), ...pages])]) {
+    const dataDir = scratchFolder(t);
+    for (const name of ["snap", "wal.tmp"]) mkdirSync(`${dataDir}/member/${name}`, { recursive: true });
+    writeFileSync(`${dataDir}/member/snap/db`, db);
+    assert.equal(await rejectionOf(dataDir), undefined);
+    assert.equal(readdirSync(`${dataDir}/member/wal`).length, 1);
+    assert.equal(await withMember(dataDir, {}, allKeys), "[]");
+  }
+});
