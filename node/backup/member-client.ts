@@ -1,6 +1,7 @@
 // The agent's client for one member: it gets the member's status, a snapshot as a stream, and the hash at a revision.
 
 import { readFileSync } from "node:fs";
+import { createSecureContext } from "node:tls";
 import { type ChannelCredentials, Client, credentials, Metadata, type ServiceError } from "@grpc/grpc-js";
 import { hexId } from "../lib/ids.ts";
 import type { Codec } from "../wire/codec.ts";
@@ -174,10 +175,13 @@ export class MemberClient {
 
 function credentialsOf(scheme: string, tls: MemberTls | undefined): ChannelCredentials {
   if (scheme === "http") return credentials.createInsecure();
-  const ca = tls === undefined ? null : readFileSync(tls.caFile);
-  const key = tls?.keyFile === undefined ? null : readFileSync(tls.keyFile);
-  const cert = tls?.certFile === undefined ? null : readFileSync(tls.certFile);
-  return credentials.createSsl(ca, key, cert);
+  if ((tls?.certFile === undefined) !== (tls?.keyFile === undefined)) {
+    throw new Error("--cert-file and --key-file must be set together");
+  }
+  const read = (path: string | undefined) => (path === undefined ? undefined : readFileSync(path));
+  const files = { ca: read(tls?.caFile), key: read(tls?.keyFile), cert: read(tls?.certFile) };
+  // As in Go, every certificate in the CA file is a trust anchor, also an intermediate without its root.
+  return credentials.createFromSecureContext(createSecureContext({ ...files, allowPartialTrustChain: true }));
 }
 
 function textOf(error: unknown): string {

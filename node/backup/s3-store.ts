@@ -216,6 +216,8 @@ function clientOf({ endpoint, isPathStyle }: S3Server, region: string): S3Client
     // Some servers do not know AWS' default checksums. All know Content-MD5, which buckets with object lock require.
     requestChecksumCalculation: "WHEN_REQUIRED",
     responseChecksumValidation: "WHEN_REQUIRED",
+    // NODE_EXTRA_CA_CERTS may hold an intermediate CA without its root.
+    requestHandler: { httpsAgent: { allowPartialTrustChain: true } },
     ...(endpoint === undefined ? {} : { endpoint }),
   });
 }

@@ -51,7 +51,9 @@ export function createTransport(access: ApiAccess, options: TransportOptions): K
     if (agent?.key !== key) {
       // Requests under way keep the old agent until they end.
       const Agent = url.protocol === "https:" ? HttpsAgent : HttpAgent;
-      agent = { key, agent: new Agent({ keepAlive: true, maxFreeSockets: 16, ...tls }) };
+      // As in Go, every certificate of the CA is a trust anchor, also an intermediate without its root.
+      const trust = { ...tls, allowPartialTrustChain: true };
+      agent = { key, agent: new Agent({ keepAlive: true, maxFreeSockets: 16, ...trust }) };
     }
     return {
       url,

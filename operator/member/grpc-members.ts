@@ -1,6 +1,7 @@
 // The adapter that calls etcd's gRPC API with grpc-js. Connections are kept by address and credentials; when there are
 // too many, the least recently used are closed.
 import { createHash } from "node:crypto";
+import { createSecureContext } from "node:tls";
 import {
   create,
   type DescMessage,
@@ -289,7 +290,10 @@ function sessionOf(client: Client, at: Endpoint): Session | undefined {
 
 function credentialsOf({ tls }: Endpoint): ChannelCredentials {
   if (tls === undefined) return credentials.createInsecure();
-  return credentials.createSsl(Buffer.from(tls.caPem), Buffer.from(tls.keyPem), Buffer.from(tls.certPem));
+  const pair = { key: tls.keyPem, cert: tls.certPem };
+  // As in Go, every certificate in ca.crt is a trust anchor, also an intermediate without its root.
+  const context = createSecureContext({ ...pair, ca: tls.caPem, allowPartialTrustChain: true });
+  return credentials.createFromSecureContext(context);
 }
 
 function keyOf({ address, tls, logins = [] }: Endpoint): string {

@@ -2,7 +2,7 @@
 // discovery, with the gRPC client.
 
 import { readFileSync } from "node:fs";
-import { getCACertificates } from "node:tls";
+import { createSecureContext, getCACertificates } from "node:tls";
 import {
   type ChannelCredentials,
   Client,
@@ -138,10 +138,14 @@ export class RegistryClient implements Registry {
 }
 
 function tlsOf({ caFile, certFile, keyFile, checksCertificate }: ServiceDiscovery): ChannelCredentials {
-  const read = (path: string): Buffer | null => (path === "" ? null : readFileSync(path));
+  const read = (path: string): Buffer | undefined => (path === "" ? undefined : readFileSync(path));
   const system = getCACertificates("system");
-  const authorities = read(caFile) ?? (system.length === 0 ? null : Buffer.from(system.join("\n")));
-  return credentials.createSsl(authorities, read(keyFile), read(certFile), {
-    rejectUnauthorized: checksCertificate,
+  const context = createSecureContext({
+    ca: read(caFile) ?? (system.length === 0 ? undefined : system),
+    key: read(keyFile),
+    cert: read(certFile),
+    // As in Go, every certificate in the CA file is a trust anchor, also an intermediate without its root.
+    allowPartialTrustChain: true,
   });
+  return credentials.createFromSecureContext(context, { rejectUnauthorized: checksCertificate });
 }
