@@ -12,7 +12,7 @@ import type { LogContents } from "../core/replica/log-store.ts";
 import { utf8 } from "../lib/bytes.ts";
 import { FatalError } from "../lib/fatal.ts";
 import { hexId, type NodeId } from "../lib/ids.ts";
-import type { Logger } from "../lib/log.ts";
+import { type Logger, silentLogger } from "../lib/log.ts";
 import { sha1 } from "../lib/sha1.ts";
 import { compatibleVersion } from "../lib/version.ts";
 import { type Connect, Dialer } from "../network/peer/dialer.ts";
@@ -92,7 +92,8 @@ async function beginCluster(config: MemberConfig, calls: PeerCalls, log: Logger)
   const { members, clusterId } = initialMembers(config);
   const own = members.find(({ name }) => name === config.name) as Member;
   const others = members.filter(({ id }) => id !== own.id).flatMap(({ peerUrls }) => peerUrls);
-  const running = await clusterAt(others, calls, log);
+  // The other members of a new cluster are usually not up yet, which is no reason for a warning.
+  const running = await clusterAt(others, calls, silentLogger);
   const isOther = running !== undefined && running.clusterId !== clusterId;
   // When a member of another cluster has this member's URLs, this member replaces it, unless the configuration says
   // otherwise.

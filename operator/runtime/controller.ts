@@ -1,4 +1,5 @@
 // Runs workers that take keys from a queue. When a pass throws, its key comes back later, and the worker goes on.
+import { isStatus } from "../kube/client.ts";
 import type { Clock } from "../lib/clock.ts";
 import { describeError, type Logger } from "../lib/log.ts";
 import type { WorkQueue } from "./work-queue.ts";
@@ -37,7 +38,9 @@ async function work({ queue, clock, log, pass, onPass }: ControllerOptions, sign
       onPass?.("error", clock.nowMs() - startedMs);
       if (!signal.aborted) {
         const delayMs = queue.addAfterFailure(key);
-        log.warn("a pass failed", { key, error: describeError(error), delayMs });
+        // A conflict means that the cache was behind, which is routine.
+        const level = isStatus(error, 409) ? "info" : "warn";
+        log[level]("a pass failed", { key, error: describeError(error), delayMs });
       }
     } finally {
       queue.done(key);

@@ -99,7 +99,8 @@ export class Reflector<T extends KubeObject> {
         const isThere = isStatus(error, 410, 429);
         failures = isThere || clock.nowMs() - startedMs >= healthyAfterMs ? 1 : failures + 1;
         const delayMs = Math.max(backoffMs(failures, { ...backoff, random }), retryAfterMs(error));
-        log.warn("a watch failed and is retried", { path, error: describeError(error), failures, delayMs });
+        const level = isStatus(error, 410) ? "info" : "warn";
+        log[level]("a watch failed and is retried", { path, error: describeError(error), failures, delayMs });
         const woken = new AbortController();
         this.#wake = () => woken.abort();
         await pause(clock, delayMs, AbortSignal.any([signal, woken.signal]));

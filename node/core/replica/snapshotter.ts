@@ -149,7 +149,7 @@ export class Snapshotter {
     const compactIndex = Math.max(Math.min(1, raftAppliedIndex()), this.#lastUnneeded(state));
     if (storage.firstIndex() <= compactIndex) {
       storage.compact(compactIndex);
-      logger.info("compacted Raft logs", { "compact-index": compactIndex });
+      logger.debug("compacted Raft logs", { "compact-index": compactIndex });
     }
     this.#keptBytes = storage.bytes;
   }

@@ -71,7 +71,9 @@ function accept(raw: Socket, options: AcceptOptions): void {
   const alerts = credentials.asksForCertificate ? new AlertRecords(socket, "SERVER") : undefined;
   let isDecided = false;
   const tell = (error: string): void => {
-    log.warn(`rejected connection on ${endpoint} endpoint`, { "remote-addr": remoteAddressOf(raw), error });
+    // TCP probes of load balancers and kubelets connect and close. As in etcd, that is no warning.
+    const level = error === "EOF" ? "debug" : "warn";
+    log[level](`rejected connection on ${endpoint} endpoint`, { "remote-addr": remoteAddressOf(raw), error });
   };
   const decide = (refusal: Refusal | undefined): void => {
     if (isDecided) return;
