@@ -2,6 +2,7 @@
 // separate thread makes the file while it is being sent. The main thread passes the pieces on, and keeps the pages that
 // the thread reads in place for the time of one piece.
 
+import { close } from "node:fs";
 import { Worker } from "node:worker_threads";
 import type { SnapshotFile, SnapshotFiles } from "../../api/snapshot-port.ts";
 import { must } from "../../lib/assert.ts";
@@ -133,7 +134,8 @@ class StoreFileThread {
 
   #onExit(file: DiskFile): void {
     this.#letGo();
-    nodeDisk.close(file);
+    // If the store was replaced meanwhile, this close frees its blocks, which waits for the disk.
+    close(file, () => {});
     this.#reject(new Error(ended));
   }
 

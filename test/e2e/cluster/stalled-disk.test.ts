@@ -1,0 +1,110 @@
+// Members whose disk hangs for as long as the test wants. Whatever responds meanwhile has not waited for it.
+import assert from "node:assert/strict";
+import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { type TestContext, test } from "node:test";
+import { must } from "../../../node/lib/assert.ts";
+import { eventually } from "../../../node/lib/testing/eventually.ts";
+import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
+import { loopback } from "../../tools/member.ts";
+import { preloadLibrary } from "../../tools/preload.ts";
+import { expectAgreement, type Place, TestCluster } from "../support/clusters.ts";
+import { keyValue, put, succeed } from "../support/kv.ts";
+
+const timeout = 300_000;
+const responseTimeoutMs = 60_000;
+const lease = { ID: 7n, TTL: 600n };
+
+async function startCluster(t: TestContext, flags: readonly string[] = []) {
+  const folder = scratchFolder(t);
+  const library = preloadLibrary(join(import.meta.dirname, "..", "support", "hung-disk.c"));
+  const prefix = ["env", `LD_PRELOAD=${library}`, `HUNG_DISK_FOLDER=${folder}`, "UV_USE_IO_URING=0"];
+  const host = { address: loopback, prefix };
+  const report = join(folder, "main-thread");
+  writeFileSync(report, "");
+  const cluster = await TestCluster.start(t, {
+    kinds: ["etcdlike", "etcdlike", "etcdlike"],
+    hosts: [host, host, host],
+    flags,
+  });
+  return {
+    cluster,
+    mainThreadCalls: (): string => readFileSync(report, "utf8"),
+    /** Returns the function that ends the stall. */
+    hang({ process }: Place): () => void {
+      const trigger = join(folder, `hang-${process.pid}`);
+      writeFileSync(trigger, "");
+      return () => rmSync(trigger);
+    },
+  };
+}
+
+async function renew({ client }: Place): Promise<void> {
+  const stream = client.keepAlive();
+  stream.send({ ID: lease.ID });
+  const isRenewed = await stream.until((received) => received[0]?.["TTL"] === lease.TTL, responseTimeoutMs);
+  stream.cancel();
+  assert.ok(isRenewed, "the lease was renewed");
+}
+
+test("leases are renewed through every member while the disk of a follower or of the leader hangs", {
+  timeout,
+}, async (t) => {
+  const { cluster, hang } = await startCluster(t);
+  await succeed((await cluster.leader()).client, "LeaseGrant", lease);
+  for (const role of ["follower", "leader"]) {
+    await expectAgreement(cluster);
+    const [one, other] = (await cluster.followers()) as [Place, Place];
+    const stalled = role === "leader" ? await cluster.leader() : one;
+    const resume = hang(stalled);
+    await put(other.client, "key", role);
+    for (const place of cluster.places) await renew(place);
+    assert.equal((await fetch(`${stalled.process.clientUrl}/metrics`)).status, 200);
+    await eventually(
+      "another member leads",
+      async () => (await cluster.leader()) !== stalled,
+      responseTimeoutMs,
+    );
+    for (const place of cluster.places) await renew(place);
+    resume();
+    assert.equal(await keyValue(stalled.client, "key"), role);
+  }
+});
+
+test("no member writes or syncs on its main thread, also for snapshots and defragmentations", {
+  timeout,
+}, async (t) => {
+  const { cluster, mainThreadCalls } = await startCluster(t, [
+    "--snapshot-count",
+    "10",
+    "--snapshot-catchup-entries",
+    "1",
+  ]);
+  const follower = must((await cluster.followers())[0], "two members follow");
+  await follower.kill();
+  const { client } = await cluster.leader();
+  for (let i = 0; i < 40; i++) await put(client, `key/${i % 7}`, String(i));
+  await eventually("the leader has compacted its log", async () =>
+    /compacted Raft logs/.test(await (await cluster.leader()).log()),
+  );
+  await follower.start();
+  await eventually(
+    "the snapshot is installed",
+    async () => /applied snapshot/.test(await follower.log()),
+    responseTimeoutMs,
+  );
+  for (const place of cluster.places) {
+    await succeed(place.client, "Defragment", {});
+    await put(place.client, "key", place.name);
+  }
+  await expectAgreement(cluster);
+  await follower.stop();
+  assert.equal(mainThreadCalls(), "");
+});
+
+test("the threads of the WAL and the store run before a member serves", { timeout }, async (t) => {
+  const cluster = await TestCluster.start(t, { kinds: ["etcdlike"] });
+  const tasks = `/proc/${cluster.place(0).process.pid}/task`;
+  const names = readdirSync(tasks).map((id) => readFileSync(`${tasks}/${id}/comm`, "utf8").trim());
+  assert.ok(names.includes("log") && names.includes("store"), names.join());
+});
