@@ -18,6 +18,14 @@ import { Report } from "./report.ts";
 const limitMs = 600_000;
 const graceMs = 10_000;
 
+/**
+ * This test fails when it runs alone, also with etcd: it has no server, and relies on an earlier test of its package to
+ * have found out that the server supports progress requests.
+ */
+const predecessors: Readonly<Record<string, string>> = {
+  TestWatchListIsSynchronisedWhenNoEventsFromStoreReceived: "TestInitialEventsEndBookmark",
+};
+
 const programs = await buildKubernetesStorageTests();
 await isolate();
 const scratch = mkdtempSync(join(tmpdir(), "kubernetes-storage-"));
@@ -38,7 +46,8 @@ rmSync(scratch, { recursive: true, force: true });
 report.end();
 
 async function runTest(program: string, test: string) {
-  const command = [program, "-test.v", "-test.run", `^${test}$`, "-test.timeout", `${limitMs}ms`];
+  const pattern = `^(${predecessors[test] ?? test}|${test})$`;
+  const command = [program, "-test.v", "-test.run", pattern, "-test.timeout", `${limitMs}ms`];
   const { isSuccess, output } = await runProgram(command, { timeoutMs: limitMs + graceMs, env });
   if (isSuccess && output.includes(`--- PASS: ${test} `)) return { outcome: "passed", output } as const;
   if (isSuccess && output.includes(`--- SKIP: ${test} `)) return { outcome: "skipped", output } as const;
