@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { exitCodes } from "../../../node/lib/fatal.ts";
 import { eventually } from "../../../node/lib/testing/eventually.ts";
-import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
+import { freePort, scratchFolder } from "../../../node/lib/testing/scratch.ts";
 import { TestClient } from "../../conformance/client.ts";
 import type { Member } from "../../tools/member.ts";
 import { etcdctl, hashKv, tool } from "../snapshot/support.ts";
@@ -231,6 +231,28 @@ test("v2 keys of etcd 3.5 are rejected in the WAL and in a snapshot, and the adv
   await dropping.stop();
   const ours = await startOn(t, { kind: "etcdlike", dataDir, ports });
   assert.equal(await etcdctl(ours, "get", "--print-value-only", "a"), "1\n");
+});
+
+test("a snapshot with v2 keys from a 3.5 leader is installed only when the flag drops them", async (t) => {
+  const folder = scratchFolder(t);
+  const flags = ["--enable-v2", "--snapshot-count=1"];
+  const leader = await startOn(t, { kind: "etcd", tool: "etcd-3.5", dataDir: join(folder, "leader"), flags });
+  const body = new URLSearchParams({ value: "only copy" });
+  assert.ok((await fetch(`${leader.clientUrl}/v2/keys/shop`, { method: "PUT", body })).ok);
+  await etcdctl(leader, "put", "a", "1");
+  const ports = { client: await freePort(), peer: await freePort() };
+  const peerUrl = `http://127.0.0.1:${ports.peer}`;
+  await etcdctl(leader, "member", "add", "new", "--learner", `--peer-urls=${peerUrl}`);
+  const cluster = `--initial-cluster=default=${leader.peerUrl},new=${peerUrl}`;
+  const joining = ["--name=new", cluster, "--initial-cluster-state=existing"];
+  const learner = { kind: "etcdlike", dataDir: join(folder, "learner"), ports } as const;
+  const readyText = "disallowed custom content in v2store";
+  await (await startOn(t, { ...learner, flags: joining, readyText })).stop();
+  const ours = await startOn(t, {
+    ...learner,
+    flags: [...joining, "--v2-deprecation=write-only-skip-check"],
+  });
+  assert.equal(await etcdctl(ours, "get", "--consistency=s", "--print-value-only", "a"), "1\n");
 });
 
 test("a directory on which a real etcd runs is refused as locked", async (t) => {
