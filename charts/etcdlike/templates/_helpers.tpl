@@ -62,7 +62,7 @@ capabilities:
 
 {{- define "etcdlike.podSecurityContext" -}}
 runAsNonRoot: true
-{{- if ne .Values.podIds "platform" }}
+{{- if ne (.Values.podIds | default "fixed") "platform" }}
 runAsUser: 65532
 runAsGroup: 65532
 {{- end }}

@@ -71,7 +71,7 @@ spec:
             {{- if .Values.allowPodTemplates }}
             - --allow-pod-templates
             {{- end }}
-            {{- if ne .Values.podIds "fixed" }}
+            {{- if ne (.Values.podIds | default "fixed") "fixed" }}
             - --pod-ids={{ .Values.podIds }}
             {{- end }}
             - --workers={{ .Values.workers }}

@@ -1,4 +1,6 @@
-{{- if .Values.networkPolicy.enabled }}
+{{- /* After `helm upgrade --reuse-values`, values that the earlier chart lacked are missing, so they need defaults here. */}}
+{{- $policy := .Values.networkPolicy | default dict }}
+{{- if dig "enabled" true $policy }}
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -14,7 +16,7 @@ spec:
         - port: http
           protocol: TCP
       from:
-        {{- with .Values.networkPolicy.from }}
+        {{- with $policy.from }}
         {{- toYaml . | nindent 8 }}
         {{- else }}
         - podSelector: {}

@@ -1,0 +1,50 @@
+// `helm upgrade` from the chart of every release, and `helm rollback`, on a real API server. The released charts come
+// from git history.
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { join } from "node:path";
+import { after, before, test } from "node:test";
+import { scratchFolder } from "../../node/lib/testing/scratch.ts";
+import { checkout, packageVersion, releases } from "../release/version.ts";
+import { type ControlPlane, startControlPlane } from "./support/control-plane.ts";
+import { type Cli, helmFor, kubectlFor } from "./support/kubectl.ts";
+
+const chart = join("charts", "etcdlike");
+const inNamespace = ["--namespace", "system"];
+const values = ["--set", "image.repository=registry.example/operator,workers=8"];
+
+let bed: ControlPlane;
+let kubectl: Cli;
+let helm: Cli;
+
+before(async () => {
+  bed = await startControlPlane();
+  kubectl = await kubectlFor(bed.adminKubeconfig);
+  helm = await helmFor(bed.adminKubeconfig, bed.folder);
+  await kubectl("create", "namespace", "system");
+});
+after(() => bed.stop());
+
+function operatorImage(): Promise<string> {
+  const path = "{.items[*].spec.template.spec.containers[*].image}";
+  return kubectl("get", "deployments", ...inNamespace, "-o", `jsonpath=${path}`);
+}
+
+for (const { commit, version } of releases) {
+  test(`the chart of ${commit} is upgraded to the same objects with and without --reuse-values, and rolled back`, async (t) => {
+    const released = scratchFolder(t);
+    const archive = execFileSync("git", ["archive", commit, chart], { cwd: checkout, maxBuffer: 1 << 26 });
+    execFileSync("tar", ["-x", "-C", released], { input: archive });
+    await helm("install", "one", join(released, chart), ...inNamespace, ...values);
+    const manifests: string[] = [];
+    for (const flags of [["--reuse-values"], values]) {
+      await helm("upgrade", "one", join(checkout, chart), ...inNamespace, ...flags);
+      assert.equal(await operatorImage(), `registry.example/operator:${packageVersion()}`);
+      manifests.push(await helm("get", "manifest", "one", ...inNamespace));
+      await helm("rollback", "one", "1", ...inNamespace);
+      assert.equal(await operatorImage(), `registry.example/operator:${version}`);
+    }
+    assert.equal(manifests[0], manifests[1]);
+    await helm("uninstall", "one", ...inNamespace);
+  });
+}
