@@ -38,6 +38,8 @@ export interface ClusterMember {
   readonly name: string;
   /** The kind of process that is started next. */
   kind: MemberKind;
+  /** As in MemberOptions, for the process that is started next. */
+  program: string | undefined;
   readonly ports: Ports;
   readonly dataDir: string;
   readonly host: Host;
@@ -95,6 +97,7 @@ export class Cluster {
     const member: ClusterMember = {
       name,
       kind,
+      program: this.#options.program,
       ports,
       dataDir: join(this.#scratch, name),
       host,
@@ -116,7 +119,7 @@ export class Cluster {
     const process = await start({
       kind: member.kind,
       tool: this.#options.tool ?? "etcd",
-      program: this.#options.program,
+      program: member.program,
       ports: member.ports,
       dataDir: member.dataDir,
       readyTimeoutMs,

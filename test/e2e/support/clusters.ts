@@ -41,6 +41,11 @@ export class Place {
     return this.#seat.kind;
   }
 
+  /** Chooses the `bin.mjs` for the next start; undefined is that of this checkout. */
+  set program(program: string | undefined) {
+    this.#seat.program = program;
+  }
+
   get peerUrl(): string {
     return this.#seat.peerUrl;
   }

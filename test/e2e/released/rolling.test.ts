@@ -1,0 +1,35 @@
+// A cluster of a released commit is upgraded member by member under load, and rolled back the same way.
+import { test } from "node:test";
+import { releases } from "../../release/version.ts";
+import { releasedProgram } from "../../tools/released.ts";
+import { ClusterLoad } from "../support/cluster-load.ts";
+import { expectAgreement, TestCluster } from "../support/clusters.ts";
+
+for (const { commit } of releases) {
+  test(`three members of ${commit} are upgraded and rolled back, and keep every write`, {
+    timeout: 600_000,
+  }, async (t) => {
+    const released = await releasedProgram(commit);
+    const cluster = await TestCluster.start(t, {
+      kinds: ["etcdlike", "etcdlike", "etcdlike"],
+      program: released,
+      flags: ["--snapshot-count=200"],
+    });
+    const load = new ClusterLoad(cluster);
+    load.start();
+    await load.goesOn();
+    for (const program of [undefined, released]) {
+      for (const place of cluster.places) {
+        // An upgrade has to work after a crash. A rollback needs a member that stopped by itself.
+        await (program === undefined ? place.kill() : place.stop());
+        place.program = program;
+        await place.start();
+        await cluster.moveLeader(place);
+        await load.goesOn();
+      }
+    }
+    await load.stop();
+    await load.expectKept();
+    await expectAgreement(cluster);
+  });
+}
