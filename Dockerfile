@@ -4,7 +4,10 @@
 #   docker run --read-only -p 2379:2379 -v data:/var/lib/etcdlike etcdlike \
 #     --listen-client-urls http://0.0.0.0:2379 --advertise-client-urls http://localhost:2379
 
-FROM docker.io/library/node:24-bookworm-slim AS build
+# test/dockerfile.test.ts keeps these two versions equal to those that the tests run with.
+FROM gcr.io/etcd-development/etcd:v3.6.14 AS etcd
+
+FROM docker.io/library/node:24.21.0-bookworm-slim AS build
 WORKDIR /opt/etcdlike
 COPY package.json package-lock.json .npmrc ./
 # Native parts come prebuilt for this platform, so no install script has to run.
@@ -14,7 +17,7 @@ COPY proto proto
 COPY node node
 COPY operator operator
 # Node would run the TypeScript as it is, but every thread would then hold a compiler: 110 MB more in memory.
-RUN npm run build && chmod +x dist/node/bin.mjs
+RUN npm run build
 # The build takes in all packages but those with native parts, which a member finds beside it.
 RUN npm query ':not(#lmdb, #lmdb *, [name^="@koromix/"], [name^="@node-rs/"])' \
   | node --print 'JSON.parse(fs.readFileSync(0)).map(({ location }) => location).filter(Boolean).join("\n")' \
@@ -22,15 +25,27 @@ RUN npm query ':not(#lmdb, #lmdb *, [name^="@koromix/"], [name^="@node-rs/"])' \
   && rm -rf node_modules/.bin node_modules/.cache node_modules/.package-lock.json \
   && find node_modules -type f \( -name '*.d.ts' -o -name '*.d.cts' -o -name '*.map' \) -delete \
   && find node_modules -type d -empty -delete
+# Modes are set here, since those of the checkout depend on its umask. `COPY --chmod` is no way to set them: BuildKit
+# gives the same mode to the directories that it creates.
+COPY LICENSE ./
+RUN chmod -R a+rX package.json LICENSE dist node_modules && chmod 755 dist/node/bin.mjs node/image/entrypoint.sh
 
 # Node's own image brings npm and yarn. Debian's has the C++ library, which is all that the program file needs.
-FROM docker.io/library/debian:bookworm-slim AS node
+FROM docker.io/library/debian:bookworm-slim AS runtime
 COPY --from=build /usr/local/bin/node /usr/local/bin/node
-# `etcd` is there for Pods whose command names it.
+RUN install --directory --mode=755 /opt/etcdlike
+COPY --from=build /opt/etcdlike/package.json /opt/etcdlike/LICENSE /opt/etcdlike/
+# The programs ignore SIGUSR1 once they run. This covers the moment before, in which it would open Node's inspector.
+ENV NODE_OPTIONS=--disable-sigusr1
+
+FROM runtime AS node
+COPY --from=etcd /usr/local/bin/etcdctl /usr/local/bin/etcdctl
+COPY --from=build /opt/etcdlike/node/image/entrypoint.sh /usr/local/bin/entrypoint.sh
+# `etcd` is there for commands that name it. A new named volume gets the owner of the directory that it is mounted on,
+# so the data directories that are usual with etcd's image exist, too.
 RUN ln -s /opt/etcdlike/node/bin.mjs /usr/local/bin/etcdlike \
   && ln -s etcdlike /usr/local/bin/etcd \
-  && install --directory --owner=65532 --group=65532 /var/lib/etcdlike
-COPY --chmod=644 package.json LICENSE /opt/etcdlike/
+  && install --directory --owner=65532 --group=65532 /var/lib/etcdlike /var/lib/etcd /var/etcd /etcd-data
 COPY --from=build /opt/etcdlike/node_modules /opt/etcdlike/node_modules
 COPY --from=build /opt/etcdlike/dist/node /opt/etcdlike/node
 # A first run leaves V8's code cache, in a folder whose name ends with the user. On another kind of processor, or as another
@@ -43,11 +58,9 @@ USER 65532:65532
 WORKDIR /var/lib/etcdlike
 VOLUME /var/lib/etcdlike
 EXPOSE 2379 2380
-ENTRYPOINT ["etcdlike"]
+ENTRYPOINT ["/usr/local/bin/entrypoint.sh"]
 
-FROM docker.io/library/debian:bookworm-slim AS operator
-COPY --from=build /usr/local/bin/node /usr/local/bin/node
-COPY --chmod=644 package.json LICENSE /opt/etcdlike/
+FROM runtime AS operator
 COPY --from=build /opt/etcdlike/dist/operator /opt/etcdlike/operator
 USER 65532:65532
 WORKDIR /opt/etcdlike

@@ -16,6 +16,7 @@ import { dirname, join } from "node:path";
 import { buildVersion, compatibleVersion } from "../../node/lib/version.ts";
 import { debianTool } from "../tools/debian.ts";
 import { exclusively, toolCache } from "../tools/lock.ts";
+import { toolPath } from "../tools/toolchain.ts";
 import { run } from "./shell.ts";
 
 const root = join(import.meta.dirname, "..", "..");
@@ -30,17 +31,23 @@ export const images = {
 export const memberVersions = { member: compatibleVersion, nextMember: `${compatibleVersion}1` } as const;
 
 const keptMax = 3;
-const nodeBase = "docker.io/library/node:24-bookworm-slim";
+const nodeBase = `docker.io/library/node:${process.versions.node}-bookworm-slim`;
+const etcdBase = `gcr.io/etcd-development/etcd:v${compatibleVersion}`;
 const debianBase = "docker.io/library/debian:bookworm-slim";
 
 /** Builds what changed; returns the archives' paths. */
 export async function buildImages(): Promise<readonly string[]> {
-  for (const tool of ["buildah", "debootstrap", "busybox"]) await debianTool(tool);
+  await prepareBases();
   return exclusively("images", build);
 }
 
+/** Creates the stand-ins for the Dockerfile's base images that are missing. */
+export async function prepareBases(): Promise<void> {
+  for (const tool of ["buildah", "debootstrap", "busybox"]) await debianTool(tool);
+  await exclusively("images", buildBases);
+}
+
 async function build(): Promise<readonly string[]> {
-  await buildBases();
   const folder = join(toolCache, `images-${await sourceKey()}`);
   if (await exists(join(folder, "complete"))) return archivesIn(folder);
   const building = await mkdtemp(join(toolCache, ".building-images-"));
@@ -49,18 +56,7 @@ async function build(): Promise<readonly string[]> {
       ["node", images.member],
       ["operator", images.operator],
     ] as const) {
-      await buildah(
-        "bud",
-        "--pull-never",
-        "--network",
-        "host",
-        "--layers",
-        "--target",
-        target,
-        "--tag",
-        image,
-        root,
-      );
+      await buildTarget({ context: root, target, image });
       await archive(image, join(building, `${target}.tar`));
     }
     const next = (await buildah("from", "--pull-never", images.member)).trim();
@@ -81,6 +77,28 @@ async function build(): Promise<readonly string[]> {
   }
   await removeOld();
   return archivesIn(folder);
+}
+
+interface Target {
+  /** The checkout. */
+  readonly context: string;
+  readonly target: "node" | "operator";
+  readonly image: string;
+}
+
+/** Builds one image of the Dockerfile into buildah's storage. The bases must exist. */
+export async function buildTarget({ context, target, image }: Target): Promise<void> {
+  await buildah(
+    "bud",
+    "--pull-never",
+    "--network=host",
+    "--layers",
+    "--target",
+    target,
+    "--tag",
+    image,
+    context,
+  );
 }
 
 /** Archives take most of a GiB for every state of the sources; some stay for other checkouts. */
@@ -113,6 +131,14 @@ async function buildBases(): Promise<void> {
   const present = await run("buildah", "images", "--format", "{{.Name}}:{{.Tag}}");
   if (!present.includes(debianBase)) await buildDebianBase();
   if (!present.includes(nodeBase)) await buildNodeBase();
+  if (!present.includes(etcdBase)) await buildEtcdBase();
+}
+
+/** Has etcdctl, built from etcd's sources, where etcd's official image has it. */
+async function buildEtcdBase(): Promise<void> {
+  const container = (await run("buildah", "from", "scratch")).trim();
+  await run("buildah", "copy", "--quiet", container, await toolPath("etcdctl"), "/usr/local/bin/etcdctl");
+  await run("buildah", "commit", "--quiet", "--rm", container, etcdBase);
 }
 
 async function buildDebianBase(): Promise<void> {
