@@ -12,6 +12,7 @@ export const exitCodes = {
   CLUSTER_MISMATCH: 66,
   UNKNOWN_ENTRY: 67,
   LOCKED: 68,
+  ADDRESS_SPACE_FULL: 69,
 } as const;
 
 export type FatalReason = keyof typeof exitCodes;

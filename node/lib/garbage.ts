@@ -3,6 +3,7 @@
 
 import { getHeapSpaceStatistics, getHeapStatistics, type HeapSpaceInfo, setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
+import { addressSpaceLimitBytes } from "./address-space.ts";
 import { fitToMemory, mebibyte } from "./memory-limit.ts";
 
 interface Collection {
@@ -15,10 +16,16 @@ interface Collection {
 export const quickHeapBytesMax = 64 * mebibyte;
 
 /**
+ * The `resourceLimits` that every thread needs. V8 reserves 512 MiB of address space for a thread's code, and aborts the
+ * process when a limit does not allow that.
+ */
+export const smallCodeRange = addressSpaceLimitBytes() === undefined ? {} : { codeRangeSizeMb: 32 };
+
+/**
  * The `resourceLimits` of a thread whose objects die at once. V8 would let its young generation grow to 50 MB and more,
  * which saves no time, since collecting costs only what is alive.
  */
-export const smallYoungGeneration = { maxYoungGenerationSizeMb: 3 } as const;
+export const smallYoungGeneration = { ...smallCodeRange, maxYoungGenerationSizeMb: 3 } as const;
 
 /** This is above what a small heap grows to between two full collections. */
 const smallHeapBytes = 64 * mebibyte;

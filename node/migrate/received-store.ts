@@ -2,6 +2,7 @@
 
 import { Worker } from "node:worker_threads";
 import { FatalError } from "../lib/fatal.ts";
+import { smallCodeRange } from "../lib/garbage.ts";
 import { siblingModule } from "../lib/sibling-module.ts";
 import type { ReceivedWorkerAnswer, ReceivedWorkerData } from "./received-worker.ts";
 
@@ -12,7 +13,7 @@ import type { ReceivedWorkerAnswer, ReceivedWorkerData } from "./received-worker
  */
 export function buildReceivedStore(data: ReceivedWorkerData): Promise<void> {
   const module = siblingModule(import.meta.url, "received-worker");
-  const worker = new Worker(module, { name: "snapshot", workerData: data });
+  const worker = new Worker(module, { name: "snapshot", resourceLimits: smallCodeRange, workerData: data });
   return new Promise((resolve, reject) => {
     let answer: ReceivedWorkerAnswer | undefined;
     worker.on("message", (message: ReceivedWorkerAnswer) => {

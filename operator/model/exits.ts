@@ -11,6 +11,7 @@ export const exitReasons = [
   "CLUSTER_MISMATCH",
   "UNKNOWN_ENTRY",
   "LOCKED",
+  "ADDRESS_SPACE_FULL",
 ] as const;
 
 export type ExitReason = (typeof exitReasons)[number];
@@ -36,6 +37,7 @@ export const remedies: Readonly<Record<ExitReason, Remedy>> = {
   CLUSTER_MISMATCH: "Report",
   UNKNOWN_ENTRY: "Report",
   LOCKED: "Report",
+  ADDRESS_SPACE_FULL: "Report",
 };
 
 /** The reason in a termination message: the last line that is a JSON object with one of the known words. */

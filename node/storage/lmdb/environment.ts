@@ -6,7 +6,7 @@
 //   succeed.
 // - noSync is on only for --unsafe-no-fsync, because a power cut would destroy the file.
 // - useWritemap is off, because with it a full disk would cause a SIGBUS.
-// - mapSize is larger than most stores. It takes addresses and no memory. Without it, the package maps the file anew each
+// - mapSize (mapping.ts) exceeds most stores. It takes addresses and no memory. Without it, the package maps the file anew each
 //   time it has doubled and keeps the older mappings, so that every page counts up to twice as resident memory.
 // - compression is off, because our own flags say how a record is encoded, and they are checked first.
 //
@@ -17,6 +17,7 @@ import { open } from "lmdb";
 import { assert } from "../../lib/assert.ts";
 import { type Bucket, buckets } from "../../lib/backend.ts";
 import { emptyBytes } from "../../lib/bytes.ts";
+import { checkGrowth, isAddressSpaceLimited, mapBytesFor, prepareFiles } from "./mapping.ts";
 import { pageBytes } from "./page-size.ts";
 
 /** LMDB accepts keys up to this size, with our page size. */
@@ -27,8 +28,6 @@ export const lockFileName = "lock.mdb";
 /** By default the package refuses the 13th named database. */
 const databasesMax = 64;
 const readersMax = 126;
-/** etcd maps as much at first. A store that grows beyond it is mapped anew. */
-const mapBytes = 10 * 2 ** 30;
 
 /** A read transaction. Pages that are freed after it began are not used again until `done` is called. */
 export interface ReadTransaction {
@@ -89,6 +88,7 @@ interface RootDatabase {
   useReadTransaction(): ReadTransaction;
   resetReadTxn(): void;
   close(): Promise<void>;
+  readonly env: { info(): { readonly mapSize: number; readonly lastPageNumber: number } };
 }
 
 export interface EnvironmentOptions {
@@ -126,13 +126,19 @@ const encoder = {
   decode: (bytes: Uint8Array, length: number): VolatileBytes => ({ bytes, length }),
 };
 
-/** An open environment with all buckets. It throws the package's errors, whose `code` is LMDB's or errno's number. */
+/**
+ * An open environment with all buckets. It throws the package's errors, whose `code` is LMDB's or errno's number, and
+ * those of mapping.ts.
+ */
 export class Environment {
+  readonly #file: string;
   readonly #root: RootDatabase;
   readonly #databases: ReadonlyMap<Bucket, Database>;
 
   constructor(folder: string, options: EnvironmentOptions = {}) {
     const readOnly = options.readOnly ?? false;
+    this.#file = `${folder}/${dataFileName}`;
+    prepareFiles({ dataFile: this.#file, lockFile: `${folder}/${lockFileName}` }, readOnly);
     // Some options are missing in the package's declarations: permissionsMode and the custom encoder.
     const rootOptions = {
       path: folder,
@@ -141,7 +147,7 @@ export class Environment {
       maxDbs: databasesMax,
       maxReaders: readersMax,
       pageSize: pageBytes,
-      mapSize: mapBytes,
+      mapSize: mapBytesFor(this.#file),
       overlappingSync: false,
       noSync: options.syncs === false,
       compression: false,
@@ -165,6 +171,10 @@ export class Environment {
 
   /** Runs `work` in one transaction and returns when that is durable. If `work` throws, nothing is changed. */
   write(work: () => void): void {
+    if (isAddressSpaceLimited) {
+      const { mapSize, lastPageNumber } = this.#root.env.info();
+      checkGrowth({ file: this.#file, storeBytes: (lastPageNumber + 1) * pageBytes }, mapSize);
+    }
     this.#root.transactionSync(work);
   }
 

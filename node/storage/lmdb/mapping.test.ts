@@ -1,10 +1,12 @@
 // A store that grows is mapped into memory once: each older mapping would count its pages again as resident memory.
 import assert from "node:assert/strict";
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { dataFileName, Environment } from "./environment.ts";
+import { scratchFolder } from "../../lib/testing/scratch.ts";
+import { dataFileName, Environment, lockFileName } from "./environment.ts";
+import { fitMapping } from "./mapping.ts";
 
 test("the file stays mapped once while it grows", async () => {
   const folder = mkdtempSync(join(tmpdir(), "mapping-"));
@@ -20,4 +22,23 @@ test("the file stays mapped once while it grows", async () => {
   } finally {
     rmSync(folder, { recursive: true, force: true });
   }
+});
+
+test("the lock file has no sparse pages, which a full disk could not provide", async (t) => {
+  const folder = scratchFolder(t);
+  const environment = new Environment(folder);
+  const { size, blocks } = statSync(join(folder, lockFileName));
+  await new Promise<void>((resolve) => environment.close(resolve));
+  assert.ok(blocks * 512 >= size, `${blocks} blocks for ${size} bytes`);
+});
+
+test("under an address space limit a mapping holds the store, and leaves space for another if it can", () => {
+  const gib = 2 ** 30;
+  const mapGib = (storeGib: number, limitGib: number): number =>
+    fitMapping(
+      { file: "data.mdb", storeBytes: storeGib * gib },
+      { limitBytes: limitGib * gib, inUseBytes: 2 * gib },
+    ) / gib;
+  assert.deepEqual([mapGib(0, 100), mapGib(0, 15), mapGib(0, 4), mapGib(10, 15)], [10, 6, 0.5, 12]);
+  assert.throws(() => mapGib(11, 15), { reason: "ADDRESS_SPACE_FULL", message: /ulimit -v/ });
 });

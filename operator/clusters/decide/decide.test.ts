@@ -67,6 +67,7 @@ const byExit: Readonly<Record<(typeof exitReasons)[number], string>> = {
   CLUSTER_MISMATCH: "Rest",
   UNKNOWN_ENTRY: "Rest",
   LOCKED: "Rest",
+  ADDRESS_SPACE_FULL: "Rest",
 };
 
 for (const reason of exitReasons) {
@@ -80,7 +81,13 @@ test("an I/O error is worth one restart", () => {
 });
 
 test("what only a person can cure is never replaced, however long it lasts", () => {
-  for (const reason of ["DISK_FULL", "CLUSTER_MISMATCH", "UNKNOWN_ENTRY", "LOCKED"] as const) {
+  for (const reason of [
+    "DISK_FULL",
+    "CLUSTER_MISMATCH",
+    "UNKNOWN_ENTRY",
+    "LOCKED",
+    "ADDRESS_SPACE_FULL",
+  ] as const) {
     assert.equal(next({ exits: { "c-1": { reason, restarts: 99 } }, awaySeconds: 86_400 }), "Rest");
   }
 });

@@ -1,0 +1,121 @@
+// Makes sure that LMDB can map a store's files before it tries. The `lmdb` package uses freed memory after a failed
+// open and a null pointer after a failed remap, and a write to a sparse page on a full disk raises SIGBUS. Each of them
+// would kill the process without a reason. Tested here, and with real limits and full disks in test/e2e/hosts.
+
+import {
+  closeSync,
+  constants,
+  openSync,
+  realpathSync,
+  rmSync,
+  statSync,
+  truncateSync,
+  writeFileSync,
+} from "node:fs";
+import { addressSpaceInUseBytes, addressSpaceLimitBytes } from "../../lib/address-space.ts";
+import { FatalError } from "../../lib/fatal.ts";
+import { humanBytes } from "../../lib/human-bytes.ts";
+import { readKernelFile } from "../../lib/kernel-file.ts";
+import { pageBytes } from "./page-size.ts";
+
+const gibibyte = 2 ** 30;
+
+/** etcd maps as much at first. A store that grows beyond it is mapped anew. */
+const usualMapBytes = 10 * gibibyte;
+/** Stores leave this much address space to threads, heaps and buffers. */
+const spareBytes = gibibyte;
+/** This holds LMDB's header and more than the 126 reader slots of 64 bytes. */
+const lockFileBytes = 16 * 1024;
+
+const limitBytes = addressSpaceLimitBytes();
+
+export const isAddressSpaceLimited = limitBytes !== undefined;
+
+export interface AddressSpace {
+  readonly limitBytes: number;
+  readonly inUseBytes: number;
+}
+
+/** Returns the size of the mapping for a store's data file. Throws ADDRESS_SPACE_FULL when the store does not fit. */
+export function mapBytesFor(file: string): number {
+  // Environments on one folder share their mapping.
+  if (limitBytes === undefined || isMapped(file)) return usualMapBytes;
+  const storeBytes = statSync(file, { throwIfNoEntry: false })?.size ?? 0;
+  return fitMapping({ file, storeBytes }, { limitBytes, inUseBytes: addressSpaceInUseBytes() });
+}
+
+interface Store {
+  readonly file: string;
+  readonly storeBytes: number;
+}
+
+/** A store takes half of the free address space, so that a defragmentation or a received snapshot can map another one. */
+export function fitMapping({ file, storeBytes }: Store, space: AddressSpace): number {
+  const neededBytes = afterOneWrite(storeBytes);
+  const freeBytes = requireFree(file, neededBytes, space);
+  const withGrowth = Math.min(freeBytes, 1.5 * neededBytes);
+  const bytes = Math.max(withGrowth, Math.min(freeBytes / 2, usualMapBytes));
+  return Math.floor(bytes / 2 ** 20) * 2 ** 20;
+}
+
+/**
+ * Throws ADDRESS_SPACE_FULL when the next write may outgrow the mapping, and a larger one would not fit. LMDB then maps
+ * twice the store's size, and keeps the old mapping.
+ */
+export function checkGrowth({ file, storeBytes }: Store, mapBytes: number): void {
+  const neededBytes = afterOneWrite(storeBytes);
+  if (limitBytes === undefined || neededBytes <= mapBytes) return;
+  requireFree(file, 2 * neededBytes, { limitBytes, inUseBytes: addressSpaceInUseBytes() });
+}
+
+/** A transaction adds its records, and copies of the pages that it changes. */
+function afterOneWrite(storeBytes: number): number {
+  return storeBytes + Math.min(storeBytes, gibibyte) + gibibyte / 8;
+}
+
+/** Returns the address space that stores may still take. */
+function requireFree(file: string, neededBytes: number, { limitBytes, inUseBytes }: AddressSpace): number {
+  const freeBytes = limitBytes - inUseBytes - spareBytes;
+  if (freeBytes >= neededBytes) return freeBytes;
+  const text =
+    `cannot map ${file}: the process needs ${humanBytes(inUseBytes + spareBytes + neededBytes)} of address space, ` +
+    `but is limited to ${humanBytes(limitBytes)}; raise the limit (ulimit -v, LimitAS)`;
+  throw new FatalError("ADDRESS_SPACE_FULL", text, { file });
+}
+
+function isMapped(file: string): boolean {
+  if (statSync(file, { throwIfNoEntry: false }) === undefined) return false;
+  return readKernelFile("/proc/self/maps").includes(` ${realpathSync(file)}\n`);
+}
+
+export interface StoreFiles {
+  readonly dataFile: string;
+  readonly lockFile: string;
+}
+
+/** Throws the system's error where LMDB would fail to open or create the files. */
+export function prepareFiles({ dataFile, lockFile }: StoreFiles, isReadOnly: boolean): void {
+  const { O_CREAT, O_RDONLY, O_RDWR } = constants;
+  closeSync(openSync(dataFile, isReadOnly ? O_RDONLY : O_RDWR | O_CREAT, 0o600));
+  createLockFile(lockFile, isReadOnly);
+  if (isReadOnly || statSync(dataFile).size > 0) return;
+  try {
+    // LMDB writes two meta pages into an empty file. This tries whether the disk takes them.
+    writeFileSync(dataFile, new Uint8Array(2 * pageBytes));
+  } finally {
+    truncateSync(dataFile);
+  }
+}
+
+function createLockFile(lockFile: string, isReadOnly: boolean): void {
+  try {
+    // LMDB would create a sparse file. An existing one is not opened, since closing it would release LMDB's locks.
+    writeFileSync(lockFile, new Uint8Array(lockFileBytes), { flag: "wx", mode: 0o600 });
+  } catch (error) {
+    const { code, syscall } = error as NodeJS.ErrnoException;
+    // LMDB reads without a lock file where it may not create one.
+    if (code === "EEXIST" || (isReadOnly && (code === "EROFS" || code === "EACCES"))) return;
+    if (syscall === "write") rmSync(lockFile);
+    throw error;
+  }
+}
