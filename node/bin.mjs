@@ -3,7 +3,7 @@
 // Node hands over to the one installed as a dependency.
 
 import { spawn } from "node:child_process";
-import { existsSync, realpathSync } from "node:fs";
+import { existsSync, readFileSync, realpathSync } from "node:fs";
 // As a whole: a name that an older Node lacks would end it before it can hand over.
 import module from "node:module";
 import { constants } from "node:os";
@@ -12,13 +12,15 @@ import { fileURLToPath, pathToFileURL } from "node:url";
 
 const required = [24, 18, 1];
 
+const supported = "Linux on x64 or arm64 with glibc 2.34 or newer (Debian 12, Ubuntu 22.04, RHEL 9)";
+
 /** From this file's folder: a checkout's sources, or what the build made of them, in an image and in the package. */
 const programs = ["main.ts", "main.js", "../dist/node/main.js"];
 
-function isRecentEnough(version) {
+function isAtLeast(version, least) {
   const parts = version.split(".").map(Number);
-  for (let i = 0; i < required.length; i++) {
-    if (parts[i] !== required[i]) return parts[i] > required[i];
+  for (let i = 0; i < least.length; i++) {
+    if (parts[i] !== least[i]) return parts[i] > least[i];
   }
   return true;
 }
@@ -39,7 +41,10 @@ function endWith(message) {
 
 const self = realpathSync(fileURLToPath(import.meta.url));
 
-if (isRecentEnough(process.versions.node)) {
+// The program ignores these, too, but it takes a while to load. On SIGUSR1 Node would open its inspector.
+for (const signal of ["SIGUSR1", "SIGUSR2"]) process.on(signal, () => {});
+
+if (isAtLeast(process.versions.node, required)) {
   const program = programs.map((path) => join(dirname(self), path)).find(existsSync);
   if (program === undefined) {
     endWith(
@@ -47,6 +52,7 @@ if (isRecentEnough(process.versions.node)) {
         `a git URL, unless scripts are switched off (--ignore-scripts). Allow them, or install a packed file (npm pack).`,
     );
   }
+  if (program.endsWith(".ts")) confineTypeStripping();
   if (process.env.ETCDLIKE_NODE_FOUND !== undefined && process.channel !== undefined) {
     process.on("disconnect", () => process.kill(process.pid, "SIGKILL"));
     process.channel.unref();
@@ -56,10 +62,15 @@ if (isRecentEnough(process.versions.node)) {
   // By the environment, since that is how threads get it: without, each one strips and compiles its modules anew.
   process.env.NODE_COMPILE_CACHE ??= join(dirname(dirname(self)), "node_modules", ".cache", "etcdlike");
   module.enableCompileCache(process.env.NODE_COMPILE_CACHE);
-  const { main } = await import(pathToFileURL(program).href);
+  const { main } = await import(pathToFileURL(program).href).catch(explainNativeFailure);
   await main(process.argv.slice(2), process.env);
 } else {
   const node = process.env.ETCDLIKE_NODE_FOUND === undefined ? findNode(dirname(dirname(self))) : undefined;
+  if (!runsPinnedNode()) {
+    endWith(
+      `etcdlike supports ${supported}; on ${platformName()} it needs at least Node ${required.join(".")}, and this is ${process.versions.node}.`,
+    );
+  }
   if (node === undefined) {
     endWith(
       `etcdlike needs Node ${required.join(".")} or newer; this is ${process.versions.node}. Install Node 24, or run ` +
@@ -67,6 +78,51 @@ if (isRecentEnough(process.versions.node)) {
     );
   }
   handOver(node);
+}
+
+/** Undefined with another C library. */
+function glibcVersion() {
+  process.report.excludeNetwork = true;
+  return process.report.getReport().header.glibcVersionRuntime;
+}
+
+function platformName() {
+  const name = `${process.platform}/${process.arch}`;
+  if (process.platform !== "linux") return name;
+  const glibc = glibcVersion();
+  return glibc === undefined ? `${name} without glibc` : `${name} with glibc ${glibc}`;
+}
+
+/** npm installs the platform package on any Linux, but its binary needs glibc 2.28. */
+function runsPinnedNode() {
+  const isPackaged = process.platform === "linux" && ["x64", "arm64"].includes(process.arch);
+  return isPackaged && isAtLeast(glibcVersion() ?? "0", [2, 28]);
+}
+
+/** Exits with one sentence when the error says that LMDB's binary is missing or cannot be loaded. */
+function explainNativeFailure(error) {
+  const isMissing = /^No native build was found|^Cannot find package 'lmdb'/.test(error.message);
+  if (!isMissing && error.code !== "ERR_DLOPEN_FAILED") throw error;
+  const cause = isMissing
+    ? "the optional package lmdb or its binary is not installed"
+    : error.message.split("\n")[0];
+  endWith(`etcdlike needs ${supported}, and cannot load its storage engine on ${platformName()}: ${cause}.`);
+}
+
+/**
+ * Node strips types with WebAssembly, which reserves 4 to 8 GiB of address space in every thread. Under a limit
+ * (ulimit -v) this restarts Node in the same process with options that prevent it. The package and the images have no types.
+ */
+function confineTypeStripping() {
+  const options = ["--disable-wasm-trap-handler", "--wasm-max-mem-pages=1024"];
+  const limits = "/proc/self/limits";
+  if (process.execArgv.includes(options[0]) || !existsSync(limits)) return;
+  if (!/^Max address space\s+\d/m.test(readFileSync(limits, "latin1"))) return;
+  process.execve(
+    process.execPath,
+    [process.execPath, ...options, ...process.execArgv, ...process.argv.slice(1)],
+    process.env,
+  );
 }
 
 /** Becomes the other Node, so that whoever started this process has the member itself; else stands for it. */
@@ -77,7 +133,7 @@ function handOver(node) {
   become.call(process, node, [node, ...argv], environment);
   // The channel tells the member when this process was killed, so that it does not live on alone.
   const member = spawn(node, argv, { stdio: ["inherit", "inherit", "inherit", "ipc"], env: environment });
-  for (const signal of ["SIGTERM", "SIGINT", "SIGHUP", "SIGUSR2"]) {
+  for (const signal of ["SIGTERM", "SIGINT", "SIGHUP"]) {
     process.on(signal, () => member.kill(signal));
   }
   member.on("error", (error) => endWith(`etcdlike cannot run ${node}: ${error.message}`));

@@ -4,11 +4,13 @@
 //   node node/build.mjs             builds
 //   node node/build.mjs --prepare   builds only where npm prepares a package, as it does for `npm pack` and for a git URL
 
-import { copyFileSync, globSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+// Where no pinned Node is installed, npm runs this file with the user's Node, which may not export globSync.
+import fs, { copyFileSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { SourceMap } from "node:module";
 import { join } from "node:path";
+import { fileURLToPath } from "node:url";
 
-const root = join(import.meta.dirname, "..");
+const root = fileURLToPath(new URL("..", import.meta.url));
 const dist = join(root, "dist");
 
 /** Packages with binaries, which they look for beside them. */
@@ -21,6 +23,10 @@ const isWanted = !process.argv.includes("--prepare") || process.env.npm_package_
 if (isWanted) await build();
 
 async function build() {
+  if (fs.globSync === undefined) {
+    console.error(`Building etcdlike needs Node 24; this is ${process.versions.node}.`);
+    process.exit(1);
+  }
   // Loaded here, since `npm ci --omit=dev` leaves it out and needs no build.
   const { rolldown } = await import("rolldown");
   const { isolatedDeclarationSync } = await import("rolldown/experimental");
@@ -43,7 +49,7 @@ async function build() {
   }
 
   const member = await bundle(["node/main.ts", "node/index.ts"], "node");
-  const apart = globSync(startedByName, { cwd: root, exclude: ["**/testing"] });
+  const apart = fs.globSync(startedByName, { cwd: root, exclude: ["**/testing"] });
   for (const file of apart.sort()) member.push(...(await bundle(file, "node")));
   const operator = await bundle("operator/main.ts", "operator");
 
@@ -85,7 +91,7 @@ function licensesOf(chunks) {
     .sort()
     .map((folder) => {
       const { name, version, license } = JSON.parse(readFileSync(join(folder, "package.json"), "utf8"));
-      const texts = globSync("{LICEN[SC]E,licen[sc]e,COPYING,NOTICE}*", { cwd: folder }).sort();
+      const texts = fs.globSync("{LICEN[SC]E,licen[sc]e,COPYING,NOTICE}*", { cwd: folder }).sort();
       const text = texts.map((file) => readFileSync(join(folder, file), "utf8").trim()).join("\n\n");
       return `${name} ${version} (${license})\n\n${text}\n`;
     })

@@ -10,13 +10,18 @@ import type { MemberConfig } from "./config/member-config.ts";
 import type { Environment, Notice } from "./config/sources.ts";
 import { endProcess } from "./lib/end-process.ts";
 import { configureCollector } from "./lib/garbage.ts";
+import { humanBytes } from "./lib/human-bytes.ts";
+import { ignoreSignals } from "./lib/ignore-signals.ts";
 import type { Logger } from "./lib/log.ts";
+import { memoryLimit } from "./lib/memory-limit.ts";
 import { systemWords } from "./lib/system-words.ts";
 import { openFailpoints } from "./member/failpoints/open-failpoints.ts";
 import { startMember } from "./member/start-member.ts";
+import { onBusError } from "./observe/bus-error.ts";
 import { exitWith, type FatalExitOptions, installFatalExit } from "./observe/fatal-exit.ts";
 import { createLogger } from "./observe/logger.ts";
 import { tellServiceManager } from "./observe/service-manager.ts";
+import { limitShutdown } from "./observe/shutdown-limit.ts";
 import { writeAll } from "./observe/write-all.ts";
 
 /** Go's names, which etcd logs. */
@@ -28,11 +33,15 @@ const signalNames: Partial<Record<NodeJS.Signals, string>> = { SIGTERM: "termina
  */
 const startGraceMs = 3_000;
 
+/** This leaves a large store time to write its postponed index, and ends before systemd's default of 90 s. */
+const shutdownSecondsMax = 60;
+
 /** These words may follow "snapshot", besides etcdutl's commands. */
 const backupWords: readonly string[] = ["upload", "verify", "fetch", "bootstrap", "salvage", "delete"];
 
 /** `argv` is without the program's own name. A word that is no flag's value names a command on files. */
 export async function main(argv: readonly string[], environment: Environment): Promise<void> {
+  ignoreSignals();
   configureCollector();
   const [word, ...rest] = wordsFirst(argv);
   const command = await offlineCommand(environment, word, rest[0]);
@@ -77,6 +86,13 @@ async function offlineCommand(
       const { runToolCommand } = await import("./commands/tool-commands.ts");
       return async (argv) => runToolCommand(word, argv);
     }
+    case "gateway":
+    case "grpc-proxy":
+      return async () => ({
+        exitCode: 1,
+        stdout: "",
+        stderr: `Error: etcdlike has no ${word} command. Run etcd's own "etcd ${word} start" with the same flags: it works in front of etcdlike members.\n`,
+      });
     default:
       return undefined;
   }
@@ -92,6 +108,7 @@ function printAndExit({ exitCode, stdout, stderr }: CommandResult): never {
 async function runMember(argv: readonly string[], environment: Environment): Promise<void> {
   const { config, log, fatalExit } = start(argv, environment);
   const end = (error: unknown): never => exitWith(error, fatalExit);
+  onBusError(config.dataDir, end);
   const starting = openFailpoints(environment, log).then(() =>
     startMember({ config, log, onFatal: end, onUnexpected: end }),
   );
@@ -101,6 +118,7 @@ async function runMember(argv: readonly string[], environment: Environment): Pro
     if (isStopping) return;
     isStopping = true;
     log.info("received signal; shutting down", { signal: signalNames[signal] ?? signal });
+    limitShutdown(shutdownSecondsMax, end);
     tellServiceManager("STOPPING=1", environment["NOTIFY_SOCKET"], log);
     Promise.race([starting, delay(startGraceMs)])
       .then((member) => member?.stop())
@@ -139,6 +157,7 @@ export function start(argv: readonly string[], environment: Environment): Starte
       installFatalExit(fatalExit);
       const log = openLog(config.log);
       logStart(log, argv, notices);
+      logHost(log);
       return { config, log, fatalExit };
     }
   }
@@ -160,6 +179,16 @@ function openLog(config: LogConfig): Logger {
 function logStart(log: Logger, argv: readonly string[], notices: readonly Notice[]): void {
   for (const { level, message, fields } of notices) log[level](message, fields);
   log.info("Running: ", { args: ["etcdlike", ...argv] });
+}
+
+function logHost(log: Logger): void {
+  const { bytes, source } = memoryLimit();
+  log.info("detected memory limit", { "limit-bytes": bytes, limit: humanBytes(bytes), source });
+  if (process.platform !== "linux") {
+    log.warn(
+      `etcdlike is supported on Linux only; use it on ${process.platform} for development, not for production`,
+    );
+  }
 }
 
 /** Synchronous, so that nothing is lost in a pipe when the process ends. */

@@ -10,6 +10,14 @@ import { runOperator } from "./operator.ts";
 import { removeAll } from "./remove-all.ts";
 import { settingsOf, usage } from "./settings.ts";
 
+// Go programs ignore these signals. Node would exit, or on SIGUSR1 open its inspector, which asks for no password.
+for (const signal of ["SIGUSR1", "SIGUSR2", "SIGALRM", "SIGVTALRM", "SIGXCPU", "SIGIO", "SIGPWR"]) {
+  process.on(signal, () => {});
+}
+
+/** An API server that does not respond must not keep the operator alive. The chart's grace period is 30 s. */
+const shutdownMsMax = 20_000;
+
 const output = destination(1);
 const lines = pino(
   {
@@ -36,6 +44,10 @@ for (const signal of ["SIGTERM", "SIGINT"] as const) {
   process.on(signal, () => {
     log.info("stopping", { signal });
     stop.abort();
+    setTimeout(() => {
+      log.error("the shutdown did not finish in time", { shutdownMsMax });
+      endProcess(1);
+    }, shutdownMsMax);
   });
 }
 

@@ -1,6 +1,7 @@
 // Runs every unit and simulation test that needs npm packages only. Arguments narrow it to matching paths.
 import { spawnSync } from "node:child_process";
-import { globSync } from "node:fs";
+// As a whole: an older Node does not export globSync, and would exit before the check below.
+import fs from "node:fs";
 import { fileURLToPath } from "node:url";
 
 const root = fileURLToPath(new URL("..", import.meta.url));
@@ -15,10 +16,11 @@ if (difference < 0) {
 }
 
 const wanted = process.argv.slice(2);
-const files = globSync(
-  ["node/**/*.test.ts", "operator/**/*.test.ts", "test/*.test.ts", "test/{sim,chaos}/**/*.test.ts"],
-  { cwd: root },
-)
+const files = fs
+  .globSync(
+    ["node/**/*.test.ts", "operator/**/*.test.ts", "test/*.test.ts", "test/{sim,chaos}/**/*.test.ts"],
+    { cwd: root },
+  )
   .filter((file) => wanted.length === 0 || wanted.some((part) => file.includes(part)))
   .sort();
 if (files.length === 0) {

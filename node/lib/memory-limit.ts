@@ -2,6 +2,7 @@
 // works in smaller steps instead of being killed.
 
 import { totalmem } from "node:os";
+import { cgroupMemoryLimit } from "./cgroup.ts";
 
 export const mebibyte = 1024 * 1024;
 
@@ -10,10 +11,25 @@ const roomyBytes = 2048 * mebibyte;
 /** Nothing shrinks any further below this: most of it is Node's own. */
 const tightBytes = 128 * mebibyte;
 
-/** Returns the limit of the control group in bytes, or the machine's memory where that is less. */
+export interface MemoryLimit {
+  readonly bytes: number;
+  /** The cgroup file that sets the limit, or "physical memory". */
+  readonly source: string;
+}
+
+let limit: MemoryLimit | undefined;
+
+/** Returns the lowest limit up the cgroup tree, or the machine's memory where that is less. Each thread reads it once. */
+export function memoryLimit(): MemoryLimit {
+  if (limit !== undefined) return limit;
+  const machine = { bytes: totalmem(), source: "physical memory" };
+  const cgroup = cgroupMemoryLimit();
+  limit = cgroup !== undefined && cgroup.bytes < machine.bytes ? cgroup : machine;
+  return limit;
+}
+
 export function memoryLimitBytes(): number {
-  // Node answers 0, or a huge number, where there is no limit.
-  return Math.min(process.constrainedMemory() || Number.POSITIVE_INFINITY, totalmem());
+  return memoryLimit().bytes;
 }
 
 /** Returns `fullBytes` with 2 GiB of memory or more, and as much less as there is less memory, down to a sixteenth. */

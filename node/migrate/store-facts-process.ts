@@ -3,9 +3,12 @@
 import { wholeRecords } from "../core/mvcc/unfinished.ts";
 import type { BackendReader, Bucket } from "../lib/backend.ts";
 import { emptyBytes, textOf } from "../lib/bytes.ts";
+import { ignoreSignals } from "../lib/ignore-signals.ts";
 import { Environment } from "../storage/lmdb/environment.ts";
 import { StoreReader } from "../storage/lmdb/reader.ts";
 import { factsOf, type StoreFacts } from "./store-facts.ts";
+
+ignoreSignals();
 
 try {
   process.stdout.write(JSON.stringify(readStore(process.argv[2] ?? "")));

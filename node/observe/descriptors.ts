@@ -1,11 +1,16 @@
-// File descriptors of this process, as Linux counts them.
+// File descriptors of this process, as the system counts them.
 
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 
 const limitsFile = "/proc/self/limits";
 
+/** Zero where the system does not tell it. */
 export function openDescriptors(): number {
-  return readdirSync("/proc/self/fd").length;
+  try {
+    return readdirSync(process.platform === "linux" ? "/proc/self/fd" : "/dev/fd").length;
+  } catch {
+    return 0;
+  }
 }
 
 /**

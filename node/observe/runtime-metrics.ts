@@ -1,10 +1,11 @@
 // The metrics that Go's Prometheus library adds to every process. Dashboards made for etcd draw them, so they have the
 // values of this process here. What V8 does not tell, or has no counterpart for, is zero.
 
-import { readFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { PerformanceObserver, performance } from "node:perf_hooks";
 import { getHeapStatistics } from "node:v8";
+import { addressSpaceLimitBytes } from "../lib/address-space.ts";
+import { readKernelFile } from "../lib/kernel-file.ts";
 import type { Family, NamedSample, Sample } from "./instruments.ts";
 
 /** Go's quantiles are those of so many collections. */
@@ -80,8 +81,11 @@ export function runtimeFamilies(): readonly Family[] {
     family("counter", "process_network_transmit_bytes_total", "Bytes that the network namespace sent.", () =>
       octets("OutOctets"),
     ),
-    family("gauge", "process_virtual_memory_max_bytes", "Limit of virtual memory.", () =>
-      numberIn("/proc/self/limits", /^Max address space\s+(\d+)/m, unlimited),
+    family(
+      "gauge",
+      "process_virtual_memory_max_bytes",
+      "Limit of virtual memory.",
+      () => addressSpaceLimitBytes() ?? unlimited,
     ),
   ];
 }
@@ -144,7 +148,7 @@ function gauges(collections: Collections): readonly Gauge[] {
 
 /** Reads a number of the kernel's IP counters, whose names and values stand in two lines. */
 function octets(column: string): number {
-  const [names = [], values = []] = read("/proc/self/net/netstat")
+  const [names = [], values = []] = readKernelFile("/proc/self/net/netstat")
     .split("\n")
     .filter((line) => line.startsWith("IpExt:"))
     .map((line) => line.split(" "));
@@ -152,15 +156,6 @@ function octets(column: string): number {
 }
 
 function numberIn(file: string, pattern: RegExp, missing: number): number {
-  const found = pattern.exec(read(file));
+  const found = pattern.exec(readKernelFile(file));
   return found === null ? missing : Number(found[1]);
-}
-
-/** Only Linux has these files. */
-function read(file: string): string {
-  try {
-    return readFileSync(file, "utf8");
-  } catch {
-    return "";
-  }
 }

@@ -9,6 +9,10 @@ import { createRequire } from "node:module";
 export interface Koffi {
   load(library: null): { func(prototype: string): (...values: unknown[]) => number };
   errno(): number;
+  /** These three make a C function pointer of a JavaScript function. */
+  proto(prototype: string): unknown;
+  pointer(type: unknown): unknown;
+  register(callback: () => void, type: unknown): unknown;
 }
 
 /** Throws an Error where the optional package is not installed. */

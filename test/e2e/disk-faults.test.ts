@@ -97,9 +97,9 @@ test("X2: a store that is cut short under a running member is served no more, an
       "what is served is what was written",
     );
   }
-  // The kernel ends it with SIGBUS, or it meets what is missing and says so.
+  // It gets a SIGBUS in LMDB, or its own reader meets what is missing.
   const code = await member.exited;
-  assert.ok(code === null || code === exitCodes.STORE_DAMAGED, `it ended with ${code}`);
+  assert.ok(code === exitCodes.IO_ERROR || code === exitCodes.STORE_DAMAGED, `it ended with ${code}`);
 
   const url = `http://127.0.0.1:${await freePort()}`;
   const refused = await runCommand([

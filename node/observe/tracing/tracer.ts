@@ -2,6 +2,7 @@
 // over OTLP. Loaded only with --enable-distributed-tracing, together with the gRPC client.
 
 import { randomBytes } from "node:crypto";
+import { setTimeout as delay } from "node:timers/promises";
 import { Client, credentials } from "@grpc/grpc-js";
 import type { Call } from "../../api/call.ts";
 import type { CallTracer, EndOfCall } from "../../api/call-tracer.ts";
@@ -20,6 +21,8 @@ const waitingSpansMax = 2048;
 const batchSpansMax = 512;
 const batchMs = 5_000;
 const exportTimeoutMs = 10_000;
+/** A member that stops waits this long for the collector, for all remaining spans together. */
+const stopTimeoutMs = 2_000;
 
 interface Parent {
   readonly traceId: Uint8Array;
@@ -34,14 +37,15 @@ export class Tracer implements CallTracer {
   readonly #timer: NodeJS.Timeout;
   #waiting: Span[] = [];
   #dropped = 0;
-  #isSending = false;
+  /** The export under way; there is at most one. */
+  #sending: Promise<void> | undefined;
   #isFailing = false;
 
   constructor(options: TracerOptions, log: Logger) {
     this.#options = options;
     this.#log = log;
     this.#client = new Client(options.address, credentials.createInsecure());
-    this.#timer = setInterval(() => void this.#send(), batchMs).unref();
+    this.#timer = setInterval(() => this.#send(), batchMs).unref();
   }
 
   begin(method: string, call: Call): EndOfCall | undefined {
@@ -68,10 +72,12 @@ export class Tracer implements CallTracer {
     };
   }
 
-  /** Resolves when the last spans were sent, or could not be. */
+  /** Resolves when the last spans were sent, or the collector has had its time for them. */
   async stop(): Promise<void> {
     clearInterval(this.#timer);
-    while (this.#waiting.length > 0) await this.#send();
+    const exports = this.#sending === undefined ? [] : [this.#sending];
+    while (this.#waiting.length > 0) exports.push(this.#sendBatch());
+    await Promise.race([Promise.all(exports), delay(stopTimeoutMs, undefined, { ref: false })]);
     this.#client.close();
   }
 
@@ -81,16 +87,20 @@ export class Tracer implements CallTracer {
       return;
     }
     this.#waiting.push(span);
-    if (this.#waiting.length === batchSpansMax) void this.#send();
+    if (this.#waiting.length === batchSpansMax) this.#send();
+  }
+
+  #send(): void {
+    if (this.#sending !== undefined || this.#waiting.length === 0) return;
+    this.#sending = this.#sendBatch().finally(() => {
+      this.#sending = undefined;
+    });
   }
 
   /** Spans that the collector does not take are lost. */
-  async #send(): Promise<void> {
-    if (this.#isSending || this.#waiting.length === 0) return;
-    this.#isSending = true;
+  async #sendBatch(): Promise<void> {
     const batch = this.#waiting.splice(0, batchSpansMax);
     const error = await this.#export(encodeSpans(this.#options, batch));
-    this.#isSending = false;
     if (error !== undefined && !this.#isFailing) {
       this.#log.warn("cannot send traces; those of this time are lost", {
         "distributed-tracing-address": this.#options.address,

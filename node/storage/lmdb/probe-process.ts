@@ -1,6 +1,9 @@
 // The child process of probe.ts. It reads every record of the store in the folder that it is given.
 
+import { ignoreSignals } from "../../lib/ignore-signals.ts";
 import { walkStore } from "./walk.ts";
+
+ignoreSignals();
 
 try {
   walkStore(process.argv[2] ?? "", () => {});

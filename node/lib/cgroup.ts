@@ -1,0 +1,82 @@
+// Finds the memory limit of this process in cgroup v1 and v2. A limit on a cgroup above its own, such as a systemd slice
+// or an ECS task, kills the process just the same, but Node reports only that of the process's own cgroup.
+
+import { dirname, join, relative } from "node:path";
+import { readKernelFile } from "./kernel-file.ts";
+
+export interface CgroupLimit {
+  readonly bytes: number;
+  /** The file that holds the limit. */
+  readonly source: string;
+}
+
+interface Version {
+  /** Matches the process's line in /proc/self/cgroup, and captures its path. */
+  readonly membership: RegExp;
+  /** Matches the end of a line of /proc/self/mountinfo. */
+  readonly mount: RegExp;
+  readonly usualMountPoint: string;
+  /** The files of a cgroup that hold a limit, with patterns that capture it. */
+  readonly limits: Readonly<Record<string, RegExp>>;
+}
+
+const versions: readonly Version[] = [
+  {
+    membership: /^\d+:(?:[^:]*,)?memory(?:,[^:]*)?:(.*)$/m,
+    mount: / - cgroup \S+ (?:\S+,)?memory(?:,|$)/,
+    usualMountPoint: "/sys/fs/cgroup/memory",
+    // The second one includes the ancestors that a container cannot see.
+    limits: { "memory.limit_in_bytes": /^(\d+)/, "memory.stat": /^hierarchical_memory_limit (\d+)/m },
+  },
+  {
+    membership: /^0::(.*)$/m,
+    mount: / - cgroup2 /,
+    usualMountPoint: "/sys/fs/cgroup",
+    // Above memory.high the kernel throttles a process until it hardly runs.
+    limits: { "memory.max": /^(\d+)/, "memory.high": /^(\d+)/ },
+  },
+];
+
+type Read = (path: string) => string;
+
+/** Returns the lowest limit from the process's cgroup up to the root. Without a limit, v1 has a huge number and v2 none. */
+export function cgroupMemoryLimit(read: Read = readKernelFile): CgroupLimit | undefined {
+  let lowest: CgroupLimit | undefined;
+  for (const version of versions) {
+    const folders = foldersOf(version, read);
+    for (const [name, pattern] of Object.entries(version.limits)) {
+      for (const source of folders.map((folder) => join(folder, name))) {
+        const bytes = Number(pattern.exec(read(source))?.[1] ?? Number.POSITIVE_INFINITY);
+        if (bytes < (lowest?.bytes ?? Number.POSITIVE_INFINITY)) lowest = { bytes, source };
+      }
+    }
+  }
+  return lowest;
+}
+
+/** Returns the folders in which the process's cgroup and its ancestors may be visible. */
+function foldersOf({ membership, mount, usualMountPoint }: Version, read: Read): readonly string[] {
+  const own = membership.exec(read("/proc/self/cgroup"))?.[1];
+  // A cgroup outside the process's cgroup namespace is not visible.
+  if (own === undefined || own.startsWith("/..")) return [];
+  const mounts = read("/proc/self/mountinfo")
+    .split("\n")
+    .filter((line) => mount.test(line))
+    .map((line) => line.split(" ").slice(3, 5).map(unescaped));
+  const folders = new Set<string>();
+  // A container often has only its part of the tree mounted. `root` is the cgroup at the mount point.
+  for (const [root = "", mountPoint = ""] of [...mounts, ["/", usualMountPoint]]) {
+    const below = relative(root, own);
+    if (below.startsWith("..")) continue;
+    for (let path = join("/", below); path !== "/"; path = dirname(path)) folders.add(join(mountPoint, path));
+    folders.add(mountPoint);
+  }
+  return [...folders];
+}
+
+/** mountinfo writes spaces and backslashes as octal escapes. */
+function unescaped(text: string): string {
+  return text.replace(/\\([0-7]{3})/g, (_, digits: string) =>
+    String.fromCharCode(Number.parseInt(digits, 8)),
+  );
+}

@@ -1,0 +1,40 @@
+// Turns SIGBUS into a fatal error with a reason. The kernel raises it when it cannot read or allocate a page of a mapped
+// file: the disk has failed or is full, or the file was truncated. Node's own signal listeners cannot handle it, because
+// they return to the faulting instruction first.
+
+import { statfsSync } from "node:fs";
+import { constants } from "node:os";
+import { FatalError } from "../lib/fatal.ts";
+import { type Koffi, loadKoffi } from "./system-library.ts";
+
+/** `end` runs on the main thread, while the thread that has faulted waits. */
+export function onBusError(dataDir: string, end: (error: FatalError) => never): void {
+  let koffi: Koffi;
+  try {
+    koffi = loadKoffi();
+  } catch {
+    // Without the optional package, the signal kills the process.
+    return;
+  }
+  const handler = koffi.register(
+    () => end(busError(dataDir)),
+    koffi.pointer(koffi.proto("void SignalHandler(int)")),
+  );
+  koffi.load(null).func("void *signal(int, void *)")(constants.signals.SIGBUS, handler);
+}
+
+function busError(dataDir: string): FatalError {
+  const isFull = isDiskFull(dataDir);
+  const cause = isFull ? "the disk is full" : "the disk has failed, or the file was truncated";
+  const text = `cannot access a memory-mapped file in ${dataDir} (SIGBUS): ${cause}`;
+  return new FatalError(isFull ? "DISK_FULL" : "IO_ERROR", text, { file: dataDir });
+}
+
+function isDiskFull(path: string): boolean {
+  try {
+    return statfsSync(path).bavail === 0;
+  } catch {
+    // A disk that has failed may not tell its size.
+    return false;
+  }
+}

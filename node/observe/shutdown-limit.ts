@@ -1,0 +1,23 @@
+// Bounds a shutdown, whatever it waits for. Everything that a member has acknowledged is in its WAL, so it may exit at
+// any moment.
+
+import { constants } from "node:os";
+import { type Koffi, loadKoffi } from "./system-library.ts";
+
+/**
+ * Calls `onLate` when the process still runs after `seconds`. A timer cannot fire while the main thread is blocked, as
+ * it is when the exit waits for a thread. So after a quarter more of that time, the kernel ends the process with SIGALRM.
+ */
+export function limitShutdown(seconds: number, onLate: (error: Error) => void): void {
+  setTimeout(() => onLate(new Error(`the shutdown did not finish within ${seconds} s`)), seconds * 1000);
+  let library: ReturnType<Koffi["load"]>;
+  try {
+    library = loadKoffi().load(null);
+  } catch {
+    // Without the optional package, only the timer bounds the shutdown.
+    return;
+  }
+  const defaultAction = null;
+  library.func("void *signal(int, void *)")(constants.signals.SIGALRM, defaultAction);
+  library.func("unsigned int alarm(unsigned int)")(Math.ceil(seconds * 1.25));
+}

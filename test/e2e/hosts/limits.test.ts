@@ -1,0 +1,126 @@
+// Members under the limits that hosts set: address space, memory, and disk space. The last two need root.
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import {
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmdirSync,
+  rmSync,
+  truncateSync,
+  writeFileSync,
+} from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { type TestContext, test } from "node:test";
+import { exitCodes } from "../../../node/lib/fatal.ts";
+import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
+import { Environment } from "../../../node/storage/lmdb/environment.ts";
+import { TestClient } from "../../conformance/client.ts";
+import { type MemberOptions, start } from "../../tools/member.ts";
+import { MemoryGroup } from "../../tools/memory-group.ts";
+import { logLines, runCommand } from "../support/command.ts";
+import { keyValue, put, succeed } from "../support/kv.ts";
+
+const mebibyte = 2 ** 20;
+const withAddressSpace = (mebibytes: number) => ["prlimit", `--as=${mebibytes * mebibyte}`, "--core=0"];
+
+async function serve(t: TestContext, options: Omit<MemberOptions, "kind">) {
+  const member = await start({ kind: "etcdlike", ...options });
+  const client = new TestClient(member.endpoint);
+  t.after(async () => {
+    client.close();
+    await member.stop();
+  });
+  return { member, client };
+}
+
+for (const gibibytes of [6, 16, 32]) {
+  test(`a member with ${gibibytes} GiB of address space takes snapshots and defragments`, async (t) => {
+    const { member, client } = await serve(t, { prefix: withAddressSpace(gibibytes * 1024) });
+    for (let round = 0; round < 2; round++) {
+      await put(client, "a", "v".repeat(mebibyte));
+      const file = join(scratchFolder(t), "snapshot.db");
+      const saving = runCommand(["snapshot", "upload", file, "--endpoints", member.clientUrl], {
+        timeoutMs: 120_000,
+      });
+      await succeed(client, "Defragment", {});
+      const { code, stderr } = await saving;
+      assert.equal(code, 0, stderr);
+    }
+    assert.equal((await keyValue(client, "a"))?.length, mebibyte);
+  });
+}
+
+test("a member with too little address space for a store says so", async () => {
+  await assert.rejects(start({ kind: "etcdlike", prefix: withAddressSpace(2300) }), /"ADDRESS_SPACE_FULL"/);
+});
+
+test("a store that outgrows the address space ends the member with its reason, and loses nothing", async (t) => {
+  const dataDir = join(scratchFolder(t), "data");
+  const { member, client } = await serve(t, { dataDir, prefix: withAddressSpace(3600) });
+  const value = "v".repeat(mebibyte);
+  let count = 0;
+  while (count < 1500 && (await client.call("Put", { key: `key ${count}`, value })).ok) count++;
+  assert.ok(count < 1500);
+  assert.equal(await member.exited, exitCodes.ADDRESS_SPACE_FULL);
+  const again = await serve(t, { dataDir });
+  assert.equal(await keyValue(again.client, `key ${count - 1}`), value);
+});
+
+test("the memory limit of a cgroup above the member's own is used and logged", async (t) => {
+  const group = new MemoryGroup(600 * mebibyte);
+  const inner = join(group.folder, "inner");
+  mkdirSync(inner);
+  const prefix = ["sh", "-c", 'echo $$ >"$0" && exec "$@"', join(inner, "cgroup.procs")];
+  const { member } = await serve(t, { prefix });
+  t.after(() => {
+    rmdirSync(inner);
+    group.remove();
+  });
+  const line = logLines(readFileSync(member.logFile, "utf8")).find(
+    ({ msg }) => msg === "detected memory limit",
+  );
+  assert.deepEqual(
+    [line?.["limit-bytes"], line?.["source"]],
+    [600 * mebibyte, join(group.folder, "memory.limit_in_bytes")],
+  );
+});
+
+function smallDisk(t: TestContext, size: string): string {
+  const disk = mkdtempSync(join(tmpdir(), "full-disk-"));
+  execFileSync("mount", ["-t", "tmpfs", "-o", `size=${size}`, "tmpfs", disk]);
+  t.after(() => {
+    execFileSync("umount", ["--lazy", disk]);
+    rmdirSync(disk);
+  });
+  return disk;
+}
+
+test("a disk that is too small for LMDB's lock file or meta pages is reported", (t) => {
+  for (const size of ["4k", "16k", "24k"]) {
+    assert.throws(() => new Environment(smallDisk(t, size)), { code: "ENOSPC" }, size);
+  }
+});
+
+test("a member that starts on a full disk exits with DISK_FULL, and starts once there is space", async (t) => {
+  const disk = smallDisk(t, "160m");
+  const dataDir = join(disk, "data");
+  const first = await serve(t, { dataDir });
+  await put(first.client, "a", "b");
+  await first.member.stop();
+  rmSync(join(dataDir, "member", "store-1", "lock.mdb"));
+  const filler = join(disk, "filler");
+  assert.throws(() => writeFileSync(filler, new Uint8Array(160 * mebibyte)), { code: "ENOSPC" });
+  await assert.rejects(start({ kind: "etcdlike", dataDir }), /"DISK_FULL"/);
+  rmSync(filler);
+  assert.equal(await keyValue((await serve(t, { dataDir })).client, "a"), "b");
+});
+
+test("a fault in a mapped file ends the member with IO_ERROR", async (t) => {
+  const { member, client } = await serve(t, {});
+  await put(client, "a", "b");
+  truncateSync(join(member.dataDir, "member", "store-1", "lock.mdb"), 0);
+  await client.call("Put", { key: "a", value: "c" });
+  assert.equal(await member.exited, exitCodes.IO_ERROR);
+});

@@ -1,0 +1,123 @@
+// What a member's process does with signals, with probes, and on platforms that it does not support.
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { readFileSync, writeFileSync } from "node:fs";
+import { createServer } from "node:http";
+import { type AddressInfo, connect } from "node:net";
+import { join } from "node:path";
+import { type TestContext, test } from "node:test";
+import { freePort, scratchFolder } from "../../../node/lib/testing/scratch.ts";
+import { start } from "../../tools/member.ts";
+import { secureListener } from "../../tools/secure.ts";
+import { TestCluster } from "../support/clusters.ts";
+import { checkout, logLines, nodePath, Running, runCommand } from "../support/command.ts";
+
+const ignoredSignals = ["SIGUSR1", "SIGUSR2", "SIGALRM", "SIGVTALRM", "SIGXCPU", "SIGIO", "SIGPWR"] as const;
+/** If the inspector did open, it would take a free port. */
+const inspectorOnFreePort = { NODE_OPTIONS: "--inspect-port=127.0.0.1:0" };
+
+for (const kind of ["etcd", "etcdlike"] as const) {
+  test(`${kind} ignores user signals`, async (t) => {
+    const member = await start({ kind, env: inspectorOnFreePort });
+    t.after(() => member.stop());
+    for (const signal of ignoredSignals) {
+      process.kill(member.pid, signal);
+      assert.equal((await fetch(`${member.clientUrl}/version`)).status, 200, signal);
+    }
+    assert.doesNotMatch(readFileSync(member.logFile, "utf8"), /Debugger/);
+  });
+
+  test(`${kind} does not warn about probes`, async (t) => {
+    const secure = await secureListener();
+    t.after(() => secure.remove());
+    const member = await start({ kind, ports: secure.ports, flags: secure.flags });
+    t.after(() => member.stop());
+    const lines = () => logLines(readFileSync(member.logFile, "utf8"));
+    const isAboutProbe = ({ level, msg }: Record<string, unknown>) =>
+      level !== "info" && /rejected|health/i.test(String(msg));
+    for (const port of [secure.port, member.ports.client, member.ports.peer]) {
+      await once(connect(port, "127.0.0.1").end().resume(), "close");
+    }
+    for (const path of ["health", "livez", "readyz"]) await fetch(`${member.clientUrl}/${path}`);
+    assert.deepEqual(lines().filter(isAboutProbe), []);
+  });
+}
+
+test("the members of a new cluster do not warn that the others are not up yet", async (t) => {
+  const cluster = await TestCluster.start(t, { kinds: ["etcdlike", "etcdlike", "etcdlike"] });
+  for (const i of [0, 1, 2])
+    assert.doesNotMatch(await cluster.place(i).log(), /failed to get cluster response/);
+});
+
+test("the operator ignores user signals, and exits at SIGTERM while its API server hangs", async (t) => {
+  const server = createServer(() => {});
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  t.after(() => server.close().closeAllConnections());
+  const kubeconfig = join(scratchFolder(t), "kubeconfig");
+  const cluster = {
+    server: `http://127.0.0.1:${(server.address() as AddressInfo).port}`,
+    "insecure-skip-tls-verify": true,
+  };
+  writeFileSync(
+    kubeconfig,
+    JSON.stringify({
+      clusters: [{ name: "c", cluster }],
+      users: [{ name: "u", user: {} }],
+      contexts: [{ name: "c", context: { cluster: "c", user: "u" } }],
+      "current-context": "c",
+    }),
+  );
+  const operator = new Running(
+    [nodePath, join(checkout, "operator", "main.ts"), `--listen=127.0.0.1:${await freePort()}`],
+    { env: { ...inspectorOnFreePort, KUBECONFIG: kubeconfig }, timeoutMs: 120_000 },
+  );
+  await Promise.race([once(server, "request"), operator.finished]);
+  for (const signal of [...ignoredSignals, "SIGTERM" as const]) operator.child.kill(signal);
+  const { code, stdout, stderr } = await operator.finished;
+  assert.notEqual(code, null);
+  assert.match(stdout, /"msg":"stopping"/);
+  assert.doesNotMatch(stderr, /Debugger/);
+});
+
+/** Returns the environment in which Node runs this script first. */
+function preloading(t: TestContext, script: string): Record<string, string> {
+  const file = join(scratchFolder(t), "platform.cjs");
+  writeFileSync(file, script);
+  return { NODE_OPTIONS: `--require=${file}` };
+}
+
+test("a C library that is too old for LMDB is explained in one sentence", async (t) => {
+  const env = preloading(
+    t,
+    `process.dlopen = () => {
+      throw Object.assign(new Error("libc.so.6: version 'GLIBC_2.34' not found"), { code: "ERR_DLOPEN_FAILED" });
+    };`,
+  );
+  const { code, stderr } = await runCommand(["--version"], { env });
+  assert.equal(code, 1);
+  assert.match(stderr, /^etcdlike needs Linux .* glibc 2\.34 or newer .*GLIBC_2\.34' not found\.\n$/);
+});
+
+test("macOS with an older Node is explained in one sentence", async (t) => {
+  const env = preloading(
+    t,
+    `Object.defineProperty(process, "platform", { value: "darwin" });
+     Object.defineProperty(process.versions, "node", { value: "20.9.0" });`,
+  );
+  const { code, stderr } = await runCommand(["--version"], { env });
+  assert.equal(code, 1);
+  assert.match(stderr, /^etcdlike supports Linux .*; on darwin.* Node 24.*\n$/);
+});
+
+test("a member without /proc serves its metrics", async (t) => {
+  // prom-client reads /proc unless the platform has none.
+  const env = preloading(
+    t,
+    `const platform = () => (/prom-client/.test(new Error().stack.split("\\n")[3]) ? "darwin" : "linux");
+     Object.defineProperty(process, "platform", { get: () => platform() });`,
+  );
+  const prefix = ["unshare", "--mount", "sh", "-c", 'mount -t tmpfs none /proc && exec "$@"', "-"];
+  const member = await start({ kind: "etcdlike", env, prefix });
+  t.after(() => member.stop());
+  assert.match(await (await fetch(`${member.clientUrl}/metrics`)).text(), /^os_fd_used 0$/m);
+});

@@ -1,0 +1,57 @@
+// We have no gateway and no grpc-proxy. The docs and the commands' errors send people to etcd's, so these have to work.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { eventually } from "../../../node/lib/testing/eventually.ts";
+import { freePort, scratchFolder } from "../../../node/lib/testing/scratch.ts";
+import { toolPath } from "../../tools/toolchain.ts";
+import { TestCluster } from "../support/clusters.ts";
+import { Running, runCommand } from "../support/command.ts";
+
+const timeoutMs = 200_000;
+
+for (const word of ["gateway", "grpc-proxy"]) {
+  test(`the command ${word} names etcd's, which works in front of our members`, async (t) => {
+    const { code, stderr } = await runCommand([word, "start"]);
+    assert.equal(code, 1);
+    assert.ok(stderr.includes(`"etcd ${word} start"`), stderr);
+
+    const cluster = await TestCluster.start(t, { kinds: ["etcdlike", "etcdlike", "etcdlike"] });
+    const endpoints = [0, 1, 2].map((i) => cluster.place(i).endpoint).join();
+    const address = `127.0.0.1:${await freePort()}`;
+    const flags = [`--endpoints=${endpoints}`, `--listen-addr=${address}`];
+    const proxy = new Running([await toolPath("etcd"), word, "start", ...flags], {
+      cwd: scratchFolder(t),
+      timeoutMs,
+    });
+    t.after(() => proxy.child.kill("SIGKILL"));
+    const etcdctl = await toolPath("etcdctl");
+    const begin = (...words: string[]) =>
+      new Running([etcdctl, `--endpoints=${address}`, "--command-timeout=60s", ...words], { timeoutMs });
+    const run = async (...words: string[]): Promise<string> => {
+      const { code, stdout, stderr } = await begin(...words).finished;
+      assert.equal(code, 0, `${words}: ${stderr}`);
+      return stdout;
+    };
+    await eventually(
+      "the proxy to serve",
+      async () => (await begin("get", "a").finished).code === 0,
+      timeoutMs,
+    );
+
+    const watch = begin("watch", "a", "--rev=1");
+    t.after(() => watch.child.kill("SIGKILL"));
+    const lease = (await run("lease", "grant", "600")).split(" ")[1] ?? "";
+    await run("put", "a", "first", `--lease=${lease}`);
+    await watch.printed("first");
+    assert.equal(await run("get", "a"), "a\nfirst\n");
+    await run("lease", "keep-alive", "--once", lease);
+    assert.match(await run("lock", "l", "echo", "held"), /held/);
+    await run("lease", "revoke", lease);
+    await watch.printed("DELETE");
+
+    await run("user", "add", "root:secret");
+    await run("auth", "enable");
+    assert.equal(await run("--user=root:secret", "put", "b", "c"), "OK\n");
+    assert.equal((await begin("put", "b", "d").finished).code, 1);
+  });
+}
