@@ -86,21 +86,24 @@ export class LeaseHolder {
       this.#later(retryMs, at);
       return;
     }
+    // A paused member reads the request as soon as it resumes, which a later fault can bring forward.
+    const pausedMs = (member.pausedUntilUs - scheduler.nowUs) / 1000;
+    if (pausedMs > 0) {
+      this.#later(Math.min(retryMs, pausedMs), at);
+      return;
+    }
     if (at === 0) this.#roundStartMs = scheduler.nowMs;
     const waiting = { replica, at };
     this.#waiting = waiting;
-    const run = (): void =>
-      replica.renewals.barrier((outcome) => {
-        if (this.#waiting !== waiting || this.#isStopped) return;
-        if (outcome.ok) this.#renewNow(replica, at, member.nowMs());
-        else {
-          // A leader that responds to no renewal for the whole request timeout is not reachable.
-          if (outcome.reason === "timeout") this.#held.clear();
-          this.#retry();
-        }
-      });
-    // As an event of the member, the request waits while the member is paused.
-    scheduler.at(0, { life: member.life, kind: "renewal", run });
+    replica.renewals.barrier((outcome) => {
+      if (this.#waiting !== waiting || this.#isStopped) return;
+      if (outcome.ok) this.#renewNow(replica, at, member.nowMs());
+      else {
+        // A leader that responds to no renewal for the whole request timeout is not reachable.
+        if (outcome.reason === "timeout") this.#held.clear();
+        this.#retry();
+      }
+    });
   }
 
   #renewNow(replica: Replica, at: number, nowMs: number): void {
