@@ -92,3 +92,11 @@ test("a login does no harm where authentication is not enabled", async (t) => {
   await member.clientOf(root).status();
   assert.deepEqual(member.tokens, [""]);
 });
+
+test("a TLS file that cannot be used is named with its flag", () => {
+  const tls = { caFile: import.meta.filename, certFile: undefined, keyFile: undefined };
+  assert.throws(
+    () => new MemberClient("https://127.0.0.1:1", { tls, login: undefined }),
+    /--trusted-ca-file: \S+ holds no certificate in PEM/,
+  );
+});

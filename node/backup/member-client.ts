@@ -1,9 +1,8 @@
 // The agent's client for one member: it gets the member's status, a snapshot as a stream, and the hash at a revision.
 
-import { readFileSync } from "node:fs";
-import { createSecureContext } from "node:tls";
 import { type ChannelCredentials, Client, credentials, Metadata, type ServiceError } from "@grpc/grpc-js";
 import { hexId } from "../lib/ids.ts";
+import { readCertificates, secureContextOf } from "../lib/pem-files.ts";
 import type { Codec } from "../wire/codec.ts";
 import { codecs } from "../wire/codecs.ts";
 
@@ -178,10 +177,16 @@ function credentialsOf(scheme: string, tls: MemberTls | undefined): ChannelCrede
   if ((tls?.certFile === undefined) !== (tls?.keyFile === undefined)) {
     throw new Error("--cert-file and --key-file must be set together");
   }
-  const read = (path: string | undefined) => (path === undefined ? undefined : readFileSync(path));
-  const files = { ca: read(tls?.caFile), key: read(tls?.keyFile), cert: read(tls?.certFile) };
+  const pair =
+    tls?.certFile === undefined || tls.keyFile === undefined
+      ? undefined
+      : {
+          certificate: { flag: "cert-file", path: tls.certFile },
+          key: { flag: "key-file", path: tls.keyFile },
+        };
+  const ca = tls && readCertificates({ flag: "trusted-ca-file", path: tls.caFile });
   // As in Go, every certificate in the CA file is a trust anchor, also an intermediate without its root.
-  return credentials.createFromSecureContext(createSecureContext({ ...files, allowPartialTrustChain: true }));
+  return credentials.createFromSecureContext(secureContextOf(pair, { ca, allowPartialTrustChain: true }));
 }
 
 function textOf(error: unknown): string {

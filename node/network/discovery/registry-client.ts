@@ -1,8 +1,7 @@
 // The discovery service over gRPC: the few calls that a member without data needs of another cluster. Loaded only for
 // discovery, with the gRPC client.
 
-import { readFileSync } from "node:fs";
-import { createSecureContext, getCACertificates } from "node:tls";
+import { getCACertificates } from "node:tls";
 import {
   type ChannelCredentials,
   Client,
@@ -13,6 +12,7 @@ import {
 } from "@grpc/grpc-js";
 import type { ServiceDiscovery } from "../../config/discovery-config.ts";
 import { textOf, utf8 } from "../../lib/bytes.ts";
+import { readCertificates, secureContextOf } from "../../lib/pem-files.ts";
 import type { Codec } from "../../wire/codec.ts";
 import { codecs } from "../../wire/codecs.ts";
 import { DiscoveryError, type Registered, type Registry } from "./service-members.ts";
@@ -138,12 +138,16 @@ export class RegistryClient implements Registry {
 }
 
 function tlsOf({ caFile, certFile, keyFile, checksCertificate }: ServiceDiscovery): ChannelCredentials {
-  const read = (path: string): Buffer | undefined => (path === "" ? undefined : readFileSync(path));
-  const system = getCACertificates("system");
-  const context = createSecureContext({
-    ca: read(caFile) ?? (system.length === 0 ? undefined : system),
-    key: read(keyFile),
-    cert: read(certFile),
+  const pair = {
+    certificate: { flag: "discovery-cert", path: certFile },
+    key: { flag: "discovery-key", path: keyFile },
+  };
+  const ca =
+    caFile === ""
+      ? getCACertificates("system")
+      : readCertificates({ flag: "discovery-cacert", path: caFile });
+  const context = secureContextOf(certFile === "" ? undefined : pair, {
+    ca: ca.length === 0 ? undefined : ca,
     // As in Go, every certificate in the CA file is a trust anchor, also an intermediate without its root.
     allowPartialTrustChain: true,
   });
