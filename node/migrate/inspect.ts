@@ -106,10 +106,7 @@ export async function inspectDataDir(dataDir: string, walDir?: string): Promise<
 }
 
 function etcdFacts(path: string): StoreFacts {
-  return withBolt(nodeDisk, path, (reader) => {
-    const { small, lastRecord } = contentsOfBolt(reader);
-    return factsOf({ small, lastRecordKey: lastRecord?.key });
-  });
+  return withBolt(nodeDisk, path, (reader) => factsOf(contentsOfBolt(reader)));
 }
 
 /** Judges the parts together, as a start does. `before` has our store and etcd's, as they were read a moment ago. */

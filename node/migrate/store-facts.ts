@@ -52,21 +52,10 @@ export function readStoreAside(folder: string): StoreReport {
   if (result.signal !== null)
     throw new Error(`the process that reads the store was ended by ${result.signal}`);
   if (result.status !== 0) throw new Error(result.stderr.trim());
-  const facts = JSON.parse(result.stdout) as StoreFacts;
-  const summary: StoreSummary = {
-    index: facts.appliedIndex ?? 0,
-    term: facts.appliedTerm ?? undefined,
-    memberIds: facts.members.map(({ id }) => id),
-    lastChange: facts.appliedIndex === null ? "none" : "unknown",
-    mayRejectPuts: true,
-  };
-  return { facts, summary };
+  return JSON.parse(result.stdout) as StoreReport;
 }
 
-export function factsOf({
-  small,
-  lastRecordKey,
-}: Pick<StoreContents, "small"> & { readonly lastRecordKey: Uint8Array | undefined }): StoreFacts {
+export function factsOf({ small, lastRecord }: StoreContents): StoreFacts {
   const meta = small("meta");
   const cluster = small("cluster");
   const confState = textIn(meta, "confState");
@@ -75,7 +64,7 @@ export function factsOf({
   return {
     appliedIndex: counterIn(meta, "consistent_index"),
     appliedTerm: counterIn(meta, "term"),
-    revision: lastRecordKey === undefined ? null : mainOf(lastRecordKey),
+    revision: lastRecord === undefined ? null : mainOf(lastRecord.key),
     compactRevision: compacted === undefined ? null : mainOf(compacted),
     storageVersion: textIn(meta, "storageVersion"),
     clusterVersion: textIn(cluster, "clusterVersion"),

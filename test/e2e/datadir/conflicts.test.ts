@@ -93,9 +93,14 @@ test("a data directory is judged by all of its files", async (t) => {
     }
     const elsewhere = await rejectionOf(combine(sources, ours), { flags: [`--wal-dir=${folder}/unmounted`] });
     assert.match(elsewhere?.message ?? "", /There is one in \S+\/member\/wal: start without --wal-dir/);
-    const inspected = await runInspect([combine(sources, { ...ofEtcd, wal: "missing" })]);
-    assert.equal(inspected.exitCode, 1);
-    assert.equal(JSON.parse(inspected.stdout).problems[0].part, "directory");
+    for (const combination of [
+      { ...ofEtcd, wal: "missing" },
+      { ...ours, store: "otherHistory" },
+    ] as const) {
+      const inspected = await runInspect([combine(sources, combination)]);
+      assert.equal(inspected.exitCode, 1);
+      assert.equal(JSON.parse(inspected.stdout).problems[0].part, "directory");
+    }
   });
 
   await t.test("an old CURRENT does not cost the newer store", async () => {
