@@ -4,7 +4,7 @@
 // messages, and the process may exit there.
 
 import { parentPort, workerData } from "node:worker_threads";
-import { must } from "../../lib/assert.ts";
+import { assert, must } from "../../lib/assert.ts";
 import { failpoints } from "../../lib/failpoints.ts";
 import { FatalError } from "../../lib/fatal.ts";
 import { GarbageLimit } from "../../lib/garbage.ts";
@@ -13,7 +13,7 @@ import { nodeDisk } from "../disk.ts";
 import { extendDataFile, type Meta, readDataFile } from "./data-file.ts";
 import { dataFileName, Environment } from "./environment.ts";
 import { availableBytesAt } from "./errors.ts";
-import { copyRecords } from "./record-copy.ts";
+import { checkRecordCounts, copyRecords } from "./record-copy.ts";
 import { RecordedFlushes, reserveBytes } from "./recorded-flushes.ts";
 import { sealGeneration } from "./store-folder.ts";
 import { readFormat } from "./store-format.ts";
@@ -23,9 +23,8 @@ import { StoreWriter } from "./writer.ts";
 export interface DefragmentWorkerData {
   /** The folder of the live generation, which this process has open. */
   readonly source: string;
-  /** The state of it that is copied. Its pages stay in place until the copy is made. */
-  readonly meta: Meta;
-  readonly sizeInUseBytes: number;
+  /** The size of its pages that are in use. */
+  readonly usedBytes: number;
   /** The folder of the new generation, which is empty. */
   readonly target: string;
   /** The file with the recorded flushes. It is inside the target folder. */
@@ -34,6 +33,8 @@ export interface DefragmentWorkerData {
 }
 
 export type ToDefragmentWorker =
+  /** The newest state of the live store. Its pages stay in place until the thread's next message. */
+  | { readonly kind: "held"; readonly meta: Meta }
   /** Asks the thread to apply the recorded flushes up to this position in their file. */
   | { readonly kind: "replay"; readonly end: number }
   /** Says that nothing more was flushed, and asks the thread to complete the new store. */
@@ -42,6 +43,10 @@ export type ToDefragmentWorker =
   | { readonly kind: "cancel" };
 
 export type FromDefragmentWorker =
+  /** Asks for a state of the live store to read. */
+  | { readonly kind: "hold" }
+  /** Says that the state is not read any more. */
+  | { readonly kind: "release" }
   | { readonly kind: "copied" }
   | { readonly kind: "replayed"; readonly end: number }
   /** The last message; both stores are closed. If `isWhole`, the new store is complete and sealed. */
@@ -51,9 +56,12 @@ export type FromDefragmentWorker =
 
 /** The copy is synced in pieces of this size, so that a sync of the log waits for little of it. */
 const batchBytes = fitToMemory(8 * mebibyte);
+/** A copy that has grown to this many times the store is chasing new records. It reads the rest from one state. */
+const chaseFactor = 1.25;
 
 const port = must(parentPort ?? undefined, "this file must run as a worker thread");
-const { source, meta, sizeInUseBytes, target, recordPath, turnMemory } = workerData as DefragmentWorkerData;
+const { source, usedBytes, target, recordPath, turnMemory } = workerData as DefragmentWorkerData;
+const files = { disk: nodeDisk, source: `${source}/${dataFileName}`, target: `${target}/${dataFileName}` };
 const turn = new Turn(turnMemory);
 const garbage = new GarbageLimit();
 const inbox: ToDefragmentWorker[] = [];
@@ -89,10 +97,11 @@ async function run(): Promise<FromDefragmentWorker> {
     answer({ kind: "copied" });
     await withTarget(replay);
   }
-  if (isCancelled) return { kind: "ended", isWhole: false };
+  const last = await heldState();
+  if (last === undefined) return { kind: "ended", isWhole: false };
+  checkRecordCounts({ ...files, meta: last });
   if (nodeDisk.stat(recordPath) !== undefined) nodeDisk.unlink(recordPath);
-  const file = `${target}/${dataFileName}`;
-  extendDataFile(nodeDisk, file, readDataFile(nodeDisk, file));
+  extendDataFile(nodeDisk, files.target, readDataFile(nodeDisk, files.target));
   // Nothing is flushed to the live store now, so its format is that of the copy.
   sealGeneration(nodeDisk, target, readFormat(nodeDisk, source));
   failpoints.active?.reach("defragBeforeRename");
@@ -115,33 +124,56 @@ async function withTarget(work: (environment: Environment) => Promise<void>): Pr
   }
 }
 
+/** Holds each state of the live store for one batch only, because flushes grow its file while one is held. */
 async function copy(): Promise<void> {
-  const files = { source: `${source}/${dataFileName}`, target: `${target}/${dataFileName}` };
-  for (const copiedBytes of copyRecords({ disk: nodeDisk, ...files, meta, batchBytes })) {
-    checkRoom(Math.min(batchBytes, Math.max(0, sizeInUseBytes - copiedBytes)));
-    garbage.check();
-    await turnOfEventLoop();
-    if (isCancelled) return;
+  let meta = await heldState();
+  if (meta === undefined) return;
+  const batches = copyRecords({ ...files, meta, batchBytes });
+  try {
+    while (meta !== undefined && !isCancelled) {
+      const batch = batches.next(meta);
+      if (batch.done === true) return;
+      const { copiedBytes, sync } = batch.value;
+      const keepsState = copiedBytes > chaseFactor * usedBytes;
+      if (!keepsState) answer({ kind: "release" });
+      sync();
+      checkRoom(copiedBytes > usedBytes ? batchBytes : Math.min(batchBytes, usedBytes - copiedBytes));
+      garbage.check();
+      if (keepsState) await turnOfEventLoop();
+      else meta = await heldState();
+    }
+  } finally {
+    batches.return();
   }
+}
+
+/** Resolves with undefined when the defragmentation was canceled. */
+async function heldState(): Promise<Meta | undefined> {
+  answer({ kind: "hold" });
+  const message = await nextMessage();
+  if (message === undefined) return undefined;
+  assert(message.kind === "held", "another message came in place of a held state", { kind: message.kind });
+  return message.meta;
+}
+
+/** Resolves with undefined when the defragmentation was canceled. */
+async function nextMessage(): Promise<ToDefragmentWorker | undefined> {
+  while (!isCancelled && inbox.length === 0) await new Promise<void>((resolve) => (wake = resolve));
+  return isCancelled ? undefined : inbox.shift();
 }
 
 async function replay(environment: Environment): Promise<void> {
   const writer = new StoreWriter(environment);
   const flushes = new RecordedFlushes(nodeDisk, recordPath);
-  while (!isCancelled) {
-    const message = inbox.shift();
-    if (message === undefined) await new Promise<void>((resolve) => (wake = resolve));
-    else if (message.kind === "finish") return;
-    else if (message.kind === "replay") {
-      while (flushes.position < message.end && !isCancelled) {
-        const arena = flushes.next();
-        checkRoom(arena.length);
-        inTurn(() => writer.write(arena));
-        garbage.check();
-        await turnOfEventLoop();
-      }
-      answer({ kind: "replayed", end: message.end });
+  for (let message = await nextMessage(); message?.kind === "replay"; message = await nextMessage()) {
+    while (flushes.position < message.end && !isCancelled) {
+      const arena = flushes.next();
+      checkRoom(arena.length);
+      inTurn(() => writer.write(arena));
+      garbage.check();
+      await turnOfEventLoop();
     }
+    answer({ kind: "replayed", end: message.end });
   }
 }
 

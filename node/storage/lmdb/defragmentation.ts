@@ -26,9 +26,10 @@ export type DefragmentationEnd =
 
 export interface DefragmentationOptions {
   readonly source: string;
-  /** The state of the last flush. It is released when it has been copied. */
-  readonly held: HeldPages;
-  readonly sizeInUseBytes: number;
+  /** Holds the state of the source's last flush. */
+  readonly hold: () => HeldPages;
+  /** The size of the source's pages that are in use. */
+  readonly usedBytes: number;
   readonly target: string;
   /** Called when a flush that was held back may go on, into whichever store is live then. */
   readonly onReleased: () => void;
@@ -60,12 +61,10 @@ export class Defragmentation {
     this.recordPath = `${options.target}/flushes`;
     const turn = new Turn();
     this.#onExit = () => turn.end(exitWaitMs);
-    const { source, held, sizeInUseBytes, target } = options;
-    this.#held = held;
+    const { source, usedBytes, target } = options;
     this.#worker = startWorker({
       source,
-      meta: held.meta,
-      sizeInUseBytes,
+      usedBytes,
       target,
       recordPath: this.recordPath,
       turnMemory: turn.memory,
@@ -112,6 +111,13 @@ export class Defragmentation {
     this.#held?.release();
     this.#held = undefined;
     switch (message.kind) {
+      case "hold":
+        if (this.#failure !== undefined) return;
+        this.#held = this.#options.hold();
+        this.#post({ kind: "held", meta: this.#held.meta });
+        return;
+      case "release":
+        return;
       case "copied":
         this.#isWorkerBusy = false;
         this.#advance();

@@ -24,6 +24,7 @@ import { Defragmentation, type DefragmentationEnd } from "./defragmentation.ts";
 import { dataFileName, Environment } from "./environment.ts";
 import { availableBytesAt, fatalOfFailedWrite } from "./errors.ts";
 import { LmdbGeneration, liveGeneration } from "./generation.ts";
+import { MaintenanceOverhead } from "./maintenance-overhead.ts";
 import { OverflowRoom } from "./overflow-room.ts";
 import { pageBytes } from "./page-size.ts";
 import { type HeldPages, StoreReader } from "./reader.ts";
@@ -80,7 +81,7 @@ export class LmdbEngine implements Engine {
   /** Undefined while the engine has only read. */
   #thread: StoreThread | undefined;
   #open: OpenStore;
-  #size: EngineSize;
+  #overhead: MaintenanceOverhead;
   #onFlushed: (() => void) | undefined;
   #onClosed: (() => void) | undefined;
   /** A flush that waits for the end of a defragmentation. */
@@ -106,7 +107,7 @@ export class LmdbEngine implements Engine {
     const folder =
       generation ?? orFatal(memberPath, () => liveGeneration(new StoreFolder(memberPath, disk), disk, syncs));
     this.#open = this.#openStore(folder);
-    this.#size = sizeOf(disk, this.#open);
+    this.#overhead = new MaintenanceOverhead(sizeOf(disk, this.#open));
   }
 
   /** Starts the worker ahead of the first flush. Resolves when it has opened the store. */
@@ -152,7 +153,7 @@ export class LmdbEngine implements Engine {
       "a flush ended that was not running on the live store",
     );
     this.#onFlushed = undefined;
-    this.#size = size;
+    this.#overhead.onFlushed(size, { isDefragmenting: this.#defragmentation !== undefined });
     this.#spare = spare.byteLength <= spareBytesMax ? spare : undefined;
     this.#onPhases?.({ orderMs: this.#orderMs, fillMs, writeMs });
     store.reader.renew();
@@ -162,7 +163,7 @@ export class LmdbEngine implements Engine {
   }
 
   size(): EngineSize {
-    return this.#size;
+    return this.#overhead.size;
   }
 
   sharePage(bucket: Bucket, one: Uint8Array, other: Uint8Array): boolean {
@@ -175,7 +176,8 @@ export class LmdbEngine implements Engine {
    */
   get pages(): StorePages {
     const { file, reader } = this.#open;
-    return { path: file, hold: () => reader.hold(), fail: (error) => this.#fail(error) };
+    const overhead = this.#overhead;
+    return { path: file, hold: () => overhead.watch(reader.hold()), fail: (error) => this.#fail(error) };
   }
 
   /** Creates the folder of a new generation and resolves with its path. The caller fills it, then announces or discards it. */
@@ -209,14 +211,14 @@ export class LmdbEngine implements Engine {
     failpoints.active?.reach("applyAfterOpenSnapshot");
   }
 
-  /** The disk needs as much free space as is in use, and space for everything that is flushed until the end. */
+  /** The disk needs free space for the pages in use, and for everything that is flushed until the end. */
   defragment(done: (outcome: DefragmentOutcome) => void): void {
     assert(!this.#isClosing, "the engine was used after it was closed");
     if (this.#defragmentation !== undefined || this.#defragmentationDue !== undefined) {
       done({ ok: false, reason: "underWay" });
       return;
     }
-    const neededBytes = this.#size.sizeInUseBytes + buckets.length * pageBytes + reserveBytes;
+    const neededBytes = this.#usedBytes + buckets.length * pageBytes + reserveBytes;
     const availableBytes = availableBytesAt(this.#open.folder);
     if (availableBytes < neededBytes) {
       done({ ok: false, reason: "noSpace", neededBytes, availableBytes });
@@ -244,8 +246,8 @@ export class LmdbEngine implements Engine {
     this.#defragmentation = new Defragmentation({
       source: this.#open.folder,
       target: due.target,
-      held: this.#open.reader.hold(),
-      sizeInUseBytes: this.#size.sizeInUseBytes,
+      hold: this.pages.hold,
+      usedBytes: this.#usedBytes,
       onReleased: () => {
         const flush = this.#held;
         this.#held = undefined;
@@ -260,7 +262,7 @@ export class LmdbEngine implements Engine {
     this.#defragmentation = undefined;
     if (end.kind === "whole") {
       this.#worker().ask({ kind: "replaceLive", folder: target }, () => done({ ok: true }));
-      this.#switchTo(target);
+      this.#switchTo(target, this.size());
       return;
     }
     if (end.kind === "damaged") {
@@ -276,6 +278,11 @@ export class LmdbEngine implements Engine {
     this.#closeIfDue();
   }
 
+  /** The size of the pages in use. With large values this is up to twice the reported size in use. */
+  get #usedBytes(): number {
+    return this.#open.environment.readPageUse().pages * pageBytes;
+  }
+
   #cancelDefragmentation(): void {
     const due = this.#defragmentationDue;
     this.#defragmentationDue = undefined;
@@ -285,10 +292,10 @@ export class LmdbEngine implements Engine {
   }
 
   /** Opens the store in a folder, which the worker is making live, and closes the previous one. */
-  #switchTo(folder: string): void {
+  #switchTo(folder: string, defragmented?: EngineSize): void {
     const before = this.#open;
     this.#open = this.#openStore(folder);
-    this.#size = sizeOf(this.#disk, this.#open);
+    this.#overhead = new MaintenanceOverhead(sizeOf(this.#disk, this.#open), defragmented);
     this.#closingCount++;
     this.#closeStore(before, () => {
       this.#worker().ask({ kind: "removeDead", folder: before.folder });

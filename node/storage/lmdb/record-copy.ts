@@ -1,10 +1,13 @@
-// Copies all records of one state of a store into an empty one, page by page and without the `lmdb` package. Each record is
+// Copies all records of a store into an empty one, page by page and without the `lmdb` package. Each record is
 // checked once and keeps its trailer. LMDB has made the empty store, so its meta pages and the names of its databases are its
 // own; the copy adds the trees, and enters their roots. It is tested with the defragmentation.
+//
+// Each batch may read a newer state of the source, so that no state has to be held for long. A record that changes meanwhile
+// is then copied in any of its versions, or not at all. The caller replays all flushes since the start, which corrects that.
 
 import { assert } from "../../lib/assert.ts";
 import { type Bucket, buckets } from "../../lib/backend.ts";
-import { emptyBytes } from "../../lib/bytes.ts";
+import { compareBytes, emptyBytes, successor } from "../../lib/bytes.ts";
 import type { Disk, DiskFile } from "../disk.ts";
 import { type Meta, readDataFile, writeLastPage } from "./data-file.ts";
 import { faultOf, faultOfRecord, seedOf } from "./envelope.ts";
@@ -18,18 +21,27 @@ export interface CopyOptions {
   readonly disk: Disk;
   /** The path of the file to copy. */
   readonly source: string;
-  /** The state to copy, which a read transaction must keep in place. */
+  /** The state that the first batch reads, which a read transaction must keep in place. */
   readonly meta: Meta;
   /** The path of the file of an empty store that nobody has open. It is a store again only after the last step. */
   readonly target: string;
   readonly batchBytes: number;
 }
 
+export interface CopiedBatch {
+  /** The size of the copy so far. */
+  readonly copiedBytes: number;
+  /** The caller syncs every batch, because one large sync at the end would hold up those of the WAL. */
+  sync(): void;
+}
+
+/** Yields after every batch, and takes the state for the next one. Nothing of the source is read in between. */
+export type Copy = Generator<CopiedBatch, void, Meta>;
+
 /**
- * Yields the bytes that it has written after every batch, which is synced: one large sync at the end would hold up those of
- * the log. Throws STORE_DAMAGED when the source is damaged, and the system's error when a file cannot be read or written.
+ * Throws STORE_DAMAGED when the source is damaged, and the system's error when a file cannot be read or written.
  */
-export function* copyRecords(options: CopyOptions): Generator<number, void> {
+export function* copyRecords(options: CopyOptions): Copy {
   const { disk, source, meta, target } = options;
   const old = new TreeFile(disk, disk.open(source, "readOnly"), meta);
   let file: DiskFile | undefined;
@@ -44,7 +56,7 @@ export function* copyRecords(options: CopyOptions): Generator<number, void> {
   }
 }
 
-function* copyBuckets(old: TreeFile, file: DiskFile, options: CopyOptions): Generator<number, void> {
+function* copyBuckets(old: TreeFile, file: DiskFile, options: CopyOptions): Copy {
   const { disk, source, target, batchBytes } = options;
   const empty = new TreeFile(disk, file, readDataFile(disk, target).newest);
   const pages = new PageAppender(disk, file, empty.meta);
@@ -52,16 +64,21 @@ function* copyBuckets(old: TreeFile, file: DiskFile, options: CopyOptions): Gene
   for (const bucket of buckets) {
     assert(empty.root(bucket) === undefined, "the target of a copy is not empty", { bucket });
     const copy = { old, source, bucket, seed: seedOf(bucket), tree: new TreeWriter(pages) };
-    const walk = new BucketTree(old, bucket).walk(emptyBytes, undefined);
+    let walk = new BucketTree(old, bucket).walk(emptyBytes, undefined);
     let leaf: Page | undefined;
+    let lastKey: Uint8Array = emptyBytes;
     while (walk.next()) {
       if (walk.page !== leaf) checkOrder(leaf, walk.page);
+      if (leaf === undefined && compareBytes(walk.page.key(walk.node), lastKey) <= 0)
+        throw new PageFault(walk.page.number, "has a key that was already copied");
       leaf = walk.page;
       copyRecord(copy, leaf, walk.node);
       if ((pages.lastPage - syncedPage) * pageBytes < batchBytes) continue;
-      disk.fdatasync(file);
       syncedPage = pages.lastPage;
-      yield syncedPage * pageBytes;
+      lastKey = Uint8Array.from(leaf.key(walk.node));
+      old.renew(yield { copiedBytes: syncedPage * pageBytes, sync: () => disk.fdatasync(file) });
+      walk = new BucketTree(old, bucket).walk(successor(lastKey), undefined);
+      leaf = undefined;
     }
     const { page, start } = empty.findDatabase(bucket);
     const database = Buffer.from(page.view(start, start + databaseBytes));
@@ -71,6 +88,26 @@ function* copyBuckets(old: TreeFile, file: DiskFile, options: CopyOptions): Gene
   pages.flush();
   writeLastPage(disk, file, empty.meta, pages.lastPage);
   disk.fdatasync(file);
+}
+
+/**
+ * Throws unless the finished copy has as many records in each bucket as the source. A damaged branch could make a batch
+ * begin too late, which no checksum shows.
+ */
+export function checkRecordCounts({ disk, source, meta, target }: Omit<CopyOptions, "batchBytes">): void {
+  const countsOf = (path: string, state: Meta): readonly number[] => {
+    const file = new TreeFile(disk, disk.open(path, "readOnly"), state);
+    try {
+      return buckets.map((bucket) => file.recordCount(bucket));
+    } finally {
+      file.close();
+    }
+  };
+  const [expected, got] = [countsOf(source, meta), countsOf(target, readDataFile(disk, target).newest)];
+  for (const [i, bucket] of buckets.entries()) {
+    if (got[i] === expected[i]) continue;
+    throw new Error(`the copy has ${got[i]} records in bucket ${bucket}, but ${source} has ${expected[i]}`);
+  }
 }
 
 interface BucketCopy {

@@ -24,8 +24,9 @@ const branchesMax = 256;
 const servedWorthwhile = 4;
 const passesMax = 63;
 
-/** The positions of the depth and the root in the record of a named database. */
+/** The positions of the depth, the number of records and the root in the record of a named database. */
 const databaseDepth = 6;
+const databaseRecords = 32;
 const databaseRoot = 40;
 export const databaseBytes = 48;
 
@@ -95,6 +96,12 @@ export class TreeFile {
     const root = rootIn(this.findDatabase(bucket));
     roots.set(bucket, root);
     return root;
+  }
+
+  recordCount(bucket: Bucket): number {
+    const { page, start } = this.findDatabase(bucket);
+    const view = new DataView(page.bytes.buffer, page.bytes.byteOffset + start, databaseBytes);
+    return Number(view.getBigUint64(databaseRecords, true));
   }
 
   /** Returns the number of the leaf to which a key belongs; undefined in an empty bucket. Reads no leaf. */
