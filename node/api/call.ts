@@ -10,12 +10,31 @@ export interface Call {
   readonly commonName?: string | undefined;
   /** The client's address; undefined for calls from within the process. */
   readonly peer?: { readonly address: string; readonly port: number } | undefined;
+  /** The connection that the call shares with others, if the transport multiplexes calls. */
+  readonly connection?: ClientConnection | undefined;
+  /** The way of the response to the client, for a call with one response. */
+  readonly delivery?: Delivery | undefined;
   /** True when the client has gone away or the deadline has passed. */
   readonly isCancelled: boolean;
   /** Calls `fn` once when the call is cancelled, or at once if it already is. */
   onCancel(fn: () => void): void;
   /** Cancels a stream whose client takes no messages, and tells the client why. */
   abort(error: ApiError): void;
+}
+
+export interface ClientConnection {
+  /** True while so many responses wait for the client that its new requests are queued. */
+  readonly isOverloaded: boolean;
+}
+
+/** Lets admission control see whether a client reads its response, and take the memory back if it does not. */
+export interface Delivery {
+  /** The client's name in log lines. */
+  readonly remote: string;
+  /** Returns how many bytes the client has read since the last call. */
+  takeReadBytes(): number;
+  /** Drops the rest of the response, and calls its `release`. The client sees an error. */
+  evict(): void;
 }
 
 /** A handler that returns its response, or a promise of it. It fails by throwing or rejecting with an ApiError. */

@@ -195,6 +195,14 @@ export function apiError(name: ApiErrorName): ApiError {
   return new ApiError(code, message);
 }
 
+/** The error for a write that took effect, but whose response would have exhausted the member's memory. */
+export function responseDropped(): ApiError {
+  return new ApiError(
+    "ResourceExhausted",
+    "etcdlike: the request was applied, but its response was too large for the member's memory and was dropped",
+  );
+}
+
 /**
  * Returns the text that a Go client prints for an error. A watch's cancel reason has this form, and clients compare it.
  */

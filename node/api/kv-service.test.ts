@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { codecs } from "../wire/codecs.ts";
-import { AnswerMemory } from "./answer-memory.ts";
 import { KvService } from "./kv-service.ts";
+import { admissionOf } from "./testing/admission.ts";
 import { FakeCall, ManualClock, memberApiOf } from "./testing/member.ts";
 
 test("a client that takes nothing of a RangeStream for 60 s is cut off", async () => {
@@ -20,12 +20,10 @@ test("a client that takes nothing of a RangeStream for 60 s is cut off", async (
   };
   const call = new FakeCall();
   const request = codecs.RangeRequest.create({ key: Uint8Array.of(0), serializable: true });
-  const memory = new AnswerMemory(1 << 20, 1 << 20);
-  const chunks = new KvService(
-    memberApiOf(replica, clock),
-    { encoded: memory, objects: memory },
-    () => {},
-  ).rangeStream(request, call);
+  const chunks = new KvService(memberApiOf(replica, clock), admissionOf(clock), () => {}).rangeStream(
+    request,
+    call,
+  );
   await chunks.next();
   const [first] = clock.timers;
   await chunks.next();

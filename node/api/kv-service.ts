@@ -2,8 +2,9 @@
 // heartbeats are sent on time.
 
 import { type ReadTxnOutcome, readLongTxn } from "../core/apply/long-reads.ts";
-import { isLongTxn } from "../core/apply/long-requests.ts";
+import { hasLongOps } from "../core/apply/long-requests.ts";
 import type { Applied } from "../core/apply/outcome.ts";
+import { recordsBytes, returnsFewRecords, txnRecordsBytes } from "../core/apply/response-records.ts";
 import { isReadOnly, isSerializable, rangeResponse } from "../core/apply/txn.ts";
 import type { Requester } from "../core/auth/requester.ts";
 import type { RangeAnswer, RevisionFailure } from "../core/mvcc/range.ts";
@@ -28,17 +29,17 @@ import {
   SortTarget,
   type TxnRequest,
 } from "../wire/rpc.ts";
-import { type AnswerMemories, type AnswerMemory, NoRoom } from "./answer-memory.ts";
-import { answersFewKeys, rangesOfDelete, rangesOfTxn } from "./answer-size.ts";
+import type { Admission, Repeatable } from "./admission.ts";
 import type { Answer, Call } from "./call.ts";
 import { ApiError, apiError } from "./errors.ts";
 import { checkDeleteRange, checkPut, checkRange, checkTxn } from "./kv-checks.ts";
 import { type LongRange, LongRanges } from "./long-ranges.ts";
 import { type MemberApi, readSlice } from "./member-api.ts";
 import { checkQuota, putBytes, txnBytes } from "./quota.ts";
+import { OverBudget } from "./response-budget.ts";
+import { opsOfDelete, opsOfTxn } from "./response-size.ts";
 import { SizeCheck } from "./size-check.ts";
 import { SlowReads } from "./slow-reads.ts";
-import { WaitingForRoom } from "./waiting-for-room.ts";
 
 type PutApplied = Extract<Applied, { readonly case: "put" }>;
 type DeleteApplied = Extract<Applied, { readonly case: "deleteRange" }>;
@@ -57,7 +58,7 @@ const passed: ReadOutcome = { ok: true };
 
 const firstKey = codecs.RangeRequest.create({ key: Uint8Array.of(0), limit: 1, keysOnly: true });
 
-/** After this many streamed bytes, the garbage that they left is collected. */
+/** After this many streamed or dropped bytes, the garbage that they left is collected. */
 const garbageBytesMax = 4 * 1024 * 1024;
 
 /**
@@ -68,25 +69,25 @@ const stallSeconds = 60;
 export class KvService {
   readonly #api: MemberApi;
   readonly #longRanges: LongRanges;
-  readonly #waiting: WaitingForRoom;
+  readonly #admission: Admission;
   readonly #sizeCheck: SizeCheck;
-  /** What transactions read is kept as objects until it is encoded. */
-  readonly #objects: AnswerMemory;
   readonly #collectYoungGarbage: () => void;
   readonly #slowReads: SlowReads;
   /** The most records in the response to a transaction that fit into memory, however large they are. */
   readonly #keysUnchecked: number;
+  /** The bytes of responses that were read at once and dropped since the last collection. */
+  #droppedBytes = 0;
 
   /** `collectYoungGarbage` frees memory that was allocated recently and is no longer used. */
-  constructor(api: MemberApi, memories: AnswerMemories, collectYoungGarbage: () => void) {
+  constructor(api: MemberApi, admission: Admission, collectYoungGarbage: () => void) {
     this.#api = api;
-    this.#objects = memories.objects;
-    this.#longRanges = new LongRanges(api, memories);
-    this.#waiting = new WaitingForRoom(api.options.clock, memories);
-    this.#sizeCheck = new SizeCheck(api, memories.objects, this.#waiting);
+    this.#admission = admission;
+    this.#longRanges = new LongRanges(api, admission);
+    this.#sizeCheck = new SizeCheck(api, admission);
     this.#collectYoungGarbage = collectYoungGarbage;
     this.#slowReads = new SlowReads(api.options);
-    this.#keysUnchecked = Math.max(1, Math.floor(memories.objects.bytesMax / api.options.requestBytesMax));
+    const { poolBytes } = admission.budgets.objects.limits;
+    this.#keysUnchecked = Math.max(1, Math.floor(poolBytes / api.options.requestBytesMax));
   }
 
   range(
@@ -167,12 +168,12 @@ export class KvService {
   deleteRange(request: DeleteRangeRequest, call: Call, answer: Answer<OutgoingDeleteRangeResponse>): void {
     checkDeleteRange(request);
     const who = this.#api.callers.whoIs(call);
-    const ranges = request.rangeEnd.length > 0 ? rangesOfDelete(request) : [];
+    const ops = request.rangeEnd.length > 0 ? opsOfDelete(request) : [];
     const operation = { deleteRange: request };
     const propose = (held: typeof answer): void =>
       this.#api.proposeFor(operation, "deleteRange", who, held, deleteRangeResponse);
-    if (ranges.length === 0) propose(answer);
-    else this.#sizeCheck.run({ request: operation, ranges, call, propose }, answer);
+    if (ops.length === 0) propose(answer);
+    else this.#sizeCheck.run({ request: operation, ops, call, propose, bytesOf: deletedBytes }, answer);
   }
 
   txn(request: TxnRequest, call: Call, answer: Answer<OutgoingTxnResponse>): void {
@@ -180,22 +181,19 @@ export class KvService {
     checkTxn(request, this.#api.options.txnOpsMax);
     if (!isReadOnly(request)) {
       const who = this.#api.callers.whoIs(call);
-      const ranges = answersFewKeys(request, this.#keysUnchecked) ? [] : rangesOfTxn(request);
       const operation = { txn: request };
       const propose = (held: typeof answer): void =>
         this.#api.proposeFor(operation, "txn", who, held, txnResponse);
-      if (ranges.length === 0) propose(answer);
-      else this.#sizeCheck.run({ request: operation, ranges, call, propose }, answer);
+      if (returnsFewRecords(request, this.#keysUnchecked)) propose(answer);
+      else {
+        const ops = opsOfTxn(request);
+        this.#sizeCheck.run({ request: operation, ops, call, propose, bytesOf: txnRecordsBytes }, answer);
+      }
       return;
     }
     const read = this.#timedTxn(request, answer);
     if (isSerializable(request)) this.#readTxn(request, call, read);
     else this.#api.afterBarrier(read, () => this.#readTxn(request, call, read));
-  }
-
-  /** Whether the transaction changes nothing. */
-  isRead(request: TxnRequest): boolean {
-    return isReadOnly(request);
   }
 
   /** Returns an answer that logs the transaction if it comes late. */
@@ -233,9 +231,9 @@ export class KvService {
   ): Promise<void> {
     const header = this.#api.header(this.#api.currentRevision);
     const view = this.#api.replica.store.openView();
-    const share = this.#objects.open();
+    const reservation = this.#admission.reserve("objects", [call]);
     const { metrics } = this.#api.options;
-    const reading = readLongTxn(request, { view, metrics, hold: share.hold });
+    const reading = readLongTxn(request, { view, metrics, hold: reservation.resize });
     let outcome: ReadTxnOutcome | undefined;
     const step = (): boolean => {
       const { done, value } = reading.next();
@@ -247,9 +245,10 @@ export class KvService {
       this.#api.callers.requireUnchanged(who);
       if (outcome?.ok !== true) throw apiError(must(outcome, "the last slice has the outcome").refusal);
       const { succeeded, responses } = outcome.value;
-      answer.succeed({ header, succeeded, responses }, share.release);
+      const release = this.#admission.track(call, reservation.bytes, reservation.release);
+      answer.succeed({ header, succeeded, responses }, release);
     } catch (error) {
-      share.release();
+      reservation.release();
       answer.fail(error);
     } finally {
       view.close();
@@ -257,54 +256,55 @@ export class KvService {
   }
 
   #readTxn(request: TxnRequest, call: Call, answer: Answer<OutgoingTxnResponse>): void {
-    const { callers } = this.#api;
-    if (isLongTxn(request) || !answersFewKeys(request, this.#keysUnchecked)) {
-      const attempt = (attempted: Answer<OutgoingTxnResponse>): void => {
-        const who = callers.require({ txn: request }, call);
-        void this.#readLongTxn(request, { call, who }, attempted);
-      };
-      this.#waiting.run(
-        { call, attempt, requestBytes: () => codecs.TxnRequest.encode(request).length },
-        answer,
-      );
-      return;
-    }
-    callers.require({ txn: request }, call);
+    const isLong = hasLongOps(request) || !returnsFewRecords(request, this.#keysUnchecked);
+    const attempt = (attempted: Answer<OutgoingTxnResponse>): void => {
+      const who = this.#api.callers.require({ txn: request }, call);
+      if (isLong) void this.#readLongTxn(request, { call, who }, attempted);
+      else this.#readShortTxn(request, call, attempted);
+    };
+    const requestBytes = (): number => codecs.TxnRequest.encode(request).length;
+    this.#admission.run({ call, attempt, requestBytes }, answer);
+  }
+
+  #readShortTxn(request: TxnRequest, call: Call, answer: Answer<OutgoingTxnResponse>): void {
     const header = this.#api.header(this.#api.currentRevision);
     const outcome = this.#api.replica.applier.readTxn(request);
     if (!outcome.ok) throw apiError(outcome.refusal);
     const { succeeded, responses } = outcome.value;
-    answer.succeed({ header, succeeded, responses });
+    const release = this.#admitWhole(call, txnRecordsBytes(outcome.value));
+    answer.succeed({ header, succeeded, responses }, release);
   }
 
-  /** Answers a range once its barrier has ended. */
+  /** Answers a range once its barrier has ended. A single key is frequent, so it is tried without any closure first. */
   #range(read: Read, barrier: ReadOutcome): void {
     try {
       if (!barrier.ok) throw apiError(barrier.reason);
-      const { request, call } = read;
-      if (request.rangeEnd.length === 0) {
-        this.#api.callers.require({ range: request }, call);
-        this.#answerRange(read, this.#readOne(request));
-      } else this.#readWithRoom(read);
+      if (read.request.rangeEnd.length === 0) this.#attemptRange(read);
+      else this.#admission.run(this.#repeatable(read), read.answer);
     } catch (error) {
-      this.#failRange(read, error);
+      if (error instanceof OverBudget)
+        this.#admission.enqueue(this.#repeatable(read), read.answer, error.fits);
+      else this.#failRange(read, error);
     }
   }
 
-  #readWithRoom(read: Read): void {
-    const { request, call } = read;
+  #repeatable(read: Read): Repeatable<OutgoingRangeResponse | SharedRangeResponse> {
     const attempt = (answer: Read["answer"]): void => {
       const attempted = { ...read, answer };
       try {
-        this.#readSeveral(attempted, this.#api.callers.require({ range: request }, call));
+        this.#attemptRange(attempted);
       } catch (error) {
         this.#failRange(attempted, error);
       }
     };
-    this.#waiting.run(
-      { call, attempt, requestBytes: () => codecs.RangeRequest.encode(request).length },
-      read.answer,
-    );
+    return { call: read.call, attempt, requestBytes: () => codecs.RangeRequest.encode(read.request).length };
+  }
+
+  #attemptRange(read: Read): void {
+    const { request, call } = read;
+    const who = this.#api.callers.require({ range: request }, call);
+    if (request.rangeEnd.length === 0) this.#answerRange(read, this.#readOne(request));
+    else this.#readSeveral(read, who);
   }
 
   /** Reads one key at once. Throws an ApiError when the revision cannot be read. */
@@ -344,14 +344,33 @@ export class KvService {
     if (!job.isDone) this.#answerFrom(this.#longRanges.read(job, request), read, who);
   }
 
-  #answerRange({ request, answer, startedMs }: Read, found: RangeAnswer): void {
+  /** Many requests may read and drop a large response in one turn of the event loop, in which V8 would collect nothing. */
+  #admitWhole(call: Call, bytes: number): (() => void) | undefined {
+    try {
+      return this.#admission.admitWhole(call, bytes);
+    } catch (error) {
+      this.#droppedBytes += bytes;
+      if (this.#droppedBytes >= garbageBytesMax) {
+        this.#droppedBytes = 0;
+        this.#collectYoungGarbage();
+      }
+      throw error;
+    }
+  }
+
+  /** Throws OverBudget if the response has to wait. */
+  #answerRange({ request, call, answer, startedMs }: Read, found: RangeAnswer): void {
+    const release = this.#admitWhole(call, recordsBytes(found.kvs));
     const response = rangeResponse(this.#api.header(found.revision), found);
     if (this.#slowReads.isSlow(startedMs)) this.#slowReads.logRange(request, startedMs, { response });
-    answer.succeed(response);
+    answer.succeed(response, release);
   }
 
   #failRange({ request, answer, startedMs }: Read, error: unknown): void {
-    if (this.#slowReads.isSlow(startedMs)) this.#slowReads.logRange(request, startedMs, { error });
+    // A range that has to wait is read again, and is logged then.
+    if (!(error instanceof OverBudget) && this.#slowReads.isSlow(startedMs)) {
+      this.#slowReads.logRange(request, startedMs, { error });
+    }
     answer.fail(error);
   }
 
@@ -372,15 +391,10 @@ export class KvService {
         if (this.#slowReads.isSlow(read.startedMs)) {
           this.#slowReads.logRange(read.request, read.startedMs, { response });
         }
-        read.answer.succeed(response, leave);
+        read.answer.succeed(response, this.#admission.track(read.call, shared.size, leave));
       },
       fail: (error) => {
-        if (error instanceof NoRoom) {
-          // The range is read again, and is measured and logged then.
-          read.answer.fail(error);
-          return;
-        }
-        this.#measureRange(startedMs, false);
+        if (!(error instanceof OverBudget)) this.#measureRange(startedMs, false);
         this.#failRange(read, error);
       },
     });
@@ -416,6 +430,10 @@ function putResponse(header: ResponseHeader, { value }: PutApplied): OutgoingPut
 
 function deleteRangeResponse(header: ResponseHeader, { value }: DeleteApplied): OutgoingDeleteRangeResponse {
   return { header, deleted: value.deleted, prevKvs: value.prevKvs };
+}
+
+function deletedBytes({ prevKvs }: OutgoingDeleteRangeResponse): number {
+  return recordsBytes(prevKvs);
 }
 
 function txnResponse(header: ResponseHeader, { value }: TxnApplied): OutgoingTxnResponse {

@@ -2,7 +2,7 @@
 // no connection.
 
 import type { Pieces } from "../wire/codec.ts";
-import type { MessagePiece } from "./call.ts";
+import type { Delivery, MessagePiece } from "./call.ts";
 
 export interface LocalCall {
   /** For example `/etcdserverpb.KV/Range`. */
@@ -14,6 +14,7 @@ export interface LocalCall {
   readonly peer: string;
   /** Aborted when nobody waits for the response any more. */
   readonly signal: AbortSignal;
+  readonly delivery?: Delivery;
 }
 
 /** An encoded response. */

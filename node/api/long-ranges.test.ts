@@ -6,9 +6,10 @@ import { noLease } from "../lib/ids.ts";
 import { MemoryEngine } from "../storage/testing/memory-engine.ts";
 import { codecs } from "../wire/codecs.ts";
 import { type RangeRequest, type RangeResponse, SortOrder, SortTarget } from "../wire/rpc.ts";
-import { AnswerMemory } from "./answer-memory.ts";
 import { ApiError } from "./errors.ts";
 import { KvService } from "./kv-service.ts";
+import type { ResponseBudget } from "./response-budget.ts";
+import { admissionOf } from "./testing/admission.ts";
 import { FakeCall, memberApiOf, TurnClock } from "./testing/member.ts";
 
 const keyCount = 3500;
@@ -25,12 +26,12 @@ interface Asked {
 
 class Rig {
   readonly store = new Store(new Overlay(new MemoryEngine()));
-  readonly answers: AnswerMemory;
-  readonly objects: AnswerMemory;
+  readonly answers: ResponseBudget;
+  readonly objects: ResponseBudget;
   readonly clock = new TurnClock();
   readonly #service: KvService;
 
-  constructor(answerBytesMax = 1 << 30, loneBytesMax = 1 << 30) {
+  constructor(poolBytes = 1 << 30, loneBytesMax = 1 << 30) {
     for (let i = 0; i < keyCount; i++) this.put(`k${String(i).padStart(6, "0")}`);
     const replica = {
       store: this.store,
@@ -38,15 +39,15 @@ class Rig {
       nodeId: 2n,
       term: 3,
     };
-    this.answers = new AnswerMemory(answerBytesMax, loneBytesMax);
-    this.objects = new AnswerMemory(answerBytesMax, loneBytesMax);
-    const memories = { encoded: this.answers, objects: this.objects };
-    this.#service = new KvService(memberApiOf(replica, this.clock), memories, () => {});
+    const admission = admissionOf(this.clock, { poolBytes, loneBytesMax });
+    this.answers = admission.budgets.encoded;
+    this.objects = admission.budgets.objects;
+    this.#service = new KvService(memberApiOf(replica, this.clock), admission, () => {});
   }
 
-  put(key: string): void {
+  put(key: string, bytes = valueBytes): void {
     const txn = this.store.beginWrite();
-    txn.put({ key: Buffer.from(key), value: new Uint8Array(valueBytes), lease: noLease });
+    txn.put({ key: Buffer.from(key), value: new Uint8Array(bytes), lease: noLease });
     txn.end();
   }
 
@@ -112,7 +113,6 @@ test("equal ranges at once are read and held once, and what is free again is gon
   expectAll(soon, revision);
   assert.equal(rig.answers.bytes, bytes);
   soon.release();
-  assert.equal(rig.clock.timers.size, 1);
   rig.expire();
   const anew = rig.ask();
   assert.equal(anew.outcome.response, undefined);
@@ -207,7 +207,7 @@ test("ranges without room wait until the answers before them are taken, and come
   cancelled.cancel();
   before.release();
   await rig.clock.settle();
-  assert.deepEqual(cancelled.outcome, {});
+  assert.equal(cancelled.outcome.response, undefined);
   assert.equal(rig.answers.bytes, 0);
   assert.equal(rig.store.pinCount, 0);
 });
@@ -223,20 +223,40 @@ test("ranges that arrive together are all answered, in memory that holds one of 
   for (const [i, { outcome }] of asked.entries()) assert.equal(outcome.response?.kvs.length, keyCount - i);
 });
 
-test("all who wait are refused when the room stays taken", async () => {
+test("clients that keep asking for a range that is being sent do not keep its memory from one that waits", async () => {
   const rig = new Rig(keyCount * valueBytes);
+  const first = rig.ask();
+  await rig.clock.settle();
+  const waiting = rig.ask({ limit: 3000 });
+  await rig.clock.settle();
+  const equal = rig.ask();
+  first.release();
+  await rig.clock.settle();
+  assert.equal(waiting.outcome.response?.kvs.length, 3000);
+  waiting.release();
+  await rig.clock.settle();
+  expectAll(equal, rig.store.currentRevision);
+  equal.release();
+  assert.equal(rig.answers.bytes, 0);
+});
+
+test("a large value waits like a long range and is read at its turn, while a small one is answered at once", async () => {
+  const rig = new Rig(keyCount * valueBytes);
+  rig.put("large", 100_000);
   const alone = rig.ask();
   await rig.clock.settle();
-  const refused = [rig.ask({ limit: 3000 }), rig.ask({ limit: 3000 })];
+  const get = (key: string): Asked => rig.ask({ key: Buffer.from(key), rangeEnd: new Uint8Array() });
+  const large = get("large");
+  assert.equal(get("k000000").outcome.response?.count, 1);
   await rig.clock.settle();
-  rig.expire();
-  for (const { outcome } of refused) {
-    assert.ok(outcome.error instanceof ApiError && outcome.error.code === "ResourceExhausted");
-  }
-  expectAll(alone, rig.store.currentRevision);
+  assert.equal(large.outcome.response, undefined);
+  rig.put("large", 100_001);
   alone.release();
+  await rig.clock.settle();
+  assert.equal((large.outcome as Asked["outcome"]).response?.kvs[0]?.value.length, 100_001);
+  assert.ok(rig.answers.bytes > 100_000);
+  large.release();
   assert.equal(rig.answers.bytes, 0);
-  assert.equal(rig.store.pinCount, 0);
 });
 
 test("a range that the process could not bear is refused, even when it is alone", async () => {

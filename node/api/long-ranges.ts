@@ -7,10 +7,11 @@ import { equalBytes } from "../lib/bytes.ts";
 import type { Timer } from "../lib/clock.ts";
 import type { RangeRequest } from "../wire/rpc.ts";
 import { PackedKvs, SharedRange } from "../wire/shared-range.ts";
-import type { AnswerMemories, AnswerShare } from "./answer-memory.ts";
+import type { Admission } from "./admission.ts";
 import type { Call } from "./call.ts";
 import { apiError } from "./errors.ts";
 import { type MemberApi, readSlice } from "./member-api.ts";
+import type { Reservation } from "./response-budget.ts";
 
 export interface LongRangeUser {
   /**
@@ -34,15 +35,15 @@ interface Kept {
 
 export class LongRanges {
   readonly #api: MemberApi;
-  readonly #memories: AnswerMemories;
+  readonly #admission: Admission;
   /** The ranges that calls wait for or are being answered with. There are at most as many as there are calls. */
   readonly #live = new Set<LongRange>();
   #kept: Kept | undefined;
   #hasBegun = false;
 
-  constructor(api: MemberApi, memories: AnswerMemories) {
+  constructor(api: MemberApi, admission: Admission) {
     this.#api = api;
-    this.#memories = memories;
+    this.#admission = admission;
   }
 
   /** Returns a range that is being read or sent for the same request at `revision`, or the one that was kept. */
@@ -71,7 +72,7 @@ export class LongRanges {
     const range = new LongRange(this.#api, {
       job,
       request,
-      openShares: () => ({ encoded: this.#memories.encoded.open(), objects: this.#memories.objects.open() }),
+      admission: this.#admission,
       onUsed: () => this.#live.add(range),
       onUnused: () => {
         this.#live.delete(range);
@@ -91,15 +92,15 @@ export class LongRanges {
   }
 }
 
-interface Shares {
-  readonly encoded: AnswerShare;
-  readonly objects: AnswerShare;
+interface Reservations {
+  readonly encoded: Reservation;
+  readonly objects: Reservation;
 }
 
 interface LongRangeParts {
   readonly job: RangeJob;
   readonly request: RangeRequest;
-  readonly openShares: () => Shares;
+  readonly admission: Admission;
   /** Called when the first user joins. */
   readonly onUsed: () => void;
   /** Called when the last user has left. */
@@ -115,10 +116,10 @@ export class LongRange {
   readonly #parts: LongRangeParts;
   readonly #replacements: number;
   readonly #waiting = new Set<Waiting>();
-  /** The number of users: those that wait, and those that have the response and did not leave yet. */
-  #usersCount = 0;
+  /** The calls of the users: those that wait, and those that have the response and did not leave yet. */
+  readonly #calls = new Set<Call>();
   /** Set while there are users. */
-  #shares: Shares | undefined;
+  #reservations: Reservations | undefined;
   readonly #kvs = new PackedKvs();
   #shared: SharedRange | undefined;
 
@@ -141,7 +142,7 @@ export class LongRange {
 
   /** True when nobody waits for the range or uses it. */
   get isCancelled(): boolean {
-    return this.#usersCount === 0;
+    return this.#calls.size === 0;
   }
 
   /** The response, or undefined while the range is still being read. */
@@ -151,18 +152,20 @@ export class LongRange {
 
   /** Gives the response to the user when it is complete. A user whose call is cancelled leaves. */
   join(call: Call, user: LongRangeUser): void {
-    if (this.#usersCount === 0) {
-      try {
-        this.#begin();
-      } catch (error) {
-        user.fail(error);
-        return;
-      }
+    this.#calls.add(call);
+    try {
+      if (this.#reservations === undefined) this.#begin();
+      else if (this.#shared !== undefined)
+        this.#parts.admission.checkSharing(call, this.#reservations.encoded);
+    } catch (error) {
+      this.#calls.delete(call);
+      user.fail(error);
+      return;
     }
-    this.#usersCount++;
     const leave = once(() => {
       this.#waiting.delete(waiting);
-      if (--this.#usersCount === 0) this.#end();
+      this.#calls.delete(call);
+      if (this.#calls.size === 0) this.#end();
     });
     const waiting: Waiting = { ...user, leave };
     if (this.#shared !== undefined) {
@@ -209,7 +212,11 @@ export class LongRange {
 
   /** Reserves the memory. Throws an ApiError if there is none. */
   #begin(): void {
-    this.#shares = this.#parts.openShares();
+    const { admission } = this.#parts;
+    this.#reservations = {
+      encoded: admission.reserve("encoded", this.#calls),
+      objects: admission.reserve("objects", this.#calls),
+    };
     try {
       this.#hold();
     } catch (error) {
@@ -223,15 +230,15 @@ export class LongRange {
   #hold(): void {
     const { job } = this.#parts;
     this.#kvs.add(job.takeKvs());
-    this.#shares?.encoded.hold(this.#kvs.bytes);
-    this.#shares?.objects.hold(job.sortedBytes);
+    this.#reservations?.encoded.resize(this.#kvs.bytes);
+    this.#reservations?.objects.resize(job.sortedBytes);
   }
 
   #release(): void {
     this.#parts.job.close();
-    this.#shares?.encoded.release();
-    this.#shares?.objects.release();
-    this.#shares = undefined;
+    this.#reservations?.encoded.release();
+    this.#reservations?.objects.release();
+    this.#reservations = undefined;
   }
 
   #end(): void {
@@ -240,7 +247,7 @@ export class LongRange {
   }
 }
 
-/** The result lets go of `fn` when it has called it, so that a call which waits for room does not keep what was read. */
+/** The result lets go of `fn` when it has called it, so that a call which is queued does not keep what was read. */
 function once(fn: (() => void) | undefined): () => void {
   return () => {
     const due = fn;

@@ -11,7 +11,7 @@ import type { Metrics } from "../lib/metrics.ts";
 import type { InternalRaftRequest, ResponseHeader } from "../wire/rpc.ts";
 import type { Answer, Call } from "./call.ts";
 import { Callers } from "./callers.ts";
-import { apiError } from "./errors.ts";
+import { apiError, responseDropped } from "./errors.ts";
 import type { Tokens } from "./tokens.ts";
 
 const logPollMs = 5;
@@ -75,6 +75,7 @@ export class MemberApi {
   ): void {
     const done = (outcome: Outcome): void => {
       if (!outcome.ok) answer.fail(apiError(outcome.refusal));
+      else if (outcome.applied.case === "responseDropped") answer.fail(responseDropped());
       else if (outcome.applied.case !== expected) {
         answer.fail(new Error(`a request was answered as ${outcome.applied.case}, expected ${expected}`));
       } else answer.succeed(respond(this.header(outcome.revision), outcome.applied as AppliedOf<C>));

@@ -67,6 +67,7 @@ export async function openClientServers(options: ClientServersOptions): Promise<
       hostWhitelist: config.hostWhitelist,
     });
   const common = {
+    admission: services.admission,
     leader: monitor,
     metrics: metrics.grpc,
     log,

@@ -3,7 +3,7 @@
 // the store and the queues. `npm run bench:limit` tries them in a container's limit.
 
 import { getHeapStatistics } from "node:v8";
-import { type AnswerMemories, AnswerMemory } from "../api/answer-memory.ts";
+import { type BudgetLimits, ResponseBudget, type ResponseBudgets } from "../api/response-budget.ts";
 import type { ReplicaOptions } from "../core/replica/options.ts";
 import { fitToMemory, mebibyte, memoryLimitBytes } from "../lib/memory-limit.ts";
 
@@ -17,24 +17,39 @@ const partOfHeap = 4;
 /** A busy member takes this much without any response. Responses get at most half of the rest. */
 const memberBytes = 96 * mebibyte;
 const roomBytesMin = 8 * mebibyte;
+/** The reserve for small responses is this part of the pool, and comes on top of it. */
+const reservePartOfPool = 8;
 
-export function answerMemories(): AnswerMemories {
+export function responseBudgets(): ResponseBudgets {
+  const { encoded, objects } = responseLimits();
+  return { encoded: new ResponseBudget(encoded), objects: new ResponseBudget(objects) };
+}
+
+function responseLimits(): Record<keyof ResponseBudgets, BudgetLimits> {
   const memory = memoryLimitBytes();
   const heap = getHeapStatistics().heap_size_limit;
   const room = Math.max(roomBytesMin, (memory - memberBytes) / 2);
   const fitted = (bytes: number): number => Math.floor(Math.min(bytes, room));
+  const limits = (pool: number, lone: number): BudgetLimits => ({
+    poolBytes: fitted(pool),
+    loneBytesMax: fitted(lone),
+    reserveBytes: Math.floor(fitted(pool) / reservePartOfPool),
+  });
   const together = Math.min(bytesMax, Math.max(bytesMin, memory / partOfMemory));
   return {
-    encoded: new AnswerMemory(fitted(together), fitted(Math.max(together, memory / lonePartOfMemory))),
-    objects: new AnswerMemory(fitted(Math.min(together, heap / partOfHeap)), fitted(heap / lonePartOfHeap)),
+    encoded: limits(together, Math.max(together, memory / lonePartOfMemory)),
+    objects: limits(Math.min(together, heap / partOfHeap), heap / lonePartOfHeap),
   };
 }
 
 export function replicaSizes(): Pick<
   ReplicaOptions,
-  "catchupBytesMax" | "pinnedBytesMax" | "flushBytesMax" | "postponing"
+  "catchupBytesMax" | "pinnedBytesMax" | "flushBytesMax" | "postponing" | "responseBytesMax"
 > {
+  const { objects } = responseLimits();
   return {
+    // This is a little more than a write may have when it is proposed, because other writes may come before it.
+    responseBytesMax: objects.loneBytesMax + objects.reserveBytes,
     // This is a quarter of what Raft may hold uncommitted.
     catchupBytesMax: fitToMemory(64 * mebibyte),
     // This is more than is written while a snapshot of some gigabytes is sent.

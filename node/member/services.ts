@@ -1,6 +1,7 @@
 // Creates the services of a member. They know no transport: the gRPC server and the JSON gateway call them.
 
 import { randomBytes } from "node:crypto";
+import { Admission } from "../api/admission.ts";
 import { AuthService } from "../api/auth-service.ts";
 import { ClusterService } from "../api/cluster-service.ts";
 import { DowngradeService } from "../api/downgrade-service.ts";
@@ -22,7 +23,7 @@ import { sha1 } from "../lib/sha1.ts";
 import type { MemberServices } from "../network/grpc/member-routes.ts";
 import type { PeerCalls } from "../network/peer/peer-calls.ts";
 import { realClock } from "../observe/real-clock.ts";
-import { answerMemories } from "./memory-budget.ts";
+import { responseBudgets } from "./memory-budget.ts";
 
 export interface ServicesOptions {
   readonly api: MemberApi;
@@ -43,9 +44,11 @@ export function createServices({
   passwords,
 }: ServicesOptions): MemberServices {
   const leader = new LeaderAsker({ replica: api.replica, clock: realClock });
-  const kv = new KvService(api, answerMemories(), collectYoungGarbage);
+  const admission = new Admission(responseBudgets(), { clock: realClock, log });
+  const kv = new KvService(api, admission, collectYoungGarbage);
   const lease = new LeaseService({ api, leader, calls, newLeaseId });
   return {
+    admission,
     kv,
     watch: new WatchService(api),
     lease,

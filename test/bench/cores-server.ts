@@ -84,7 +84,7 @@ async function runConnections(port: MessagePort): Promise<void> {
   const same = (bytes: unknown) => bytes as Uint8Array;
   await listen(
     [services.kv.put, services.kv.range].map(({ path, name, service }, number) => ({
-      ...{ kind: "direct", path, name, service, isRead: undefined },
+      ...{ kind: "direct", path, name, service },
       ...{ decode: same, encode: same, encoding: undefined, encodePieces: () => undefined },
       handler(request, _call, answer) {
         const tag = 2 * callCount++ + number;

@@ -43,7 +43,6 @@ const stalledCount = 10_000;
 const stalledLimit = 10 * 1024;
 /** A piece of its own for each of them would take 1.2 GiB. */
 const stalledBytesMax = 256 * mebibyte;
-const resourceExhausted = "8";
 
 test("long ranges stay within their memory, and puts go on", async (t) => {
   const member = await start({ kind: "etcdlike" });
@@ -128,19 +127,21 @@ test("long ranges stay within their memory, and puts go on", async (t) => {
   );
 
   await t.test(
-    "O3: 64 ranges over everything that nobody reads are shed, and the member goes on",
+    "O3: 64 ranges over everything that nobody reads are evicted in turn, and the member goes on",
     async (t) => {
       const before = await memoryOf(member.pid);
       const clients = await Promise.all(
         Array.from({ length: rangesCount }, () => RawClient.open(member.ports.client)),
       );
-      const outcomes = Promise.all(clients.map((raw, i) => firstOfRange(raw, keyCount - i)));
-      const rise = (await peakAnonymous(member.pid, outcomes)) - before.anonymous;
-      const served = (await outcomes).filter((one) => one === "body").length;
-      const refused = (await outcomes).filter((one) => one === resourceExhausted).length;
-      t.diagnostic(`${served} served, ${refused} refused; memory +${inMebibytes(rise)}`);
-      assert.equal(served + refused, rangesCount);
-      assert.ok(served > 0 && refused > 0);
+      for (const [i, raw] of clients.entries()) {
+        raw.headers(1, "/etcdserverpb.KV/Range");
+        raw.data(1, message(encode("RangeRequest", { ...wholeBulk, limit: keyCount - i })));
+      }
+      const countWith = (wanted: number): number =>
+        clients.filter(({ frames }) => frames.some(({ type }) => type === wanted)).length;
+      const evictions = eventually("four responses are evicted", () => countWith(FrameType.rstStream) >= 4);
+      const rise = (await peakAnonymous(member.pid, evictions)) - before.anonymous;
+      t.diagnostic(`${countWith(FrameType.data)} responses have begun; memory +${inMebibytes(rise)}`);
       assert.ok(rise <= crowdBytesMax, inMebibytes(rise));
       for (const raw of clients) raw.close();
       assert.ok((await read(member, "range")) > keyCount * valueBytes);
@@ -176,18 +177,6 @@ async function stall(clients: readonly RawClient[]): Promise<void> {
     raw.frames.some(({ streamId, flags, type }) => streamId > 0 && type === 1 && (flags & 1) !== 0);
   await Promise.all(clients.map((raw) => raw.until(() => isOver(raw) || bodyBytes(raw) === 65_535)));
   assert.equal(clients.filter(isOver).length, 0, "none is refused");
-}
-
-/** Asks for a range. Returns "body" when its answer begins, which nobody takes, or else its status. */
-async function firstOfRange(raw: RawClient, limit: number): Promise<string | undefined> {
-  raw.headers(1, "/etcdserverpb.KV/Range");
-  raw.data(1, message(encode("RangeRequest", { ...wholeBulk, limit })));
-  const first = () =>
-    raw.frames.find(
-      ({ streamId, type, flags }) => streamId === 1 && (type === FrameType.data || (flags & 1) !== 0),
-    );
-  const { type } = await eventually("the range is answered or refused", first);
-  return type === FrameType.data ? "body" : (await raw.answer(1)).fields["grpc-status"];
 }
 
 async function read(member: Member, how: "stream" | "range"): Promise<number> {

@@ -78,10 +78,10 @@ export class FakeCall implements Call {
   readonly metadata = new Map<string, string>();
   isCancelled = false;
   aborted: ApiError | undefined;
-  #onCancel = (): void => {};
+  readonly #onCancel: (() => void)[] = [];
 
   onCancel(fn: () => void): void {
-    this.#onCancel = fn;
+    this.#onCancel.push(fn);
   }
 
   abort(error: ApiError): void {
@@ -91,6 +91,6 @@ export class FakeCall implements Call {
   /** Cancels the call, as when the client goes away. */
   cancel(): void {
     this.isCancelled = true;
-    this.#onCancel();
+    for (const fn of this.#onCancel.splice(0)) fn();
   }
 }

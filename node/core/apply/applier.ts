@@ -73,6 +73,8 @@ export interface ApplierParts {
   readonly metrics: Metrics;
   /** The number of records that may be touched before control returns to the event loop. */
   readonly turnRecordsMax?: number;
+  /** The memory that one entry may take for its response. It affects no state, so members may differ in it. */
+  readonly responseBytesMax?: number | undefined;
   /** The simple tokens of this member. Undefined when clients use tokens of another kind. */
   readonly tokens?: SimpleTokens | undefined;
 }

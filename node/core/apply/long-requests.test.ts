@@ -7,7 +7,15 @@ import { silentMetrics } from "../../lib/metrics.ts";
 import { SeededRandom } from "../../lib/random.ts";
 import { MemoryEngine } from "../../storage/testing/memory-engine.ts";
 import { codecs } from "../../wire/codecs.ts";
-import { type Compare, CompareResult, CompareTarget, type InternalRaftRequest } from "../../wire/rpc.ts";
+import {
+  type Compare,
+  CompareResult,
+  CompareTarget,
+  type InternalRaftRequest,
+  type RangeRequest,
+  SortOrder,
+  SortTarget,
+} from "../../wire/rpc.ts";
 import { Lessor } from "../lease/lessor.ts";
 import { Members } from "../membership/members.ts";
 import { Overlay } from "../mvcc/overlay.ts";
@@ -31,7 +39,7 @@ class Life {
   readonly hub: WatchHub;
   readonly applier: Applier;
 
-  constructor(engine: MemoryEngine) {
+  constructor(engine: MemoryEngine, responseBytesMax?: number) {
     this.engine = engine;
     const backend = new Overlay(engine);
     this.overlay = backend;
@@ -45,6 +53,7 @@ class Life {
       nowMs: () => 0,
       metrics: silentMetrics,
       turnRecordsMax: 3,
+      responseBytesMax,
     });
   }
 
@@ -153,6 +162,42 @@ const requests: Readonly<Record<string, Partial<InternalRaftRequest>>> = {
     }),
   },
 };
+
+const read = (fields: Partial<RangeRequest>) => ({
+  request: { case: "requestRange" as const, value: codecs.RangeRequest.create({ ...range, ...fields }) },
+});
+const betweenPuts = (...ops: ReturnType<typeof read>[]) => ({
+  txn: codecs.TxnRequest.create({ success: [put("a"), ...ops, put("b")] }),
+});
+const gets = keys.map((key) => read({ key: utf8(key), rangeEnd: emptyBytes }));
+
+for (const [name, request] of Object.entries<Partial<InternalRaftRequest>>({
+  "a deletion with previous values": { deleteRange: deleteAll },
+  "a range": betweenPuts(read({})),
+  "a sorted range": betweenPuts(
+    read({ limit: 1, sortOrder: SortOrder.ASCEND, sortTarget: SortTarget.VALUE }),
+  ),
+  "a historical range": betweenPuts(read({ revision: 25 })),
+  "many single keys": betweenPuts(...gets),
+})) {
+  test(`${name} beyond the member's limit loses its response, and changes the store as on other members`, () => {
+    const [large, small] = [new Life(new MemoryEngine(), 100_000), new Life(new MemoryEngine(), 1000)];
+    for (const life of [large, small]) life.fill();
+    const whole = large.apply(request);
+    assert.ok(whole.ok && whole.applied.case !== "responseDropped");
+    assert.deepEqual(small.apply(request), { ...whole, applied: { case: "responseDropped" } });
+    assert.deepEqual(small.dump(), large.dump());
+  });
+}
+
+test("a member whose clients do not wait for a transaction reads none of its many single keys", () => {
+  const life = new Life(new MemoryEngine());
+  life.fill();
+  const work = life.applier.begin(codecs.InternalRaftRequest.create(betweenPuts(...gets)), 0, () => false);
+  assert.ok(!("ok" in work));
+  while (work.next().done !== true) life.applier.budget.begin();
+  assert.deepEqual([life.store.currentRevision, life.store.counters.ranges], [32, 0]);
+});
 
 for (const [name, request] of Object.entries(requests)) {
   test(`${name} is seen whole or not at all, and a crash between any two turns changes nothing`, () => {

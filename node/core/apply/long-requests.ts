@@ -5,6 +5,9 @@
 //
 // After a crash between two slices, the same entry is applied again. It skips the steps that are done by their number.
 // A deletion that was done in part goes on with the keys that still exist.
+//
+// Only the member whose client waits keeps records for the response, and only up to a limit. Beyond it the response is
+// dropped and the writes go on, so the changes are the same on every member, whatever its memory.
 
 import { emptyBytes } from "../../lib/bytes.ts";
 import type { LeaseId } from "../../lib/ids.ts";
@@ -21,12 +24,14 @@ import type {
 } from "../../wire/rpc.ts";
 import type { Lessor } from "../lease/lessor.ts";
 import { LowestKeys } from "../lease/lowest-keys.ts";
+import { recordOverheadBytes } from "../mvcc/range.ts";
 import { recordKey } from "../mvcc/revision.ts";
 import type { Store } from "../mvcc/store.ts";
 import type { WriteTxn } from "../mvcc/write-txn.ts";
 import type { WatchHub } from "../watch/watch-hub.ts";
 import { countDeletes, countOps } from "./op-counts.ts";
 import { type Applied, type Outcome, refused } from "./outcome.ts";
+import { opRecordsBytes, returnsFewRecords } from "./response-records.ts";
 import type { TurnBudget } from "./turn-budget.ts";
 import {
   checkOps,
@@ -53,6 +58,8 @@ export interface LongRequestsParts {
   readonly metrics: Metrics;
   readonly budget: TurnBudget;
   readonly view: TxnView;
+  /** As in ApplierParts. */
+  readonly responseBytesMax?: number | undefined;
   /** Publishes the changes, reports them to the watchers, and returns the outcome with the new revision. */
   readonly commit: (txn: WriteTxn, applied: Applied) => Outcome;
 }
@@ -74,12 +81,19 @@ const sortedBytesMax = 4 * 1024 * 1024;
 const leaseReadsMax = 10;
 /** A transaction with more operations and compares than this may take longer than a turn. */
 const shortOpsMax = 1000;
+/** A short transaction reads its records at once and without a limit, on every member. */
+const shortRecordsMax = 8;
+
+/** Says whether a transaction has to be applied in slices. */
+export function isLongTxn(request: TxnRequest): boolean {
+  return hasLongOps(request) || !returnsFewRecords(request, shortRecordsMax);
+}
 
 /**
  * Says whether a transaction may touch many keys with one operation, or has very many operations together with those of
  * the transactions in it.
  */
-export function isLongTxn(request: TxnRequest): boolean {
+export function hasLongOps(request: TxnRequest): boolean {
   return shortOpsLeft(request, shortOpsMax) < 0;
 }
 
@@ -108,6 +122,37 @@ interface Job {
   step(limits: TurnBudget["slice"]): boolean;
 }
 
+/** The memory of the records that one request keeps for its response. */
+class ResponseMeter {
+  readonly #isAwaited: () => boolean;
+  #bytesLeft: number;
+
+  constructor(isAwaited: () => boolean, bytesMax = Number.POSITIVE_INFINITY) {
+    this.#isAwaited = isAwaited;
+    this.#bytesLeft = bytesMax;
+  }
+
+  get isDropped(): boolean {
+    return this.#bytesLeft < 0;
+  }
+
+  /** True while records are to be kept. */
+  get isWanted(): boolean {
+    return !this.isDropped && this.#isAwaited();
+  }
+
+  add(bytes: number): void {
+    this.#bytesLeft -= bytes;
+  }
+
+  /** Drops the response if these bytes, which are needed only for a while, exceed the limit. */
+  check(bytes: number): void {
+    if (bytes > this.#bytesLeft) this.add(bytes);
+  }
+}
+
+const dropped: Applied = { case: "responseDropped" };
+
 export class LongRequests {
   readonly #parts: LongRequestsParts;
   #turns = 0;
@@ -122,9 +167,10 @@ export class LongRequests {
    */
   *deleteRange(request: DeleteRangeRequest, isAwaited: () => boolean): Work {
     const txn = this.#begin();
-    const value = yield* this.#delete(txn, 0, request, isAwaited);
+    const meter = new ResponseMeter(isAwaited, this.#parts.responseBytesMax);
+    const value = yield* this.#delete(txn, 0, request, meter);
     countDeletes(this.#parts.metrics, 1);
-    return this.#parts.commit(txn, { case: "deleteRange", value });
+    return this.#parts.commit(txn, meter.isDropped ? dropped : { case: "deleteRange", value });
   }
 
   *txn(request: TxnRequest, isAwaited: () => boolean): Work {
@@ -144,12 +190,14 @@ export class LongRequests {
     const refusal = yield* this.#check(ops, comparing);
     if (refusal !== undefined) return refused(refusal);
     const txn = this.#begin();
+    const meter = new ResponseMeter(isAwaited, this.#parts.responseBytesMax);
     const responses: OutgoingResponseOp[] = [];
     for (const [step, op] of ops.entries()) {
       if (step < txn.stepsBefore) responses.push(untold);
-      else responses.push(yield* this.#run(txn, step, op, isAwaited));
+      else responses.push(yield* this.#run(txn, step, op, meter));
     }
     countOps(metrics, ops);
+    if (meter.isDropped) return commit(txn, dropped);
     return commit(txn, { case: "txn", value: txnResponse(request, path, responses) });
   }
 
@@ -217,21 +265,24 @@ export class LongRequests {
     txn: WriteTxn,
     step: number,
     op: RequestOp,
-    isAwaited: () => boolean,
+    meter: ResponseMeter,
   ): Generator<undefined, OutgoingResponseOp, undefined> {
     const { budget } = this.#parts;
     const { request } = op;
     if (request?.case === "requestDeleteRange" && request.value.rangeEnd.length > 0) {
-      const value = yield* this.#delete(txn, step, request.value, isAwaited);
+      const value = yield* this.#delete(txn, step, request.value, meter);
       return { response: { case: "responseDeleteRange", value } };
     }
     if (request?.case === "requestRange") {
-      if (!isAwaited()) return untold;
-      if (request.value.rangeEnd.length > 0) return yield* this.#range(txn, step, request.value);
+      if (!meter.isWanted) return untold;
+      if (request.value.rangeEnd.length > 0) return yield* this.#range(txn, step, request.value, meter);
     }
     if (budget.isSpent) yield this.#pause(txn, step);
     const done = writeOrRead(op, txn);
-    budget.spend(1, bytesRead(done));
+    const bytes = opRecordsBytes(done);
+    budget.spend(1, bytes);
+    if (bytes > 0 && !meter.isWanted) return untold;
+    meter.add(bytes);
     return done;
   }
 
@@ -239,12 +290,26 @@ export class LongRequests {
     txn: WriteTxn,
     step: number,
     request: DeleteRangeRequest,
-    isAwaited: () => boolean,
+    meter: ResponseMeter,
   ): Generator<undefined, OutgoingDeleteRangeResponse, undefined> {
     const previous: Uint8Array[] = [];
     const { key, rangeEnd, prevKv } = request;
-    const deletion = txn.startDeleteRange({ key, rangeEnd, prevKv: prevKv && isAwaited() }, previous);
-    yield* this.#inSlices(txn, step, deletion);
+    const deletion = txn.startDeleteRange({ key, rangeEnd, prevKv: prevKv && meter.isWanted }, previous);
+    yield* this.#inSlices(txn, step, {
+      get touched() {
+        return deletion.touched;
+      },
+      get readBytes() {
+        return deletion.readBytes;
+      },
+      step(limits) {
+        const countBefore = previous.length;
+        const isDone = deletion.step(limits);
+        meter.add(deletion.readBytes + (previous.length - countBefore) * recordOverheadBytes);
+        if (meter.isDropped) previous.length = 0;
+        return isDone;
+      },
+    });
     return deleteRangeResponse(txn.revision, deletion.deleted, previous);
   }
 
@@ -252,6 +317,7 @@ export class LongRequests {
     txn: WriteTxn,
     step: number,
     request: RangeRequest,
+    meter: ResponseMeter,
   ): Generator<undefined, OutgoingResponseOp, undefined> {
     const job = txn.startRange(request);
     yield* this.#inSlices(txn, step, {
@@ -263,8 +329,15 @@ export class LongRequests {
       get readBytes() {
         return job.isDone ? job.heldBytes : 0;
       },
-      step: (limits) => job.step(limits),
+      step(limits) {
+        const isDone = job.step(limits);
+        meter.check(job.heldBytes + job.sortedBytes);
+        return isDone || meter.isDropped;
+      },
     });
+    job.close();
+    if (meter.isDropped) return untold;
+    meter.add(job.heldBytes);
     return rangeOp(job.answer());
   }
 
@@ -317,16 +390,6 @@ export class LongRequests {
 
 /** A range end that means all keys from the start on. */
 const allKeys = new Uint8Array(1);
-
-/** Returns the size of the record in the response to an operation on a single key. */
-function bytesRead({ response }: OutgoingResponseOp): number {
-  if (response === undefined || response instanceof Uint8Array) return 0;
-  const { value } = response;
-  if (value instanceof Uint8Array) return 0;
-  const [kv] =
-    "kvs" in value ? value.kvs : "prevKvs" in value ? value.prevKvs : "prevKv" in value ? [value.prevKv] : [];
-  return kv instanceof Uint8Array ? kv.length : 0;
-}
 
 /** Stands for a response that no client of this member waits for. */
 const untold: OutgoingResponseOp = { response: undefined };

@@ -38,6 +38,8 @@ export type Applied =
   | { readonly case: "put"; readonly value: OutgoingPutResponse }
   | { readonly case: "deleteRange"; readonly value: OutgoingDeleteRangeResponse }
   | { readonly case: "txn"; readonly value: OutgoingTxnResponse }
+  /** A deletion or transaction was applied, but its response exceeded this member's `responseBytesMax`. */
+  | { readonly case: "responseDropped" }
   | { readonly case: "compaction"; readonly revision: number }
   | { readonly case: "leaseGrant"; readonly id: LeaseId; readonly ttlSeconds: number }
   | { readonly case: "leaseRevoke" }

@@ -87,7 +87,7 @@ export interface RangeView {
 }
 
 /** The memory that a record in a response takes besides its bytes: the view of them and its places in lists. */
-const recordOverheadBytes = 128;
+export const recordOverheadBytes = 128;
 /** The memory of a key that is to be sorted, besides its value. */
 const candidateBytes = 192;
 

@@ -48,6 +48,7 @@ export function createMachines(
     nowMs: () => options.clock.nowMs(),
     metrics: options.metrics,
     ...(turnRecordsMax === undefined ? {} : { turnRecordsMax }),
+    responseBytesMax: options.responseBytesMax,
     tokens: options.tokens,
   });
   return { members, lessor, store, hub, applier };

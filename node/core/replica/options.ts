@@ -72,6 +72,8 @@ export interface ReplicaOptions {
   readonly postponing?: PostponingOptions;
   /** Records that entries may touch before control returns to the event loop; some milliseconds of work by default. */
   readonly turnRecordsMax?: number;
+  /** As in ApplierParts; no limit by default. */
+  readonly responseBytesMax?: number;
   readonly requestBytesMax: number;
   readonly compactionBatchRecords: number;
   /** As in BackgroundOptions. */

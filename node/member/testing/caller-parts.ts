@@ -1,11 +1,11 @@
 // Makes the services that locks and elections need, for tests with one member.
 
-import { AnswerMemory } from "../../api/answer-memory.ts";
 import type { CallerClientParts } from "../../api/caller-client.ts";
 import { KvService } from "../../api/kv-service.ts";
 import { LeaderAsker } from "../../api/leader-calls.ts";
 import { LeaseService } from "../../api/lease-service.ts";
 import type { MemberApi } from "../../api/member-api.ts";
+import { admissionOf } from "../../api/testing/admission.ts";
 import { realClock } from "../../observe/real-clock.ts";
 
 /** The ids of leases that the member chooses begin with 101. */
@@ -13,11 +13,10 @@ export function callerParts(
   api: MemberApi,
 ): CallerClientParts & { readonly kv: KvService; readonly lease: LeaseService } {
   let granted = 100;
-  const memory = new AnswerMemory(1 << 20, 1 << 20);
   const leader = new LeaderAsker({ replica: api.replica, clock: realClock });
   return {
     api,
-    kv: new KvService(api, { encoded: memory, objects: memory }, () => {}),
+    kv: new KvService(api, admissionOf(realClock, { poolBytes: 1 << 20 }), () => {}),
     // The member leads, so it never asks another one.
     lease: new LeaseService({ api, leader, calls: undefined as never, newLeaseId: () => BigInt(++granted) }),
   };

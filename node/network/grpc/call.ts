@@ -1,6 +1,7 @@
 // Code that calls of all kinds share: what they need of the server, how handlers learn that a call was cancelled, and
 // how messages become requests and responses become messages.
 
+import type { Admission } from "../../api/admission.ts";
 import { ApiError } from "../../api/errors.ts";
 import type { Pieces } from "../../wire/codec.ts";
 import { deflate, inflate, isKnownEncoding, unknownEncoding } from "./compression.ts";
@@ -8,7 +9,7 @@ import type { Deadlines } from "./deadlines.ts";
 import { framed } from "./frames.ts";
 import type { GrpcHead, Target } from "./head.ts";
 import type { HpackEncoder } from "./http2/hpack-encoder.ts";
-import { writeUint32 } from "./http2/protocol.ts";
+import { frameBytesMax, writeUint32 } from "./http2/protocol.ts";
 import type { Source } from "./http2/stream.ts";
 import { type Message, messageHeadBytes } from "./message-queue.ts";
 import type { EndedCall } from "./request-stats.ts";
@@ -19,6 +20,7 @@ import { malformedMessage } from "./status.ts";
 export interface CallHost {
   readonly messageBytesMax: number;
   readonly deadlines: Deadlines;
+  readonly admission: Admission;
   /**
    * Makes the checks that hold for every call. Returns true when the client wants its call to end if the leader is
    * lost. Throws ApiError.
@@ -108,6 +110,28 @@ export function framedPieces(pieces: Pieces, onGone: (() => void) | undefined): 
       const head = new Uint8Array(messageHeadBytes);
       writeUint32(head, 1, pieces.size);
       return head;
+    },
+  };
+}
+
+/**
+ * Returns the same body in pieces of one frame. So little of it counts as queued on the connection, and `onGone` is
+ * called only when nearly all of it was sent.
+ */
+export function inFrames(body: Source): Source {
+  let piece: Uint8Array | undefined;
+  let at = 0;
+  return {
+    size: body.size,
+    onGone: body.onGone,
+    next() {
+      if (piece === undefined || at >= piece.length) {
+        piece = body.next();
+        at = 0;
+      }
+      const start = at;
+      at += frameBytesMax;
+      return piece?.subarray(start, at);
     },
   };
 }

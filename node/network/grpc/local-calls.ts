@@ -1,7 +1,7 @@
 // Runs calls that come from within this process instead of over a connection. They pass the same checks as all other
 // calls, and the metrics count them.
 
-import { type Call, MessagePiece } from "../../api/call.ts";
+import { type Call, type Delivery, MessagePiece } from "../../api/call.ts";
 import { ApiError, apiError, type ErrorCode } from "../../api/errors.ts";
 import type { LocalAnswer, LocalCall, LocalCalls, LocalStream } from "../../api/local-calls.ts";
 import { onePiece, type Pieces } from "../../wire/codec.ts";
@@ -115,6 +115,10 @@ class Run implements Call, Mortal {
 
   get metadata(): ReadonlyMap<string, string> {
     return this.#call.metadata;
+  }
+
+  get delivery(): Delivery | undefined {
+    return this.#call.delivery;
   }
 
   onCancel(fn: () => void): void {

@@ -1,5 +1,6 @@
 // Binds each method of the etcd services to its handler. Methods that are not listed here answer UNIMPLEMENTED.
 
+import type { Admission } from "../../api/admission.ts";
 import type { AuthService } from "../../api/auth-service.ts";
 import type { ClusterService } from "../../api/cluster-service.ts";
 import type { DowngradeService } from "../../api/downgrade-service.ts";
@@ -14,6 +15,8 @@ import { services } from "../../wire/services.ts";
 import { bidi, direct, type Route, serverStream, unary } from "./routes.ts";
 
 export interface MemberServices {
+  /** Shared by the services and the gRPC server. */
+  readonly admission: Admission;
   readonly kv: KvService;
   readonly watch: WatchService;
   readonly lease: LeaseService;
@@ -39,19 +42,11 @@ export function memberRoutes({
   election,
 }: MemberServices): readonly Route[] {
   return [
-    direct(
-      services.kv.range,
-      (request, call, answer) => kv.range(request, call, answer),
-      () => true,
-    ),
+    direct(services.kv.range, (request, call, answer) => kv.range(request, call, answer)),
     serverStream(services.kv.rangeStream, (request, call) => kv.rangeStream(request, call)),
     direct(services.kv.put, (request, call, answer) => kv.put(request, call, answer)),
     direct(services.kv.deleteRange, (request, call, answer) => kv.deleteRange(request, call, answer)),
-    direct(
-      services.kv.txn,
-      (request, call, answer) => kv.txn(request, call, answer),
-      (request) => kv.isRead(request),
-    ),
+    direct(services.kv.txn, (request, call, answer) => kv.txn(request, call, answer)),
     unary(services.kv.compact, (request, call) => kv.compact(request, call)),
     bidi(services.watch.watch, (requests, call) => watch.watch(requests, call)),
     unary(services.lease.leaseGrant, (request, call) => lease.leaseGrant(request, call)),

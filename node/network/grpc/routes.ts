@@ -27,8 +27,6 @@ export interface UnaryRoute extends RouteBase {
 export interface DirectRoute extends RouteBase {
   readonly kind: "direct";
   readonly handler: DirectHandler<unknown, unknown>;
-  /** Says that a request changes nothing. Its answer may then be dropped, and the handler be called again. */
-  readonly isRead: ((request: unknown) => boolean) | undefined;
 }
 
 export interface ServerStreamRoute extends RouteBase {
@@ -57,15 +55,9 @@ export function unary<Request, Response>(
 export function direct<Request, Response>(
   method: MethodOf<Request, Response>,
   handler: DirectHandler<Request, Response>,
-  isRead?: (request: Request) => boolean,
 ): DirectRoute {
   assert(method.kind === "unary", "the method is unary", { path: method.path });
-  return {
-    ...base(method),
-    kind: "direct",
-    handler: handler as DirectHandler<unknown, unknown>,
-    isRead: isRead as ((request: unknown) => boolean) | undefined,
-  };
+  return { ...base(method), kind: "direct", handler: handler as DirectHandler<unknown, unknown> };
 }
 
 export function serverStream<Request, Response>(

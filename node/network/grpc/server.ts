@@ -2,6 +2,7 @@
 // status numbers so that handlers need not. Tested over real sockets, by h2spec and with clients in three languages.
 
 import type { Socket } from "node:net";
+import type { Admission } from "../../api/admission.ts";
 import { ApiError, apiError } from "../../api/errors.ts";
 import type { LocalCalls } from "../../api/local-calls.ts";
 import type { Logger } from "../../lib/log.ts";
@@ -29,6 +30,8 @@ export interface LeaderWatch {
 
 export interface GrpcServerOptions {
   readonly routes: readonly Route[];
+  /** Queues the requests of an overloaded connection. */
+  readonly admission: Admission;
   readonly leader: LeaderWatch;
   readonly metrics: GrpcMetrics;
   readonly log: Logger;
@@ -64,6 +67,7 @@ const waitingBytesMaxDefault = 256 * 1024 * 1024;
 export class GrpcServer implements ConnectionHost, StreamHost {
   readonly messageBytesMax: number;
   readonly slowCallMs: number;
+  readonly admission: Admission;
   readonly deadlines = new Deadlines();
   readonly openStreams = new Set<OpenStream>();
   readonly #options: GrpcServerOptions;
@@ -79,6 +83,7 @@ export class GrpcServer implements ConnectionHost, StreamHost {
 
   constructor(options: GrpcServerOptions) {
     this.#options = options;
+    this.admission = options.admission;
     this.messageBytesMax = options.maxRequestBytes + requestOverheadBytes;
     this.#waiting = { bytes: 0, bytesMax: options.waitingBytesMax ?? waitingBytesMaxDefault };
     this.slowCallMs = options.logsEveryCall ? -1 : options.warningUnaryRequestDurationMs;
@@ -158,6 +163,10 @@ export class GrpcServer implements ConnectionHost, StreamHost {
   onRequest(connection: Connection, streamId: number, request: RequestHead, isRemoteOpen: boolean): void {
     const owner = this.#open(connection, streamId, request, headOf(request, this.#targets), isRemoteOpen);
     if (!isRemoteOpen) owner?.onEnd();
+  }
+
+  onRelieved(): void {
+    this.admission.wake();
   }
 
   onClosed(connection: Connection): void {

@@ -1,7 +1,7 @@
 // Runs a call with one request and one response. Almost every request passes here. When the handler answers at once and
 // the windows have room, this object is all that the call needs; a stream is opened only for calls that wait.
 
-import type { Answer, Call } from "../../api/call.ts";
+import type { Answer, Call, Delivery } from "../../api/call.ts";
 import { ApiError, apiError } from "../../api/errors.ts";
 import { remoteAddressOf } from "../../lib/ip-address.ts";
 import { onePiece } from "../../wire/codec.ts";
@@ -14,6 +14,7 @@ import {
   framedPieces,
   frameOf,
   headBlock,
+  inFrames,
   plainRequest,
 } from "./call.ts";
 import { commonNameOf } from "./common-name.ts";
@@ -21,16 +22,13 @@ import { isKnownEncoding, unknownEncoding } from "./compression.ts";
 import type { Mortal } from "./deadlines.ts";
 import type { GrpcHead, Target } from "./head.ts";
 import type { Connection } from "./http2/connection.ts";
-import type { DeferredCall } from "./http2/deferred-calls.ts";
+import { ErrorCode } from "./http2/protocol.ts";
 import { okTrailers } from "./http2/sender.ts";
 import type { Stream, StreamOwner } from "./http2/stream.ts";
 import { isWholeMessage, type Message, MessageQueue, messageIn } from "./message-queue.ts";
 import { answerBytesMax, answerTooLarge } from "./status.ts";
 
-/** Reads whose answers are no larger are answered even behind a long list. */
-const smallAnswerBytes = 64 * 1024;
-
-export class UnaryCall implements Call, Answer<unknown>, StreamOwner, Mortal, DeferredCall {
+export class UnaryCall implements Call, Answer<unknown>, StreamOwner, Mortal {
   readonly #host: CallHost;
   readonly #connection: Connection;
   readonly #streamId: number;
@@ -42,11 +40,10 @@ export class UnaryCall implements Call, Answer<unknown>, StreamOwner, Mortal, De
   /** Collects a request that comes in pieces. */
   #incoming: MessageQueue | undefined;
   #hasRequest = false;
-  #plainRequest: Uint8Array = noBytes;
   /** The decoded request, for a line about a call that took long. */
   #request: unknown;
   #isCancelled = false;
-  #wasDeferred = false;
+  #delivery: Delivery | undefined;
   /** True when the call has its outcome: it was answered, or the client or the transport ended it. */
   #isEnded = false;
   #listeners: CancelListeners | undefined;
@@ -73,11 +70,10 @@ export class UnaryCall implements Call, Answer<unknown>, StreamOwner, Mortal, De
     try {
       if (!isKnownEncoding(this.#head.encoding)) throw unknownEncoding(this.#head.encoding);
       if (this.deadlineMs <= this.#startMs) throw deadlineExceeded();
-      this.#plainRequest = plainRequest(this.#host, this.#head, this.#target, message);
-      const request = decodedBy(this.#target.route, this.#plainRequest);
+      const bytes = plainRequest(this.#host, this.#head, this.#target, message);
+      const request = decodedBy(this.#target.route, bytes);
       this.#host.admit(this.#head, "unary");
-      this.#request = request;
-      if (this.#connection.isOverloaded) this.#defer();
+      if (this.#connection.isOverloaded) this.#enqueue(bytes);
       else this.#handle(request);
     } catch (error) {
       this.fail(error);
@@ -96,6 +92,17 @@ export class UnaryCall implements Call, Answer<unknown>, StreamOwner, Mortal, De
   get peer(): { readonly address: string; readonly port: number } {
     const { socket } = this.#connection;
     return { address: remoteAddressOf(socket) ?? "", port: socket.remotePort ?? 0 };
+  }
+
+  get connection(): Connection {
+    return this.#connection;
+  }
+
+  /** Undefined while the response does not wait on a stream. */
+  get delivery(): Delivery | undefined {
+    const stream = this.#stream;
+    if (stream !== undefined) this.#delivery ??= deliveryOf(this.#connection, stream);
+    return this.#delivery;
   }
 
   get isCancelled(): boolean {
@@ -139,17 +146,11 @@ export class UnaryCall implements Call, Answer<unknown>, StreamOwner, Mortal, De
       length = pieces?.size ?? bytes.length;
       if (length > answerBytesMax) throw answerTooLarge(length);
       if (pieces !== undefined || !isUsual || !connection.answer(this.#streamId, this.#stream, bytes)) {
-        // Other calls may have changed something, and their clients have to hear of it, whatever else waits for them.
-        if (length > smallAnswerBytes && connection.owesTooMuch && this.#isRead) {
-          release?.();
-          this.#defer();
-          return;
-        }
         if (pieces !== undefined) {
-          this.#queue((stream) => connection.sendBodyFrom(stream, framedPieces(pieces, release)));
+          this.#queue((stream) => connection.sendBodyFrom(stream, inFrames(framedPieces(pieces, release))));
         } else if (release !== undefined) {
-          const frame = onePiece(frameOf(this.#head, bytes));
-          this.#queue((stream) => connection.sendBodyFrom(stream, { ...frame, onGone: release }));
+          const source = inFrames({ ...onePiece(frameOf(this.#head, bytes)), onGone: release });
+          this.#queue((stream) => connection.sendBodyFrom(stream, source));
         } else this.#queue((stream) => connection.sendBody(stream, frameOf(this.#head, bytes)));
       } else release?.();
     } catch (error) {
@@ -160,34 +161,17 @@ export class UnaryCall implements Call, Answer<unknown>, StreamOwner, Mortal, De
     this.#answered(response, length);
   }
 
-  get requestBytes(): number {
-    return this.#plainRequest.length;
-  }
-
-  resume(): void {
-    // These bytes were decoded before, so this does not fail.
-    this.#request = decodedBy(this.#target.route, this.#plainRequest);
-    const isRead = this.#isRead;
-    try {
-      this.#handle(this.#request);
-    } catch (error) {
-      this.fail(error);
-    }
-    // Other calls run only once, and may take for ever, as one that waits for a lock does.
-    if (!isRead) this.#connection.deferredCalls.remove(this);
-  }
-
-  #defer(): void {
-    this.#wasDeferred = true;
-    // Decoded, a request can take many times its bytes.
-    if (this.#connection.deferredCalls.add(this)) this.#request = undefined;
-    // Nothing has been changed, so the client can ask again later without harm.
-    else this.fail(apiError("tooManyRequests"));
-  }
-
-  get #isRead(): boolean {
-    const { route } = this.#target;
-    return route.kind === "direct" && route.isRead?.(this.#request) === true;
+  /** Starts the handler when it is the call's turn. Only the encoded request waits, which takes less memory. */
+  #enqueue(bytes: Uint8Array): void {
+    const attempt = (started: Answer<void>): void => {
+      this.#handle(decodedBy(this.#target.route, bytes));
+      // The queue does not wait for the response, which may take for ever, as that to a lock does.
+      started.succeed();
+    };
+    this.#host.admission.enqueue(
+      { call: this, requestBytes: () => bytes.length, attempt },
+      { succeed() {}, fail: (error) => this.fail(error) },
+    );
   }
 
   #answered(response: unknown, length: number): void {
@@ -262,6 +246,7 @@ export class UnaryCall implements Call, Answer<unknown>, StreamOwner, Mortal, De
   }
 
   #handle(request: unknown): void {
+    this.#request = request;
     const { route } = this.#target;
     if (route.kind === "direct") route.handler(request, this, this);
     else if (route.kind === "unary") {
@@ -313,12 +298,28 @@ export class UnaryCall implements Call, Answer<unknown>, StreamOwner, Mortal, De
     this.#isEnded = true;
     this.#listeners = undefined;
     this.#incoming = undefined;
-    if (this.#wasDeferred) this.#connection.deferredCalls.remove(this);
     if (this.#stream !== undefined && this.deadlineMs !== Number.POSITIVE_INFINITY) {
       this.#host.deadlines.delete(this);
     }
     this.#target.metrics.handled(code, tookMs / 1000);
   }
+}
+
+function deliveryOf(connection: Connection, stream: Stream): Delivery {
+  const { sender } = connection;
+  let before = { stream: 0, connection: sender.sentBytes };
+  return {
+    remote: connection.peer,
+    takeReadBytes() {
+      const now = { stream: stream.sentBytes, connection: sender.sentBytes };
+      // A stream with an open window only waits for its turn among the others, so the whole connection counts for it.
+      const bytes = stream.sendWindow > 0 ? now.connection - before.connection : now.stream - before.stream;
+      before = now;
+      return bytes;
+    },
+    // gRPC clients report this code as RESOURCE_EXHAUSTED. Trailers cannot follow half a message.
+    evict: () => connection.reset(stream, ErrorCode.enhanceYourCalm),
+  };
 }
 
 const noBytes = new Uint8Array(0);

@@ -4,12 +4,14 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { type AddressInfo, createServer } from "node:net";
 import { test } from "node:test";
+import type { Delivery } from "../../api/call.ts";
 import { codecs } from "../../wire/codecs.ts";
 import { services } from "../../wire/services.ts";
 import { PackedKvs, SharedRange } from "../../wire/shared-range.ts";
 import { ErrorCode, FrameType } from "./http2/protocol.ts";
 import { direct } from "./routes.ts";
 import type { GrpcServer } from "./server.ts";
+import { bodyBytes } from "./testing/hostile-bed.ts";
 import { message, RawClient, uint32 } from "./testing/raw-client.ts";
 import { startGrpcServer } from "./testing/server.ts";
 
@@ -116,11 +118,8 @@ test("a put passes the reads of large values that wait for the same client", asy
   let isApplied = false;
   const server = startGrpcServer({
     routes: [
-      direct(
-        range,
-        (_request, _call, answer) => answer.succeed(longAnswer),
-        () => true,
-      ),
+      // A response with a `release` has a reservation in the budget.
+      direct(range, (_request, _call, answer) => answer.succeed(longAnswer, () => {})),
       direct(put, () => {
         isApplied = true;
       }),
@@ -154,15 +153,11 @@ test("a put that was applied is answered, whatever long range is on its way to t
   const server = startGrpcServer({
     waitingBytesMax: 0,
     routes: [
-      direct(
-        range,
-        (_request, _call, answer) => {
-          const kvs = PackedKvs.of(Array.from({ length: pieceCount }, () => kv));
-          const header = codecs.ResponseHeader.create();
-          answer.succeed({ header, shared: new SharedRange(kvs, false, pieceCount) });
-        },
-        () => true,
-      ),
+      direct(range, (_request, _call, answer) => {
+        const kvs = PackedKvs.of(Array.from({ length: pieceCount }, () => kv));
+        const header = codecs.ResponseHeader.create();
+        answer.succeed({ header, shared: new SharedRange(kvs, false, pieceCount) });
+      }),
       direct(put, (_request, _call, answer) => {
         applied++;
         setImmediate(() => answer.succeed({ header: codecs.ResponseHeader.create(), prevKv: undefined }));
@@ -183,39 +178,32 @@ test("a put that was applied is answered, whatever long range is on its way to t
   await close();
 });
 
-test("long ranges beyond what a connection may owe hold no memory, and are answered in turn as the client reads", async () => {
-  const kvs = PackedKvs.of(Array.from({ length: 60 }, () => kv));
-  const answers = { read: 0, held: 0 };
+test("a response reports what its client reads, and an eviction resets only its stream and releases it", async () => {
+  const deliveries: (() => Delivery)[] = [];
+  let releaseCount = 0;
   const server = startGrpcServer({
     routes: [
-      direct(
-        range,
-        (_request, _call, answer) => {
-          answers.read++;
-          answers.held++;
-          const response = {
-            header: codecs.ResponseHeader.create(),
-            shared: new SharedRange(kvs, false, 60),
-          };
-          answer.succeed(response, () => answers.held--);
-        },
-        () => true,
-      ),
+      direct(range, (_request, call, answer) => {
+        deliveries.push(() => call.delivery ?? assert.fail("the call has no delivery"));
+        answer.succeed(longAnswer, () => releaseCount++);
+      }),
     ],
     onUnexpected: (error) => assert.fail(String(error)),
   });
   const { open, close } = await connect(server);
   const client = await open();
-  for (const stream of [1, 3, 5, 7]) await ask(client, stream, range.path, request);
-  assert.deepEqual(answers, { read: 4, held: 1 });
-  // A read that is given up is not read again, and an answer that is given up makes room.
-  for (const stream of [3, 1]) client.frame(FrameType.rstStream, 0, stream, uint32(ErrorCode.cancel));
-  client.frame(FrameType.windowUpdate, 0, 0, uint32(200_000_000));
-  for (const stream of [5, 7]) {
-    client.frame(FrameType.windowUpdate, 0, stream, uint32(100_000_000));
-    assert.equal((await client.answer(stream)).fields["grpc-status"], "0");
-  }
-  assert.deepEqual(answers, { read: 6, held: 0 });
+  for (const stream of [1, 3]) await ask(client, stream, range.path, request);
+  const [stalled, reading] = deliveries.map((get) => get()) as [Delivery, Delivery];
+  assert.equal(stalled.takeReadBytes(), 65_535);
+  for (const stream of [0, 3]) client.frame(FrameType.windowUpdate, 0, stream, uint32(100_000));
+  await client.until(() => bodyBytes(client, 3) === 100_000);
+  assert.deepEqual([stalled.takeReadBytes(), reading.takeReadBytes(), releaseCount], [0, 100_000, 0]);
+  stalled.evict();
+  assert.equal(releaseCount, 1);
+  assert.equal((await client.answer(1)).resetCode, ErrorCode.enhanceYourCalm);
+  for (const stream of [0, 3]) client.frame(FrameType.windowUpdate, 0, stream, uint32(2_000_000));
+  assert.equal((await client.answer(3)).fields["grpc-status"], "0");
+  assert.equal(releaseCount, 2);
   client.close();
   await close();
 });

@@ -3,7 +3,6 @@
 
 import type { Socket } from "node:net";
 import { hostPort, remoteAddressOf } from "../../../lib/ip-address.ts";
-import { DeferredCalls } from "./deferred-calls.ts";
 import type { Flushable, FlushQueue } from "./flush-queue.ts";
 import { FrameReader } from "./frame-reader.ts";
 import { Keepalive, type KeepaliveOptions } from "./keepalive.ts";
@@ -18,8 +17,8 @@ import { headerListBytesMax, StreamReceiver } from "./stream-receiver.ts";
 import { StreamTable } from "./stream-table.ts";
 
 /**
- * The size of answers that may wait for a client's window. On top come the answers to calls that were under way by then, as
- * far as they may have changed something.
+ * The size of responses that may wait for a client's window before new requests are queued. On top come the responses to
+ * requests that were under way by then. A response that has a reservation in the budget counts only with its next piece.
  */
 const queuedBytesMax = 64 * 1024 * 1024;
 /** The same while the clients of all connections together take too little: a few of the largest values. */
@@ -43,6 +42,8 @@ export interface ConnectionHost {
   ): void;
   /** Takes a request whose body may follow. The host opens a stream for it, or answers without one. */
   onRequest(connection: Connection, streamId: number, head: RequestHead, isRemoteOpen: boolean): void;
+  /** Called when a connection that was overloaded no longer is. */
+  onRelieved(): void;
   onClosed(connection: Connection): void;
 }
 
@@ -72,7 +73,7 @@ export class Connection implements Flushable {
   readonly #pings: PingPolicy;
   readonly #reader: FrameReader;
   readonly #receiver: StreamReceiver;
-  #deferredCalls: DeferredCalls | undefined;
+  #wasOverloaded = false;
   #phase: Phase = "open";
   #isFlushDue = false;
   /** True after a GOAWAY, the client's or ours. The connection closes when its last stream is over. */
@@ -107,7 +108,7 @@ export class Connection implements Flushable {
       onWhole: (id, head, bytes, start, end) => host.onWhole(this, id, head, bytes, start, end),
       onRequest: (id, head, isRemoteOpen) => host.onRequest(this, id, head, isRemoteOpen),
       onStreamOver: () => {
-        this.#deferredCalls?.resumeNext();
+        this.#tellIfRelieved();
         this.#closeIfDone();
       },
     });
@@ -149,27 +150,17 @@ export class Connection implements Flushable {
 
   /** True while so much waits for the client that no new call begins. */
   get isOverloaded(): boolean {
-    return this.sender.queuedBytes > this.#queuedBytesMax;
-  }
-
-  /**
-   * True while reads with long answers have to wait. They leave half of the room to other calls, which then pass them. The
-   * rest of the answers under way counts here, too, even if they share their memory.
-   */
-  get owesTooMuch(): boolean {
-    const { queuedBytes, unsentBytes } = this.sender;
-    return queuedBytes > this.#queuedBytesMax / 2 || unsentBytes > queuedBytesMax;
-  }
-
-  get #queuedBytesMax(): number {
     const { waiting } = this.#options;
-    return waiting.bytes > waiting.bytesMax ? tightBytesMax : queuedBytesMax;
+    const isOver =
+      this.sender.queuedBytes > (waiting.bytes > waiting.bytesMax ? tightBytesMax : queuedBytesMax);
+    if (isOver) this.#wasOverloaded = true;
+    return isOver;
   }
 
-  /** The calls that wait while the connection owes too much. Few connections ever have any. */
-  get deferredCalls(): DeferredCalls {
-    this.#deferredCalls ??= new DeferredCalls(() => !this.owesTooMuch);
-    return this.#deferredCalls;
+  #tellIfRelieved(): void {
+    if (!this.#wasOverloaded || this.isOverloaded) return;
+    this.#wasOverloaded = false;
+    this.#options.host.onRelieved();
   }
 
   /** Host and port of the client; `@` on a unix socket, where clients have none. */
@@ -305,6 +296,8 @@ export class Connection implements Flushable {
   /** Ends what takes too long, and sends our own pings. The server calls this once a second. */
   sweep(nowMs: number): void {
     if (!this.isOpen) return;
+    // The limit rises when other connections have sent their responses.
+    this.#tellIfRelieved();
     const verdict = this.#keepalive.sweep(nowMs, {
       isHandshakeOpen: this.#reader.isHandshakeOpen,
       isFrameOpen: this.#reader.isFrameOpen,
@@ -332,7 +325,7 @@ export class Connection implements Flushable {
     this.#isFlushDue = false;
     if (this.#phase === "closed") return;
     this.sender.pump();
-    this.#deferredCalls?.resumeNext();
+    this.#tellIfRelieved();
     const parts = this.sender.output.take();
     if (parts.length === 0) return;
     let hasRoom = true;

@@ -53,8 +53,8 @@ export class Sender {
   #first = 0;
   /** Bytes that are queued on streams and wait for a window or for the socket. What a source has yet to make is none. */
   queuedBytes = 0;
-  /** The bytes that the sources of all streams have yet to produce. Their memory is taken already. */
-  #sourceBytes = 0;
+  /** The bytes that were sent from the queues of all streams. */
+  sentBytes = 0;
   /** True while the socket accepts no more. Bodies wait then, but control frames do not. */
   isCongested = false;
   /** True after headers or a part of a body were sent. Whoever reads it sets it back to false. */
@@ -62,11 +62,6 @@ export class Sender {
 
   constructor(options: SenderOptions) {
     this.#options = options;
-  }
-
-  /** All bytes that clients have still to get: those that are queued, and the rest of what is made while it is sent. */
-  get unsentBytes(): number {
-    return this.queuedBytes + this.#sourceBytes;
   }
 
   /** The window that a new stream begins with. */
@@ -174,8 +169,6 @@ export class Sender {
   /** Queues a body whose pieces are made while it is sent. Only the end of the stream may be queued after it. */
   bodyFrom(stream: Stream, source: Source): void {
     stream.source = source;
-    stream.sourceBytes = source.size;
-    this.#sourceBytes += source.size;
     this.#fill(stream, 0);
     this.#schedule(stream);
   }
@@ -193,11 +186,9 @@ export class Sender {
   /** Drops what a stream has not sent yet. */
   drop(stream: Stream): void {
     this.#count(stream, -stream.queuedBytes);
-    this.#sourceBytes -= stream.sourceBytes;
     stream.queue = undefined;
     stream.source?.onGone?.();
     stream.source = undefined;
-    stream.sourceBytes = 0;
     stream.trailers = undefined;
   }
 
@@ -264,6 +255,8 @@ export class Sender {
     this.#fill(stream, room);
     const length = Math.min(room, stream.queuedBytes);
     this.#count(stream, -length);
+    stream.sentBytes += length;
+    this.sentBytes += length;
     stream.sendWindow -= length;
     this.#window -= length;
     this.hasAnswered = true;
@@ -315,8 +308,6 @@ export class Sender {
       stream.queue ??= [];
       stream.queue.push(piece);
       this.#count(stream, piece.length);
-      stream.sourceBytes -= piece.length;
-      this.#sourceBytes -= piece.length;
     }
   }
 

@@ -48,9 +48,10 @@ export class Stream {
   /** How many bytes of the first item were sent. */
   queueOffset = 0;
   queuedBytes = 0;
-  /** Makes the bytes that follow the queue; `sourceBytes` of them were not made yet. */
+  /** Makes the bytes that follow the queue. */
   source: Source | undefined;
-  sourceBytes = 0;
+  /** The bytes that were sent from the queue. */
+  sentBytes = 0;
   /** The last header block of the stream, which follows the queue. */
   trailers: readonly string[] | undefined;
   isScheduled = false;

@@ -1,14 +1,26 @@
 // Starts a gRPC server for tests. It has a leader and logs nothing, unless a test sets these otherwise.
 
 import { Readable } from "node:stream";
+import { admissionOf } from "../../../api/testing/admission.ts";
+import type { Clock } from "../../../lib/clock.ts";
 import { silentLogger } from "../../../lib/log.ts";
 import { silentGrpcMetrics } from "../metrics.ts";
 import { GrpcServer, type GrpcServerOptions } from "../server.ts";
+
+const clock: Clock = {
+  nowMs: () => performance.now(),
+  after(delayMs, fn) {
+    const timer = setTimeout(fn, delayMs);
+    return { cancel: () => clearTimeout(timer) };
+  },
+  defer: (fn) => void setImmediate(fn),
+};
 
 type Wanted = Pick<GrpcServerOptions, "routes" | "onUnexpected">;
 
 export function startGrpcServer(options: Wanted & Partial<GrpcServerOptions>): GrpcServer {
   return new GrpcServer({
+    admission: admissionOf(clock),
     leader: { hasLeader: () => true, onLeaderLost: () => () => {} },
     metrics: silentGrpcMetrics,
     log: silentLogger,

@@ -16,8 +16,9 @@ import type { Method } from "../../../wire/services.ts";
 import { decoded, pathOf, redirectTo } from "../redirect.ts";
 import { asApiError, errorResponse, messageFields, streamErrorResponse } from "./answers.ts";
 import { methodByGatewayPath } from "./paths.ts";
-import { PulledBody } from "./pulled-body.ts";
-import { type MessageLimits, messagesOf, Room } from "./request-messages.ts";
+import { BodyDelivery, PulledBody } from "./pulled-body.ts";
+import { RequestBudget } from "./request-budget.ts";
+import { type MessageLimits, messagesOf } from "./request-messages.ts";
 import { ResponseLines } from "./response-lines.ts";
 
 export interface GatewayOptions {
@@ -34,22 +35,22 @@ export interface GatewayOptions {
 const jsonBytesPerByte = 2;
 const jsonOverheadBytes = 1024 * 1024;
 /** The memory for messages that have arrived in part. Messages that come in one piece do not count. */
-const roomBytes = 128 * 1024 * 1024;
+const requestBudgetBytes = 128 * 1024 * 1024;
 const defaultPatienceMs = 60_000;
 
 export class Gateway {
   /** The largest request message, measured as JSON. */
   readonly jsonBytesMax: number;
   /** The memory for messages that are incomplete. */
-  readonly room: Room;
+  readonly requestBudget: RequestBudget;
   readonly #calls: LocalCalls;
   readonly #limits: MessageLimits;
 
   constructor({ calls, maxRequestBytes, patienceMs = defaultPatienceMs }: GatewayOptions) {
     this.#calls = calls;
     this.jsonBytesMax = jsonBytesPerByte * maxRequestBytes + jsonOverheadBytes;
-    this.room = new Room(Math.max(roomBytes, this.jsonBytesMax));
-    this.#limits = { jsonBytesMax: this.jsonBytesMax, patienceMs, room: this.room };
+    this.requestBudget = new RequestBudget(Math.max(requestBudgetBytes, this.jsonBytesMax));
+    this.#limits = { jsonBytesMax: this.jsonBytesMax, patienceMs, budget: this.requestBudget };
   }
 
   /** Tells whether the gateway answers requests for this URL. */
@@ -91,7 +92,8 @@ export class Gateway {
 
   async #unary(request: HttpRequest, method: Method, call: LocalCall): Promise<HttpResponse> {
     const message = await this.#onlyMessage(request, method);
-    const { pieces, release } = await this.#calls.unary(call, message);
+    const delivery = new BodyDelivery(call.peer);
+    const { pieces, release } = await this.#calls.unary({ ...call, delivery }, message);
     const text = new JsonText(jsonMessageOf(method.responseType), pieces);
     const first = text.next() as Uint8Array;
     const second = text.next();
@@ -101,11 +103,9 @@ export class Gateway {
     }
     const ready = [first, second];
     const next = async (): Promise<Uint8Array | undefined> => ready.shift() ?? text.next();
-    return {
-      status: 200,
-      fields: messageFields,
-      body: new PulledBody({ next, onGone: release, stallMs: this.#limits.patienceMs, signal: call.signal }),
-    };
+    const stallMs = this.#limits.patienceMs;
+    delivery.body = new PulledBody({ next, onGone: release, stallMs, signal: call.signal });
+    return { status: 200, fields: messageFields, body: delivery.body };
   }
 
   /** Returns the first message of the body. If the body has none, it returns an empty message. */

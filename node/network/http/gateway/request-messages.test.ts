@@ -5,13 +5,19 @@ import { ApiError } from "../../../api/errors.ts";
 import { codecs } from "../../../wire/codecs.ts";
 import { jsonMessageOf } from "../../../wire/json-fields.ts";
 import { services } from "../../../wire/services.ts";
-import { type MessageLimits, messagesOf, Room } from "./request-messages.ts";
+import { RequestBudget } from "./request-budget.ts";
+import { type MessageLimits, messagesOf } from "./request-messages.ts";
 
 const type = jsonMessageOf(services.lease.leaseKeepAlive.requestType);
 
 function reading({ isFirstDue = false, ...changes }: Partial<MessageLimits> & { isFirstDue?: boolean } = {}) {
   const body = new PassThrough();
-  const limits = { jsonBytesMax: 100_000, patienceMs: 10_000, room: new Room(1_000_000), ...changes };
+  const limits = {
+    jsonBytesMax: 100_000,
+    patienceMs: 10_000,
+    budget: new RequestBudget(1_000_000),
+    ...changes,
+  };
   const messages = messagesOf(body, type, limits, { isFirstDue });
   const next = async (): Promise<bigint | undefined> => {
     const { value, done } = await messages.next();
@@ -37,26 +43,47 @@ test("messages come one by one, from whatever pieces", async () => {
 });
 
 test("what is held of messages that are not whole has a bound for all bodies together", async () => {
-  const room = new Room(20_000);
-  const hoarder = reading({ room });
+  const budget = new RequestBudget(20_000);
+  const hoarder = reading({ budget });
   hoarder.body.write(`{"bogus":"${"x".repeat(8_000)}`);
   const hoarded = hoarder.next();
   await new Promise(setImmediate);
-  const whole = reading({ room });
+  const whole = reading({ budget });
   whole.body.write(`{"bogus":"${"x".repeat(8_000)}","ID":3}`);
   assert.equal(await whole.next(), 3n, "a message that comes in one piece is not held");
-  const cut = reading({ room });
+  const cut = reading({ budget });
   cut.body.write(`{"bogus":"${"x".repeat(15_000)}`);
   await assert.rejects(cut.next(), code("ResourceExhausted"));
   hoarder.body.write(`","ID":4}`);
   assert.equal(await hoarded, 4n);
-  const later = reading({ room });
+  const later = reading({ budget });
   later.body.write(`{"bogus":"${"x".repeat(9_000)}`);
   const waiting = later.next();
   await new Promise(setImmediate);
   later.body.end(`"}`);
   assert.equal(await waiting, 0n, "the room is free again");
-  assert.ok(room.take(20_000));
+  assert.ok(budget.open(() => {}).take(20_000));
+});
+
+test("a message that stays unfinished is evicted when another one needs its memory, and not before", async () => {
+  let nowMs = 0;
+  const budget = new RequestBudget(20_000, () => nowMs);
+  const begun = async (bytes: number) => {
+    const { body, next } = reading({ budget });
+    body.write(`{"bogus":"${"x".repeat(bytes)}`);
+    const outcome = next().catch((error: ApiError) => error.code);
+    await new Promise(setImmediate);
+    return { outcome, finish: () => body.write(`","ID":1}`) };
+  };
+  const [oldest, old] = [await begun(15_000), await begun(1_000)];
+  nowMs = 5_000;
+  const other = await begun(5_000);
+  assert.equal(await oldest.outcome, "ResourceExhausted");
+  for (const { finish, outcome } of [other, old]) {
+    finish();
+    assert.equal(await outcome, 1n);
+  }
+  assert.ok(budget.open(() => {}).take(20_000));
 });
 
 test("a message above the limit is refused before it is whole", async () => {

@@ -6,33 +6,14 @@ import { ApiError, apiError } from "../../../api/errors.ts";
 import type { JsonMessage } from "../../../wire/json-fields.ts";
 import { protobufOf } from "../../../wire/json-request.ts";
 import { JsonScanner } from "../../../wire/json-scanner.ts";
+import type { RequestBudget, RequestShare } from "./request-budget.ts";
 
 export interface MessageLimits {
   readonly jsonBytesMax: number;
   /** How long a message may take from its first byte to its last. */
   readonly patienceMs: number;
   /** The memory that all bodies share while they are being read. */
-  readonly room: Room;
-}
-
-/** Counts the memory for messages that are incomplete. */
-export class Room {
-  #freeBytes: number;
-
-  constructor(bytes: number) {
-    this.#freeBytes = bytes;
-  }
-
-  /** Returns false when there is not enough memory left. */
-  take(bytes: number): boolean {
-    if (bytes > this.#freeBytes) return false;
-    this.#freeBytes -= bytes;
-    return true;
-  }
-
-  give(bytes: number): void {
-    this.#freeBytes += bytes;
-  }
+  readonly budget: RequestBudget;
 }
 
 /**
@@ -46,12 +27,16 @@ export async function* messagesOf(
   { isFirstDue }: { readonly isFirstDue: boolean },
 ): AsyncGenerator<Uint8Array> {
   const scanner = new JsonScanner();
-  const held = new HeldBytes(limits.room);
+  let interrupt = (_error: ApiError): void => {};
+  const held = new HeldBytes(limits.budget.open(() => interrupt(apiError("tooManyRequests"))));
   const chunks = body.iterator({ destroyOnReturn: false }) as AsyncIterator<Uint8Array>;
   let dueMs = isFirstDue ? performance.now() + limits.patienceMs : undefined;
   try {
     for (;;) {
-      const next = await inTime(chunks.next(), dueMs);
+      const next = await new Promise<IteratorResult<Uint8Array>>((resolve, reject) => {
+        interrupt = reject;
+        inTime(chunks.next(), dueMs).then(resolve, reject);
+      });
       if (next.done === true) break;
       const chunk = next.value;
       for (let at = 0; at < chunk.length; ) {
@@ -109,12 +94,12 @@ const firstBytes = 1024;
  * Holds the bytes of an incomplete value. They are copied, so that a body in tiny pieces costs no more than its bytes.
  */
 class HeldBytes {
-  readonly #room: Room;
+  readonly #share: RequestShare;
   #buffer = noBytes;
   length = 0;
 
-  constructor(room: Room) {
-    this.#room = room;
+  constructor(share: RequestShare) {
+    this.#share = share;
   }
 
   /** Throws ApiError when there is no memory left. */
@@ -135,13 +120,13 @@ class HeldBytes {
   }
 
   clear(): void {
-    this.#room.give(this.#buffer.length);
+    this.#share.give(this.#buffer.length);
     this.#buffer = noBytes;
     this.length = 0;
   }
 
   #grow(bytes: number): void {
-    if (!this.#room.take(bytes - this.#buffer.length)) throw apiError("tooManyRequests");
+    if (!this.#share.take(bytes - this.#buffer.length)) throw apiError("tooManyRequests");
     const larger = new Uint8Array(bytes);
     larger.set(this.#buffer.subarray(0, this.length));
     this.#buffer = larger;

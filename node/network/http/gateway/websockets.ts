@@ -83,26 +83,20 @@ export class GatewaySockets {
    * closed.
    */
   #countUnfinished(webSocket: WebSocket, socket: Socket): void {
-    const { room } = this.#gateway;
-    let bytes = 0;
+    const share = this.#gateway.requestBudget.open(() => webSocket.terminate());
     // This listener runs before the one that turns the bytes into messages.
     socket.prependListener("data", (chunk: Buffer) => {
-      if (room.take(chunk.length)) bytes += chunk.length;
-      else {
-        webSocket.close(tryAgainLater, "too many unfinished messages");
-        socket.destroySoon();
-      }
+      if (share.take(chunk.length)) return;
+      webSocket.close(tryAgainLater, "too many unfinished messages");
+      socket.destroySoon();
     });
-    const give = (count: number): void => {
-      const given = Math.min(count, bytes);
-      bytes -= given;
-      room.give(given);
-    };
     // Pings and pongs may come between the parts of a message. Only their own bytes are given back then.
     for (const name of ["ping", "pong"] as const) {
-      webSocket.on(name, (data: Buffer) => give(controlHeadBytes + data.length));
+      webSocket.on(name, (data: Buffer) => share.give(controlHeadBytes + data.length));
     }
-    for (const name of ["message", "close"] as const) webSocket.on(name, () => give(bytes));
+    for (const name of ["message", "close"] as const) {
+      webSocket.on(name, () => share.give(Number.POSITIVE_INFINITY));
+    }
   }
 
   async #answer(
@@ -120,6 +114,8 @@ export class GatewaySockets {
       remoteAddress: remoteAddressOf(socket) ?? "",
       ...sent,
     });
+    // A send to a client that reads nothing never ends, so the loop would not notice that its body was given up.
+    response.body.once("error", () => webSocket.terminate());
     try {
       await sendLines(webSocket, response.body);
     } catch {

@@ -1,0 +1,56 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { type Access, OverBudget, ResponseBudget } from "./response-budget.ts";
+
+const all = (): Access => "all";
+
+test("responses hold no more than the pool together, and released memory is free again", () => {
+  const budget = new ResponseBudget({ poolBytes: 100, loneBytesMax: 1_000, reserveBytes: 0 });
+  const [one, two] = [budget.open(all), budget.open(all)];
+  one.resize(60);
+  two.resize(40);
+  assert.throws(() => two.resize(41), OverBudget);
+  assert.equal(budget.bytes, 100);
+  one.release();
+  one.release();
+  assert.equal(budget.bytes, 40);
+  const three = budget.open(all);
+  three.resize(60);
+  two.release();
+  three.release();
+  assert.equal(budget.bytes, 0);
+});
+
+test("a response that is alone may exceed the pool, up to a limit that the error names", () => {
+  const budget = new ResponseBudget({ poolBytes: 100, loneBytesMax: 2_000, reserveBytes: 0 });
+  const alone = budget.open(all);
+  alone.resize(1_000);
+  assert.throws(() => budget.open(all).resize(1), OverBudget);
+  alone.resize(2_000);
+  assert.throws(() => alone.resize(2_001), { code: "ResourceExhausted", message: /more than 2000 bytes/ });
+});
+
+test("small responses use the reserve, and neither wait for a lone response nor keep it from growing", () => {
+  const budget = new ResponseBudget({ poolBytes: 100, loneBytesMax: 1_000, reserveBytes: 10 });
+  const [large, small] = [budget.open(all), budget.open(() => "reserve")];
+  large.resize(5);
+  large.resize(500);
+  small.resize(10);
+  large.resize(1_000);
+  large.release();
+  assert.throws(() => small.resize(11), OverBudget);
+  small.release();
+  assert.throws(() => budget.open(() => "none").resize(1), OverBudget);
+  assert.equal(budget.bytes, 0);
+});
+
+test("the response to an applied write may overdraw the pool, but not without limit", () => {
+  const mebibyte = 1 << 20;
+  const budget = new ResponseBudget({ poolBytes: mebibyte, loneBytesMax: 3 * mebibyte, reserveBytes: 0 });
+  budget.open(all).resize(mebibyte);
+  const [one, two] = [budget.open(all), budget.open(all)];
+  assert.equal(one.overdraw(2 * mebibyte), true);
+  assert.equal(two.overdraw(mebibyte), false);
+  assert.equal(two.overdraw(100), true);
+  assert.equal(budget.bytes, 3 * mebibyte + 100);
+});

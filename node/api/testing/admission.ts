@@ -1,0 +1,14 @@
+// Creates the admission control for tests.
+
+import type { Clock } from "../../lib/clock.ts";
+import { silentLogger } from "../../lib/log.ts";
+import { Admission } from "../admission.ts";
+import { type BudgetLimits, ResponseBudget } from "../response-budget.ts";
+
+/** Both budgets get the same limits. By default there is no reserve, and a lone response gets no more than the pool. */
+export function admissionOf(clock: Clock, wanted: Partial<BudgetLimits> = {}): Admission {
+  const { poolBytes = 1 << 30, loneBytesMax = poolBytes, reserveBytes = 0 } = wanted;
+  const limits = { poolBytes, loneBytesMax, reserveBytes };
+  const budgets = { encoded: new ResponseBudget(limits), objects: new ResponseBudget(limits) };
+  return new Admission(budgets, { clock, log: silentLogger });
+}

@@ -1,0 +1,59 @@
+// Counts the memory of JSON messages that have arrived in part, over HTTP and WebSockets together. When it runs out, the
+// clients that have left a message unfinished for a while lose theirs, so they cannot lock out the others.
+
+export interface RequestShare {
+  /** Returns false when there is not enough memory left. */
+  take(bytes: number): boolean;
+  /** Gives back at most as much as the share holds. */
+  give(bytes: number): void;
+}
+
+interface Holder {
+  bytes: number;
+  /** When its present message began. */
+  sinceMs: number;
+  readonly evict: () => void;
+}
+
+/** A message that is unfinished for this long is evicted when another one needs its memory. */
+const evictableAfterMs = 5000;
+
+export class RequestBudget {
+  readonly #nowMs: () => number;
+  /** The shares that hold something, oldest first. */
+  readonly #holders = new Set<Holder>();
+  #freeBytes: number;
+
+  constructor(bytes: number, nowMs = (): number => performance.now()) {
+    this.#freeBytes = bytes;
+    this.#nowMs = nowMs;
+  }
+
+  /** `evict` must drop the unfinished message and fail its request. Its bytes were given back by then. */
+  open(evict: () => void): RequestShare {
+    const holder = { bytes: 0, sinceMs: 0, evict };
+    return { take: (bytes) => this.#take(holder, bytes), give: (bytes) => this.#give(holder, bytes) };
+  }
+
+  #take(holder: Holder, bytes: number): boolean {
+    for (const other of this.#holders) {
+      if (bytes <= this.#freeBytes || this.#nowMs() - other.sinceMs < evictableAfterMs) break;
+      if (other === holder) continue;
+      this.#give(other, other.bytes);
+      other.evict();
+    }
+    if (bytes > this.#freeBytes) return false;
+    if (holder.bytes === 0) holder.sinceMs = this.#nowMs();
+    this.#holders.add(holder);
+    holder.bytes += bytes;
+    this.#freeBytes -= bytes;
+    return true;
+  }
+
+  #give(holder: Holder, bytes: number): void {
+    const given = Math.min(bytes, holder.bytes);
+    holder.bytes -= given;
+    this.#freeBytes += given;
+    if (holder.bytes === 0) this.#holders.delete(holder);
+  }
+}
