@@ -18,7 +18,12 @@ if (difference < 0) {
 const wanted = process.argv.slice(2);
 const files = fs
   .globSync(
-    ["node/**/*.test.ts", "operator/**/*.test.ts", "test/*.test.ts", "test/{sim,chaos}/**/*.test.ts"],
+    [
+      "node/**/*.test.ts",
+      "operator/**/*.test.ts",
+      "test/*.test.ts",
+      "test/{sim,chaos,requests}/**/*.test.ts",
+    ],
     { cwd: root },
   )
   .filter((file) => wanted.length === 0 || wanted.some((part) => file.includes(part)))

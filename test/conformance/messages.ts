@@ -153,6 +153,9 @@ LeaderRequest: name 1 bytes
 LeaderResponse: header 1 Header, kv 2 KeyValue
 ResignRequest: leader 1 LeaderKey
 ResignResponse: header 1 Header
+RangeStreamResponse: range_response 1 RangeResponse
+HealthCheckResponse: status 1 int64
+HealthListResponse: statuses 1 *bytes
 `;
 
 const messages = new Map<string, readonly Field[]>();

@@ -1,0 +1,80 @@
+// The generated requests that a real etcd does not get, or answers differently on purpose. This is the whole list.
+import { parsePeerUrls } from "../../node/core/membership/peer-urls.ts";
+import { services } from "../../node/wire/services.ts";
+import type { Fields } from "./generate.ts";
+import type { Reply, Request } from "./send.ts";
+
+interface Departure {
+  readonly what: string;
+  readonly applies: (request: Request) => boolean;
+}
+
+const { auth, cluster, election, health, kv, maintenance, watch } = services;
+const lengthOf = (fields: Fields, name: string): number => String(fields[name] ?? "").length;
+
+/** Only our member gets these. They change nothing there, so both servers stay in step. */
+export const departures: readonly Departure[] = [
+  {
+    what: "RangeStream, which etcd 3.6 does not have",
+    applies: ({ method }) => method === kv.rangeStream,
+  },
+  {
+    what: "a new user or role with a name above 32,768 bytes: etcd exits, we reject it",
+    applies: ({ method, fields }) =>
+      (method === auth.userAdd || method === auth.roleAdd) && lengthOf(fields, "name") > 32_768,
+  },
+  {
+    what: "Alarm with an unknown action: etcd exits, we list the alarms",
+    applies: ({ method, fields }) =>
+      method === maintenance.alarm && ![0n, 1n, 2n].includes((fields["action"] ?? 0n) as bigint),
+  },
+  {
+    what: "a negative watch filter over JSON: etcd's gateway fails to encode it, we ignore it as both do over gRPC",
+    applies: ({ method, transport, fields }) =>
+      method === watch.watch &&
+      transport === "JSON" &&
+      (((fields["create_request"] as Fields | undefined)?.["filters"] ?? []) as readonly bigint[]).includes(
+        -1n,
+      ),
+  },
+  {
+    what: "MemberUpdate with an invalid URL or none: etcd exits, we reject it",
+    applies: ({ method, fields }) =>
+      method === cluster.memberUpdate &&
+      parsePeerUrls((fields["peerURLs"] ?? []) as readonly string[]) === undefined,
+  },
+];
+
+/** Both servers get these requests, and the response of etcd tells that ours may differ. */
+export const toleratedReplies: readonly {
+  readonly what: string;
+  readonly applies: (request: Request, etcd: Reply, ours: Reply) => boolean;
+}[] = [
+  {
+    what: "a JSON response with a name that is not UTF-8: etcd fails the call, we escape its bytes",
+    applies: ({ transport }, { body }) => transport === "JSON" && / contains invalid UTF-8$/.test(body),
+  },
+  {
+    what: "an invalid request by a caller who may not make it: etcd and we check a few in another order",
+    applies: ({ method }, etcd, ours) =>
+      [cluster.memberAdd, auth.userAdd, auth.userChangePassword, election.resign].some(
+        (one) => one === method,
+      ) &&
+      [etcd, ours].some(({ body }) => /(user name is empty|permission denied)$/.test(body)) &&
+      [etcd, ours].some(({ body }) => /(URLs are invalid|exceeds 72 bytes|key is not provided)$/.test(body)),
+  },
+  {
+    what: "a health check that is not strictly protobuf: etcd decodes only these strictly, we decode all alike",
+    applies: ({ method }, { body }) => method.service === health.check.service && body.startsWith("grpc: "),
+  },
+];
+
+/** etcd 3.5 does not check the sort target of a range, and exits on an unknown one. */
+export function endsEtcd35({ fields }: Request): boolean {
+  let isUnknown = false;
+  JSON.stringify(fields, (name, value) => {
+    isUnknown ||= name === "sort_target" && (value < 0n || value > 4n);
+    return typeof value === "bigint" ? null : value;
+  });
+  return isUnknown;
+}

@@ -1,0 +1,109 @@
+// Requests generated from the proto descriptors, for every RPC, caller and transport.
+//
+//   npm run test:requests -- [--seed N] [--requests N] [--only RPC] [PART...]
+//
+// The part `compare` sends them to our member and to a real etcd 3.6, and compares the responses. The parts `etcd-3.5`,
+// `etcd` and `etcd-3.7` send them through a real member of that release, in a cluster with two of ours, which must
+// apply whatever it proposes. No member may exit, and all must start again with the same data.
+import assert from "node:assert/strict";
+import { readFile } from "node:fs/promises";
+import { parseArgs } from "node:util";
+import { endProcess } from "../../node/lib/end-process.ts";
+import { eventually } from "../../node/lib/testing/eventually.ts";
+import { Cluster, type ClusterOptions } from "../tools/cluster.ts";
+import { departures, endsEtcd35, toleratedReplies } from "./departures.ts";
+import { type RunOptions, sendRequests, serverFlags } from "./run.ts";
+import { Subject } from "./subject.ts";
+
+const { values, positionals } = parseArgs({
+  allowPositionals: true,
+  options: { seed: { type: "string", default: "1" }, requests: { type: "string" }, only: { type: "string" } },
+});
+const options = {
+  seed: Number(values.seed),
+  requestsMax: Number(values.requests ?? Infinity),
+  only: values.only,
+};
+
+const problemsShownMax = 60;
+
+async function using<T>(
+  clusterOptions: Omit<ClusterOptions, "flags">,
+  work: (cluster: Cluster) => Promise<T>,
+) {
+  const cluster = await Cluster.start({ ...clusterOptions, flags: serverFlags });
+  try {
+    return await work(cluster);
+  } catch (error) {
+    for (const { name, kind, process } of cluster.members) {
+      const log = process === undefined ? "" : await readFile(process.logFile, "utf8");
+      const last = /^(.*"level":"(fatal|panic)".*|panic: .*)$/m.exec(log)?.[0];
+      if (last !== undefined) console.log(`${kind} ${name} exited: ${last.slice(0, 1000)}`);
+    }
+    throw error;
+  } finally {
+    await cluster.stop();
+  }
+}
+
+const subjectOf = (cluster: Cluster, i: number) => new Subject(`127.0.0.1:${cluster.member(i).ports.client}`);
+
+/** Returns the hash of each member after all were stopped and started again. */
+async function hashesAfterRestart(cluster: Cluster): Promise<readonly string[]> {
+  await Promise.all(cluster.members.map((member) => cluster.end(member)));
+  await Promise.all(cluster.members.map((member) => cluster.run(member, "new")));
+  const subjects = cluster.members.map((_, i) => subjectOf(cluster, i));
+  for (const subject of subjects) await subject.logIn();
+  return Promise.all(subjects.map((subject) => subject.hashKv()));
+}
+
+async function send(servers: Pick<RunOptions, "ours" | "etcd" | "isLeftOut">): Promise<number> {
+  let problemCount = 0;
+  const shown = new Set<string>();
+  const onProblem = (text: string): void => {
+    problemCount++;
+    // One example is enough for each RPC and pair of responses.
+    const kind = text.replace(/ .*/, "").replaceAll(/"revision":"\d+"/g, "");
+    if (shown.size < problemsShownMax && !shown.has(kind)) console.log(text);
+    shown.add(kind);
+  };
+  const requestCount = await sendRequests({ ...options, ...servers, onProblem });
+  assert.ok(problemCount === 0, `${problemCount} of ${requestCount} requests had problems`);
+  return requestCount;
+}
+
+function compare(): Promise<number> {
+  return using({ kinds: ["etcdlike"] }, (ours) =>
+    using({ kinds: ["etcd"] }, async (etcd) => {
+      const count = await send({ ours: subjectOf(ours, 0), etcd: subjectOf(etcd, 0) });
+      assert.deepEqual(await hashesAfterRestart(ours), await hashesAfterRestart(etcd));
+      return count;
+    }),
+  );
+}
+
+function sendThrough(tool: string): Promise<number> {
+  return using({ kinds: ["etcd", "etcdlike", "etcdlike"], tool }, async (cluster) => {
+    const etcd = subjectOf(cluster, 0);
+    await eventually("members can be added", () => etcd.canChangeMembers(), 60_000);
+    const count = await send({ etcd, isLeftOut: tool === "etcd-3.5" ? endsEtcd35 : undefined });
+    const hashes = await hashesAfterRestart(cluster);
+    assert.equal(new Set(hashes).size, 1, hashes.join("; "));
+    return count;
+  });
+}
+
+for (const { what } of departures) console.log(`not sent to etcd: ${what}`);
+for (const { what } of toleratedReplies) console.log(`not compared: ${what}`);
+const parts = positionals.length > 0 ? positionals : ["compare", "etcd-3.5", "etcd", "etcd-3.7"];
+let failedCount = 0;
+for (const part of parts) {
+  try {
+    console.log(`ok   ${part}: ${await (part === "compare" ? compare() : sendThrough(part))} requests`);
+  } catch (error) {
+    failedCount++;
+    console.log(`FAIL ${part}, seed ${options.seed}\n${(error as Error).message}`);
+  }
+}
+console.log(`${parts.length - failedCount} passed, ${failedCount} failed`);
+endProcess(failedCount === 0 ? 0 : 1);
