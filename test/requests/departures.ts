@@ -69,11 +69,12 @@ export const toleratedReplies: readonly {
   },
 ];
 
-/** etcd 3.5 does not check the sort target of a range, and exits on an unknown one. */
+/** etcd 3.5 exits on an unknown sort target, and on an unknown type of alarm. */
 export function endsEtcd35({ fields }: Request): boolean {
   let isUnknown = false;
   JSON.stringify(fields, (name, value) => {
     isUnknown ||= name === "sort_target" && (value < 0n || value > 4n);
+    isUnknown ||= name === "alarm" && (value < 0n || value > 2n);
     return typeof value === "bigint" ? null : value;
   });
   return isUnknown;

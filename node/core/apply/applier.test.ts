@@ -359,3 +359,12 @@ test("short transactions use up a turn by their operations", () => {
   for (let i = 0; i < 8; i++) apply({ txn: { compare: [], success, failure: [] } });
   assert.ok(applier.budget.isSpent);
 });
+
+test("a transaction with an unknown sort target or order is applied, since etcd 3.5 proposes it unchecked", () => {
+  const { apply } = bed();
+  for (const sort of [{ sortTarget: 99 }, { sortTarget: -1, sortOrder: 2 }, { sortOrder: 99 }]) {
+    const value = codecs.RangeRequest.create({ key: utf8("a"), rangeEnd: utf8("z"), ...sort });
+    const success = [putOp("a", "1"), putOp("b", "2"), { request: { case: "requestRange", value } } as const];
+    assert.ok(apply({ txn: codecs.TxnRequest.create({ success }) }).ok);
+  }
+});

@@ -378,10 +378,7 @@ function orderOf(request: RangeRequest): (a: Candidate, b: Candidate) => number 
       return (a, b) => sign * (a.version.createRevision - b.version.createRevision);
     case sortTargets.mod:
       return (a, b) => sign * (a.version.main - b.version.main);
-    default:
-      assert(request.sortTarget === sortTargets.value, "unknown sort target", {
-        sortTarget: request.sortTarget,
-      });
+    case sortTargets.value:
       return (a, b) => {
         assert(
           a.value !== undefined && b.value !== undefined,
@@ -389,5 +386,8 @@ function orderOf(request: RangeRequest): (a: Candidate, b: Candidate) => number 
         );
         return sign * compareBytes(a.value, b.value);
       };
+    default:
+      // Our API rejects an unknown target, but etcd 3.5 proposes it within a transaction.
+      return () => 0;
   }
 }
