@@ -5,6 +5,7 @@ import type { Replica } from "../core/replica/replica.ts";
 import type { Clock } from "../lib/clock.ts";
 import type { LeaseId, NodeId } from "../lib/ids.ts";
 import { noNode } from "../lib/ids.ts";
+import { peerUrlOf } from "../lib/peer-url.ts";
 import { apiError } from "./errors.ts";
 
 type LeaseFailure = {
@@ -67,7 +68,7 @@ export class LeaderAsker {
       const { leader } = replica;
       const urls = leader === noNode ? [] : (replica.members.get(leader)?.peerUrls ?? []);
       for (const url of urls) {
-        const answer = await this.#unlessReplaced(leader, ask(new URL(url)).catch(noAnswer));
+        const answer = await this.#unlessReplaced(leader, ask(peerUrlOf(url)).catch(noAnswer));
         if (answer !== undefined) return answer;
         if (replica.leader !== leader) break;
       }

@@ -1,6 +1,7 @@
-// Assertions are always on: a broken invariant ends the process instead of spreading.
+// Assertions are always on: a broken invariant ends the process instead of spreading. Within the handler of a request
+// that was changing no state, it fails only that request (broken-state.ts).
 
-/** Thrown by failed assertions. Nothing may catch it and go on. */
+/** Thrown by failed assertions. Nothing but the servers for clients may catch it and go on. */
 export class AssertionFailure extends Error {
   override readonly name = "AssertionFailure";
   readonly details: Readonly<Record<string, unknown>> | undefined;

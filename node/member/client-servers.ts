@@ -27,6 +27,7 @@ import type { Tracer } from "../observe/tracing/tracer.ts";
 import { openListeners } from "./client-listeners.ts";
 import type { ConnectionLimit } from "./connection-limit.ts";
 import { debugVars } from "./debug-vars.ts";
+import { reportRequestFailures } from "./request-failures.ts";
 
 /** How long calls under way may take to finish when the member stops. */
 const drainGraceMs = 2000;
@@ -51,11 +52,17 @@ export async function openClientServers(options: ClientServersOptions): Promise<
   const { config, log, api, services, metrics, tls, connections } = options;
   const { replica } = api;
   const monitor = new LeaderMonitor(replica, realClock, config.electionTimeoutMs);
+  const onUnexpected = reportRequestFailures({
+    log,
+    counter: metrics.internalErrors,
+    exit: options.onUnexpected,
+  });
   const health = new HealthService(log);
   const profiler = config.hasProfiles ? await startProfiler(log) : undefined;
   const http = (kind: "client" | "metrics", gateway?: Gateway): MemberHttpServer =>
     new MemberHttpServer({
       kind,
+      onUnexpected,
       profiles: profiler,
       gateway,
       member: httpStatus(api, services.kv),
@@ -71,7 +78,7 @@ export async function openClientServers(options: ClientServersOptions): Promise<
     leader: monitor,
     metrics: metrics.grpc,
     log,
-    onUnexpected: options.onUnexpected,
+    onUnexpected,
     maxRequestBytes: config.maxRequestBytes,
     maxConcurrentStreams: config.maxConcurrentStreams,
     keepaliveIntervalMs: config.grpcKeepaliveIntervalMs,
@@ -107,6 +114,8 @@ export async function openClientServers(options: ClientServersOptions): Promise<
       health.setServing(false);
       listeners.close();
       monitor.stop();
+      services.lock.stop();
+      services.election.stop();
       await Promise.all([
         grpc.stop(drainGraceMs),
         overHttp2.http.stop(drainGraceMs),

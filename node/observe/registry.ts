@@ -36,6 +36,8 @@ export interface MemberMetrics {
   readonly core: Metrics;
   readonly grpc: GrpcMetrics;
   readonly health: HealthMetrics;
+  /** Counts requests that failed because of a bug. */
+  readonly internalErrors: CountedValue;
   /** Adds the gauges that are read from the member at every scrape. Call this once, when the member exists. */
   attachStatus(read: () => StatusReading): void;
   /** Returns the metrics for the peer adapter. Call this once, when the member knows its id. */
@@ -82,6 +84,10 @@ export function createMetrics({ isExtensive, features }: RegistryOptions): Membe
   families.push(...runtimeFamilies());
   const grpc = grpcMetrics(makers, isExtensive);
   const health = healthMetrics(makers);
+  const internalErrors = makers.counter(
+    "etcdlike_server_internal_errors_total",
+    "Client requests that failed because of a bug in the member.",
+  );
   const scrapes = scrapeMetrics(makers);
 
   const registry = new Registry();
@@ -92,6 +98,7 @@ export function createMetrics({ isExtensive, features }: RegistryOptions): Membe
     core,
     grpc,
     health,
+    internalErrors,
     attachStatus(read) {
       for (const family of statusFamilies(read)) registry.registerMetric(promMetric(family));
     },

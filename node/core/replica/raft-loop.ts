@@ -3,6 +3,7 @@
 // installation. The loop must not know what an entry says or who waits for it. Tested by the simulator.
 
 import { assert } from "../../lib/assert.ts";
+import { asStateBreaking } from "../../lib/broken-state.ts";
 import { hexId, type NodeId, noNode } from "../../lib/ids.ts";
 import type { HardState, Message } from "../../wire/raft.ts";
 import type { Members } from "../membership/members.ts";
@@ -166,10 +167,15 @@ export class RaftLoop {
   drive(): void {
     if (this.#isDriving || this.#isStopped) return;
     this.#isDriving = true;
-    this.#parts.proposeWaiting();
-    while (this.rawNode.hasReady()) {
-      this.#handle(this.rawNode.ready());
+    try {
       this.#parts.proposeWaiting();
+      while (this.rawNode.hasReady()) {
+        this.#handle(this.rawNode.ready());
+        this.#parts.proposeWaiting();
+      }
+    } catch (error) {
+      // A request's handler may be the caller, and must not take this for a failure of that request alone.
+      throw asStateBreaking(error);
     }
     this.#isDriving = false;
     this.#beginReadsSoon();

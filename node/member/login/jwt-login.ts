@@ -78,7 +78,7 @@ export class JwtLogin implements Tokens {
     const { username, revision, exp = Number.POSITIVE_INFINITY, nbf = 0 } = claims;
     if (typeof username !== "string" || typeof revision !== "number") return undefined;
     if (typeof exp !== "number" || typeof nbf !== "number" || !(revision >= 0)) return undefined;
-    const who = { username, authRevision: Math.floor(revision) };
+    const who = { username, authRevision: Math.min(Math.floor(revision), Number.MAX_SAFE_INTEGER) };
     return { who, notBeforeMs: nbf * 1000, expiresMs: exp * 1000 };
   }
 }

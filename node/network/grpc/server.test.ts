@@ -132,8 +132,8 @@ test("an error arrives with its exact code and text", async () => {
   await assert.rejects(range("percent"), { code: 2, details: 'a "quoted" 100% text \u00e9' });
 });
 
-test("an error that is no ApiError is reported as unexpected", async () => {
-  await assert.rejects(range("bug"), { code: 2, details: "a bug" });
+test("an error that is no ApiError is reported as unexpected, and fails its call with INTERNAL", async () => {
+  await assert.rejects(range("bug"), { code: 13, details: /^etcdlike: internal error/ });
   assert.deepEqual(
     toy.unexpected.map((error) => (error as Error).message),
     ["a bug"],

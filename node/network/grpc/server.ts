@@ -38,8 +38,8 @@ export interface GrpcServerOptions {
   /** Serves requests that are not gRPC. */
   readonly http: ServeHttp;
   /**
-   * Called with an error that is not an ApiError: a bug, or a failure that ends the process. In a real member it does
-   * not return.
+   * Called with an error that is not an ApiError: a bug, or a failure that ends the process. If it returns, only the
+   * call or connection concerned fails.
    */
   readonly onUnexpected: (error: unknown) => void;
   readonly maxRequestBytes: number;
@@ -192,7 +192,11 @@ export class GrpcServer implements ConnectionHost, StreamHost {
   asApiError(error: unknown): ApiError {
     if (error instanceof ApiError) return error;
     this.#options.onUnexpected(error);
-    return new ApiError("Unknown", error instanceof Error ? error.message : String(error));
+    return apiError("internal");
+  }
+
+  onUnexpected(error: unknown): void {
+    this.#options.onUnexpected(error);
   }
 
   onSlow(call: EndedCall): void {

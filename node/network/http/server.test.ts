@@ -40,6 +40,7 @@ async function withServer(
     warnings.push(`${message} ${JSON.stringify(fields)}`);
   };
   const server = new MemberHttpServer({
+    onUnexpected() {},
     kind: "client",
     member: {
       alarms: () => toy.alarms.map((name) => ({ name, text: `alarm:${name} ` })),

@@ -37,6 +37,8 @@ export interface HttpServerOptions extends RouteOptions {
   readonly hostWhitelist: readonly string[];
   /** Serves /v3. Without it there are no such paths. */
   readonly gateway?: Gateway | undefined;
+  /** Reports an exception that is a bug. If this returns, only the request or its connection fails. */
+  readonly onUnexpected: (error: unknown) => void;
 }
 
 /** Reads a body to its end and keeps nothing. Returns false when the body is too long. */
@@ -62,7 +64,7 @@ export class MemberHttpServer {
   readonly #guard: Guard;
   readonly #routes: Routes;
   readonly #gateway: Gateway | undefined;
-  readonly #log: HttpServerOptions["log"];
+  readonly #onUnexpected: (error: unknown) => void;
   readonly #sockets = new Set<Socket>();
   /** Connections with an answer under way. */
   readonly #answering = new Set<Duplex>();
@@ -71,8 +73,9 @@ export class MemberHttpServer {
     this.#guard = guardOf(options);
     this.#routes = routesOf(options);
     this.#gateway = options.gateway;
-    this.#log = options.log;
-    const webSockets = options.gateway && new GatewaySockets(options.gateway, this.#guard);
+    this.#onUnexpected = options.onUnexpected;
+    const webSockets =
+      options.gateway && new GatewaySockets(options.gateway, this.#guard, options.onUnexpected);
     this.#server = createServer(
       {
         headersTimeout: headMs,
@@ -82,7 +85,12 @@ export class MemberHttpServer {
         // A request for any other protocol is answered as if it had not asked for one.
         shouldUpgradeCallback: (request) => webSockets?.wants(request) === true,
       },
-      (request, response) => void this.#serve(request, response),
+      (request, response) => {
+        this.#serve(request, response).catch((error) => {
+          this.#onUnexpected(error);
+          response.destroy();
+        });
+      },
     );
     this.#server.on("clientError", (error: NodeJS.ErrnoException, socket) => {
       // Another head within an answer would be taken for a part of it.
@@ -157,7 +165,7 @@ export class MemberHttpServer {
       response.body.destroy();
       return { ...response, body: Readable.from([]) };
     } catch (error) {
-      this.#log.error("failed to answer an HTTP request", { path: request.path, error: String(error) });
+      this.#onUnexpected(error);
       return goError({ status: 500, body: "Internal Server Error\n" });
     }
   }

@@ -90,7 +90,11 @@ function accept(raw: Socket, options: AcceptOptions): void {
     else endWith(last, raw, socket);
   };
   const deadline = setTimeout(decide, handshakeTimeoutMs, { text: "TLS handshake timeout" });
-  socket.once("secure", () => void clientRefusal(socket, trusted, options).then(decide));
+  // Whatever a certificate makes the checks throw, it costs only this connection.
+  const failed = (error: unknown): Refusal => ({
+    text: `tls: failed to verify certificate: ${String(error)}`,
+  });
+  socket.once("secure", () => void clientRefusal(socket, trusted, options).catch(failed).then(decide));
   socket.once("close", () => decide({ text: "EOF" }));
   // Node reports errors of TLS itself with this event, both before and after the connection is handed on.
   socket.on("_tlsError", (error: Error) => {

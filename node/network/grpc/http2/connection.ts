@@ -28,6 +28,8 @@ const goodbyeMs = 1000;
 
 /** Takes the requests of a connection. */
 export interface ConnectionHost {
+  /** Reports an exception that is a bug. If this returns, only the connection fails. */
+  onUnexpected(error: unknown): void;
   /**
    * Takes a request and its whole body, bytes [start, end), which the host may use only during the call. This runs for
    * every unary request.
@@ -383,8 +385,11 @@ export class Connection implements Flushable {
     try {
       this.#reader.read(chunk);
     } catch (error) {
-      if (!(error instanceof ConnectionError)) throw error;
-      this.#fail(error);
+      if (error instanceof ConnectionError) this.#fail(error);
+      else {
+        this.#options.host.onUnexpected(error);
+        this.destroy();
+      }
     }
   }
 

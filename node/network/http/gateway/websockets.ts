@@ -21,9 +21,11 @@ const unreadBytesMax = 64 * 1024;
 export class GatewaySockets {
   readonly #gateway: Gateway;
   readonly #guard: Guard;
+  readonly #onUnexpected: (error: unknown) => void;
   readonly #server: WebSocketServer;
 
-  constructor(gateway: Gateway, guard: Guard) {
+  constructor(gateway: Gateway, guard: Guard, onUnexpected: (error: unknown) => void) {
+    this.#onUnexpected = onUnexpected;
     this.#gateway = gateway;
     this.#guard = guard;
     this.#server = new WebSocketServer({
@@ -75,7 +77,10 @@ export class GatewaySockets {
       gone.abort();
       body.destroy();
     });
-    void this.#answer(webSocket, request, { body, signal: gone.signal });
+    this.#answer(webSocket, request, { body, signal: gone.signal }).catch((error) => {
+      this.#onUnexpected(error);
+      webSocket.terminate();
+    });
   }
 
   /**

@@ -16,6 +16,7 @@ export function startHttpServer(changes: Partial<HttpServerOptions> = {}): Membe
       probeRead: async () => {},
     },
     log: silentLogger,
+    onUnexpected() {},
     metrics: { health() {}, check() {} },
     scrape: async () => "# metrics\n",
     scrapeContentType: "text/plain",

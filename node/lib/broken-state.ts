@@ -1,0 +1,18 @@
+// Tells two kinds of bug apart. An exception in a request's handler normally fails only that request. But one that
+// interrupted a change of the member's state leaves that state unknown, and the member has to exit.
+
+import { FatalError } from "./fatal.ts";
+
+const marked = new WeakSet<object>();
+
+/** Marks an exception that interrupted a change of state, and returns it to be thrown on. */
+export function asStateBreaking(thrown: unknown): object {
+  const error = thrown instanceof Object ? thrown : new Error(String(thrown));
+  marked.add(error);
+  return error;
+}
+
+/** Says whether the member must exit after this exception, wherever it is caught. */
+export function endsMember(thrown: unknown): boolean {
+  return thrown instanceof FatalError || (thrown instanceof Object && marked.has(thrown));
+}
