@@ -9,7 +9,7 @@ import { startOneMember } from "../member/testing/one-member.ts";
 import { codecs } from "../wire/codecs.ts";
 import type { Answer } from "./call.ts";
 import { rangeOp } from "./key-queue.ts";
-import { FakeCall } from "./testing/member.ts";
+import { answerOf, FakeCall } from "./testing/member.ts";
 
 test("a token whose auth revision is above the store's reads nothing, and still writes, as in etcd", async (t) => {
   const signing = { method: "HS256", canSign: true, sign: () => Buffer.of(1), verify: () => true };
@@ -29,7 +29,7 @@ test("a token whose auth revision is above the store's reads nothing, and still 
     const call = new FakeCall();
     const authRevision = api.replica.applier.auth.revision + ahead;
     call.metadata.set("token", tokens.issue({ username: root, authRevision, token: "" }));
-    return new Promise((succeed, fail) => send(call, { succeed, fail })).then(
+    return answerOf((answer) => send(call, answer)).then(
       () => "served",
       (error: Error) => error.message,
     );

@@ -173,7 +173,7 @@ export const apiErrors = {
   // This is the text of Go's expired deadline, which etcd returns for a request that found no leader.
   notProposed: { code: "DeadlineExceeded", message: "context deadline exceeded" },
   /** etcd has no such error: it exits. The cause is only logged, since it may name data of other users. */
-  internal: { code: "Internal", message: "etcdlike: internal error; the member's log has the cause" },
+  internal: { code: "Internal", message: "etcdserver: internal error; the member's log has the cause" },
   canceled: { code: "Canceled", message: "etcdserver: request canceled" },
   deadlineExceeded: { code: "DeadlineExceeded", message: "etcdserver: context deadline exceeded" },
 } as const satisfies Readonly<Record<string, ErrorEntry>>;

@@ -8,7 +8,7 @@ import type { Call } from "../api/call.ts";
 import { ElectionService } from "../api/election-service.ts";
 import { ApiError } from "../api/errors.ts";
 import { LockService } from "../api/lock-service.ts";
-import { FakeCall } from "../api/testing/member.ts";
+import { answerOf, FakeCall } from "../api/testing/member.ts";
 import { WatchService } from "../api/watch-service.ts";
 import { root } from "../core/auth/requester.ts";
 import { SimpleTokens } from "../core/auth/simple-tokens.ts";
@@ -129,7 +129,7 @@ async function ask(path: string, request: object, call: Call): Promise<unknown> 
     case "unary":
       return route.handler(request, call);
     case "direct":
-      return new Promise((succeed, fail) => route.handler(request, call, { succeed, fail }));
+      return answerOf((answer) => route.handler(request, call, answer));
     case "serverStream":
       return firstOf(route.handler(request, call));
     case "bidi": {

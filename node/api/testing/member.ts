@@ -4,7 +4,7 @@ import type { Replica } from "../../core/replica/replica.ts";
 import type { Clock, Timer } from "../../lib/clock.ts";
 import { silentLogger } from "../../lib/log.ts";
 import { silentMetrics } from "../../lib/metrics.ts";
-import type { Call } from "../call.ts";
+import type { Answer, Call } from "../call.ts";
 import type { ApiError } from "../errors.ts";
 import { MemberApi } from "../member-api.ts";
 import type { Tokens } from "../tokens.ts";
@@ -72,6 +72,19 @@ export class TurnClock extends ManualClock {
     for (; this.#deferred.length > 0; turns++) await this.turn();
     return turns;
   }
+}
+
+/** Runs a direct handler, and releases its response at once, as a transport does when it has sent it. */
+export function answerOf<Response>(begin: (answer: Answer<Response>) => void): Promise<Response> {
+  return new Promise((resolve, fail) => {
+    begin({
+      succeed(response, release) {
+        release?.();
+        resolve(response);
+      },
+      fail,
+    });
+  });
 }
 
 export class FakeCall implements Call {

@@ -133,7 +133,7 @@ test("an error arrives with its exact code and text", async () => {
 });
 
 test("an error that is no ApiError is reported as unexpected, and fails its call with INTERNAL", async () => {
-  await assert.rejects(range("bug"), { code: 13, details: /^etcdlike: internal error/ });
+  await assert.rejects(range("bug"), { code: 13, details: /^etcdserver: internal error/ });
   assert.deepEqual(
     toy.unexpected.map((error) => (error as Error).message),
     ["a bug"],
