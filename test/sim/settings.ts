@@ -53,6 +53,7 @@ export interface Settings {
   readonly progressNotifyIntervalMs: number;
   readonly preVote: boolean;
   readonly hasLeaseCheckpoints: boolean;
+  readonly leaseCheckpointIntervalMs: number;
   readonly autoCompaction: AutoCompaction | undefined;
   readonly clients: number;
   readonly thinkMs: number;
@@ -81,6 +82,8 @@ export function drawSettings(random: Random, eventsMin: number, switched: Readon
     progressNotifyIntervalMs: pick(500, 5_000, 600_000),
     preVote: pick(true, false),
     hasLeaseCheckpoints: pick(true, false),
+    // Short enough for a run to reach. Pauses do not count as lease time.
+    leaseCheckpointIntervalMs: 3_000,
     autoCompaction: pick(undefined, undefined, { mode: "periodic", retentionMs: 3_000 }),
     clients: pick(1, 3, 8),
     thinkMs: pick(5, 20, 80),

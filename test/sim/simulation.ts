@@ -479,7 +479,6 @@ class Simulation {
       run: () => {
         if (this.#faults.hasEnded) return;
         this.#faults.fire("pause");
-        // The long one is longer than the time between two checkpoints of a lease.
         const isLong = this.#timeRandom.below(8) === 0;
         this.#scheduler.pause(isLong ? longPauseMs : 50 + this.#timeRandom.below(4_000));
         this.#pauseLater();

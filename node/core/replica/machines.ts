@@ -26,10 +26,13 @@ export function createMachines(
   options: ReplicaOptions,
   onSyncWanted: () => void,
 ): Machines {
-  const { turnRecordsMax } = options;
+  const { turnRecordsMax, leaseCheckpointIntervalMs: checkpointIntervalMs } = options;
   refuseForeignState(backend);
   const members = new Members(backend);
-  const lessor = new Lessor(backend, { minTtlSeconds: minLeaseTtlSeconds(options) });
+  const lessor = new Lessor(backend, {
+    minTtlSeconds: minLeaseTtlSeconds(options),
+    ...(checkpointIntervalMs === undefined ? {} : { checkpointIntervalMs }),
+  });
   const store = new Store(backend, { leases: lessor });
   const hub = new WatchHub(
     { history: store.history, random: options.random, onSyncWanted },

@@ -80,6 +80,8 @@ export interface ReplicaOptions {
   readonly compactionPauseMs: number | undefined;
   readonly progressNotifyIntervalMs: number;
   readonly hasLeaseCheckpoints: boolean;
+  /** The lease time between two checkpoints of a lease; five minutes by default. */
+  readonly leaseCheckpointIntervalMs?: number;
   /** Undefined: off. */
   readonly autoCompaction: AutoCompaction | undefined;
   /** Applying one entry longer than this is worth a warning. */
