@@ -82,8 +82,12 @@ export class ClusterService {
   }
 
   async memberUpdate({ ID, peerURLs }: MemberUpdateRequest): Promise<MemberUpdateResponse> {
-    // etcd proposes any URLs, and its members exit when they apply invalid ones.
-    if (parsePeerUrls(peerURLs) === undefined) throw apiError("badMemberUrls");
+    // etcd proposes any URLs, and its members exit when they apply invalid ones to a member that exists.
+    if (parsePeerUrls(peerURLs) === undefined) {
+      await this.#api.readBarrier();
+      const isKnown = this.#api.replica.members.get(nodeId(ID)) !== undefined;
+      throw apiError(isKnown ? "badMemberUrls" : "memberNotFound");
+    }
     const members = await this.#change({ kind: "update", id: nodeId(ID), peerUrls: [...peerURLs] });
     return { header: this.#header(), members };
   }
