@@ -12,6 +12,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { endProcess } from "../../node/lib/end-process.ts";
+import { olderNode } from "../install/npm.ts";
 import { debianTool } from "../tools/debian.ts";
 import { toolPath } from "../tools/toolchain.ts";
 
@@ -22,10 +23,14 @@ const { values, positionals: parts } = parseArgs({
 });
 const root = values.folder;
 
-/** Those that are done soon come first. Cases of one folder use the same ports. */
+/** Those that are done soon come first. Cases of one folder use the same ports, so they run one at a time. */
 const folders = [
   { name: ".", limitSeconds: 60 },
   { name: "guards", limitSeconds: 90 },
+  { name: "requests", limitSeconds: 90 },
+  { name: "takeover", limitSeconds: 120 },
+  { name: "host", limitSeconds: 300 },
+  { name: "stalls", limitSeconds: 300 },
   { name: "size", limitSeconds: 300 },
   { name: "network", limitSeconds: 150 },
 ] as const;
@@ -51,7 +56,7 @@ for (const signal of ["SIGTERM", "SIGINT"] as const) process.once(signal, () => 
 
 if (queues.some(({ files }) => files.length > 0)) {
   const tools = await toolFolder();
-  await Promise.all(Array.from({ length: lanesMax }, () => runQueues(tools)));
+  await Promise.all(Array.from({ length: lanesMax }, (_, lane) => runQueues({ tools, lane })));
 }
 if (failed.length > 0) console.log(["failed:", ...failed].join("\n  "));
 console.log(`${passed} passed, ${failed.length} failed`);
@@ -74,21 +79,28 @@ async function toolFolder(): Promise<string> {
   for (const tool of ["ip", "nft", "vde_switch", "wirefilter"]) await debianTool(tool);
   const folder = mkdtempSync(join(tmpdir(), "etcdlike-cases-"));
   process.once("exit", () => rmSync(folder, { recursive: true, force: true }));
-  for (const tool of ["etcd", "etcdctl", "etcdutl", "kube-apiserver"]) {
+  for (const tool of ["etcd", "etcd-3.5", "etcdctl", "etcdutl", "kube-apiserver"]) {
     symlinkSync(await toolPath(tool), join(folder, tool));
   }
+  symlinkSync(join(await olderNode("20.19.0"), "node"), join(folder, "node-20"));
   return folder;
 }
 
-async function runQueues(tools: string): Promise<void> {
+/** `lane` tells the cases that run side by side apart, so that each gets ports of its own in C and R. */
+interface Setting {
+  readonly tools: string;
+  readonly lane: number;
+}
+
+async function runQueues(setting: Setting): Promise<void> {
   for (let queue = queues.shift(); queue !== undefined; queue = queues.shift()) {
-    for (const file of queue.files) await runCase(file, queue.limitSeconds, tools);
+    for (const file of queue.files) await runCase(file, queue.limitSeconds, setting);
   }
 }
 
-async function runCase(file: string, limitSeconds: number, tools: string): Promise<void> {
+async function runCase(file: string, limitSeconds: number, setting: Setting): Promise<void> {
   const started = performance.now();
-  const { code, lastLine } = await outcomeOf(file, limitSeconds, tools);
+  const { code, lastLine } = await outcomeOf(file, limitSeconds, setting);
   const took = `${((performance.now() - started) / 1000).toFixed(1)} s`;
   const problem = code === 0 ? "" : code === null ? `not done after ${limitSeconds} s; ` : `exit ${code}; `;
   console.log(`${code === 0 ? "ok  " : "FAIL"} ${file} (${took}): ${problem}${lastLine}`);
@@ -97,14 +109,21 @@ async function runCase(file: string, limitSeconds: number, tools: string): Promi
 }
 
 /** `code` is null when the case was ended by its limit. */
-function outcomeOf(file: string, limitSeconds: number, tools: string) {
+function outcomeOf(file: string, limitSeconds: number, { tools, lane }: Setting) {
   const path = join(root, file);
   const program = file.endsWith(".mjs") ? process.execPath : "bash";
   // A group of its own: members that a case has started end with it.
   const child = spawn(program, [path], {
     cwd: checkout,
     detached: true,
-    env: { ...process.env, P: checkout, T: tools },
+    env: {
+      ...process.env,
+      P: checkout,
+      T: tools,
+      OLD_NODE: join(tools, "node-20"),
+      C: `${23_879 - 100 * lane}`,
+      R: `${23_880 - 100 * lane}`,
+    },
     stdio: ["ignore", "pipe", "pipe"],
   });
   running.add(child);
