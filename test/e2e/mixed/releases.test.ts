@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { eventually } from "../../../node/lib/testing/eventually.ts";
-import type { InputMessage } from "../../conformance/messages.ts";
+import type { InputMessage, Message } from "../../conformance/messages.ts";
 import { clusterVersionIs, exportInPlace } from "../datadir/support.ts";
 import { ClusterLoad } from "../support/cluster-load.ts";
 import { expectAgreement, expectNoPanic, type Place, TestCluster } from "../support/clusters.ts";
@@ -43,6 +43,15 @@ async function downgrade(cluster: TestCluster, from: string, to: string): Promis
   );
 }
 
+/** The leader ends a downgrade a few seconds after the last member has reached its version. */
+async function noDowngradeIsLeft(cluster: TestCluster): Promise<void> {
+  const isOver = async () => {
+    const { downgradeInfo } = await succeed(cluster.place(0).client, "Status", {});
+    return (downgradeInfo as Message | undefined)?.["enabled"] !== true;
+  };
+  await eventually("the downgrade is over", isOver, 60_000);
+}
+
 for (const { version, tool } of releases) {
   test(`three members of etcd ${version} are swapped for ours under load, and back by export`, {
     timeout,
@@ -55,6 +64,7 @@ for (const { version, tool } of releases) {
     const load = new ClusterLoad(cluster);
     load.start();
     for (const kind of ["etcdlike", "etcd"] as const) {
+      if (kind === "etcd") await noDowngradeIsLeft(cluster);
       if (kind === "etcd" && version === "3.5") await downgrade(cluster, "3.6", "3.5");
       for (const place of cluster.places) {
         await place.stop();
