@@ -443,7 +443,11 @@ test("kubectl get etcdlike lists all of them", async () => {
 test("the manifests in the documentation are accepted, every field of them", async () => {
   const blocks = globSync("{README.md,docs/**/*.md}", { cwd: root }).flatMap((page) => {
     const text = readFileSync(join(root, page), "utf8");
-    return [...text.matchAll(/^```yaml\n([\s\S]*?)^```$/gm)].map(([, yaml = ""]) => ({ page, yaml }));
+    // A block that begins with "services:" is a Compose file.
+    return [...text.matchAll(/^```yaml\n(?!services:)([\s\S]*?)^```$/gm)].map(([, yaml = ""]) => ({
+      page,
+      yaml,
+    }));
   });
   assert.ok(blocks.length > 5);
   const namespaces = new Set(blocks.flatMap(({ yaml }) => yaml.match(/(?<=^ {2}namespace: )\S+/gm) ?? []));
