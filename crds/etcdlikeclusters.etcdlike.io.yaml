@@ -4,7 +4,7 @@ kind: CustomResourceDefinition
 metadata:
   name: etcdlikeclusters.etcdlike.io
   annotations:
-    etcdlike.io/schema-revision: "11"
+    etcdlike.io/schema-revision: "12"
 spec:
   group: etcdlike.io
   scope: Namespaced
@@ -902,7 +902,11 @@ spec:
                   maxLength: 253
                 currentVersion:
                   type: string
-                  description: Lowest version that a member runs.
+                  description: The lowest etcd version that a member is compatible with.
+                  maxLength: 253
+                currentRelease:
+                  type: string
+                  description: The lowest etcdlike release that a member runs.
                   maxLength: 253
                 settledVersion:
                   type: string
@@ -968,7 +972,11 @@ spec:
                         description: Since when it is healthy, or is not.
                       version:
                         type: string
-                        description: Version it says it runs.
+                        description: The etcd version that the member is compatible with.
+                        maxLength: 253
+                      release:
+                        type: string
+                        description: The etcdlike release that the member runs, or ran last.
                         maxLength: 253
                       dbSizeBytes:
                         type: integer
@@ -1314,6 +1322,9 @@ spec:
         - name: Age
           type: date
           jsonPath: .metadata.creationTimestamp
+        - name: Release
+          type: string
+          jsonPath: .status.currentRelease
         - name: Updated
           type: integer
           jsonPath: .status.updatedReplicas

@@ -4,7 +4,7 @@ kind: CustomResourceDefinition
 metadata:
   name: etcdlikemembers.etcdlike.io
   annotations:
-    etcdlike.io/schema-revision: "11"
+    etcdlike.io/schema-revision: "12"
 spec:
   group: etcdlike.io
   scope: Namespaced
@@ -238,7 +238,11 @@ spec:
                   description: Where the member stands.
                 version:
                   type: string
-                  description: Version it runs.
+                  description: The etcd version that the member is compatible with.
+                  maxLength: 253
+                release:
+                  type: string
+                  description: The etcdlike release that the member runs, or ran last.
                   maxLength: 253
       subresources:
         status: {}
@@ -258,6 +262,9 @@ spec:
         - name: Age
           type: date
           jsonPath: .metadata.creationTimestamp
+        - name: Release
+          type: string
+          jsonPath: .status.release
         - name: Volume
           type: string
           jsonPath: .spec.volumeName

@@ -3,7 +3,7 @@ import { randomBytes, randomUUID } from "node:crypto";
 import { hostname } from "node:os";
 import { AccountCopies } from "./account-copies.ts";
 import { labels } from "./api/group.ts";
-import { accountKinds, problemOfDefinitions } from "./clusters/definitions.ts";
+import { accountKinds, CrdRevision, problemOfDefinitions } from "./clusters/definitions.ts";
 import { Memory } from "./clusters/memory.ts";
 import { type PassPorts, pass } from "./clusters/pass.ts";
 import {
@@ -187,6 +187,7 @@ export async function runOperator(
         // 32 characters, of which none has a meaning in URLs, shells or YAML.
         makePassword: () => randomBytes(24).toString("base64url"),
         secrets: new SecretReader(client, clock),
+        crdRevision: new CrdRevision(client, clock),
         clock,
         holder: identity,
         settings: memberSettings,

@@ -26,7 +26,8 @@ const memberStatus = object(
     }),
     reason: optional(string({ description: "Why it is not healthy.", maxLength: 256 })),
     since: dateTime("Since when it is healthy, or is not."),
-    version: optional(name("Version it says it runs.")),
+    version: optional(name("The etcd version that the member is compatible with.")),
+    release: optional(name("The etcdlike release that the member runs, or ran last.")),
     dbSizeBytes: optional(large("Size of its store.")),
     dbInUseBytes: optional(large("Used part of its store.")),
     raftIndex: optional(
@@ -146,7 +147,8 @@ export const clusterStatus = object(
       }),
     ),
     leader: optional(name("Name of the leader.")),
-    currentVersion: optional(name("Lowest version that a member runs.")),
+    currentVersion: optional(name("The lowest etcd version that a member is compatible with.")),
+    currentRelease: optional(name("The lowest etcdlike release that a member runs.")),
     settledVersion: optional(
       name("The spec.version that all members ran last: one that failed since can be taken back."),
     ),

@@ -117,6 +117,8 @@ const definitions: readonly Definition[] = [
         description: "healthy/needed (+tolerance)",
       },
       age,
+      // After the older columns, so that scripts find these where they were.
+      { name: "Release", type: "string", jsonPath: ".status.currentRelease" },
       { name: "Updated", type: "integer", jsonPath: ".status.updatedReplicas", priority: 1 },
       { name: "Cluster ID", type: "string", jsonPath: ".status.clusterId", priority: 1 },
       { name: "Operation", type: "string", jsonPath: ".status.operation.type", priority: 1 },
@@ -134,6 +136,7 @@ const definitions: readonly Definition[] = [
       { name: "ID", type: "string", jsonPath: ".status.memberId" },
       { name: "Version", type: "string", jsonPath: ".status.version" },
       age,
+      { name: "Release", type: "string", jsonPath: ".status.release" },
       { name: "Volume", type: "string", jsonPath: ".spec.volumeName", priority: 1 },
     ],
   },

@@ -74,7 +74,8 @@ export const memberStatus = object(
         description: "Where the member stands.",
       }),
     ),
-    version: optional(name("Version it runs.")),
+    version: optional(name("The etcd version that the member is compatible with.")),
+    release: optional(name("The etcdlike release that the member runs, or ran last.")),
   },
   { description: "The member as it was last seen." },
 );

@@ -62,6 +62,7 @@ export const clusterReasons = {
   ],
   Degraded: ["AllHealthy", "MemberUnhealthy", "CertificateProblem", ...alarms, "Alarm"],
   AllMembersUpdated: ["Updated", "Outdated"],
+  VersionsCompatible: ["Compatible", "OperatorTooOld", "MemberTooOld"],
   AuthReady: ["Enabled", "Disabled", "Changing", "SecretMissing", "SecretUnfit", "LoginRefused", "Unknown"],
   CertificatesReady: ["Valid", "Issuing", "Problem"],
   StorageReady: ["Sized", "Resizing", "ResizeRefused", "NotBound", "Incomplete"],

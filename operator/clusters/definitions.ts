@@ -9,6 +9,7 @@ import {
 } from "../api/group.ts";
 import { isStatus, type KubeClient } from "../kube/client.ts";
 import { type KubeObject, kinds, type Resource, resourcePath } from "../kube/objects.ts";
+import type { Clock } from "../lib/clock.ts";
 import { describeError } from "../lib/log.ts";
 
 /** Kinds that came after the first release. Clusters do without them. */
@@ -71,6 +72,36 @@ export async function accountsObstacleOf(
     }),
   );
   return obstacles.find((one) => one !== undefined);
+}
+
+const revisionFreshMs = 10_000;
+
+/** Follows the schema revision of the clusters' CRD, which somebody may upgrade while the operator runs. */
+export class CrdRevision {
+  readonly #client: KubeClient;
+  readonly #clock: Pick<Clock, "nowMs">;
+  #revision: number | undefined;
+  #readAtMs = Number.NEGATIVE_INFINITY;
+
+  constructor(client: KubeClient, clock: Pick<Clock, "nowMs">) {
+    this.#client = client;
+    this.#clock = clock;
+  }
+
+  /**
+   * Returns a value that is at most 10 s old, or the current one with `isFresh`. While the CRD is missing or forbidden
+   * it is the last one that was read. Other errors of the client are thrown.
+   */
+  async read({ isFresh }: { readonly isFresh: boolean }): Promise<number | undefined> {
+    if (!isFresh && this.#clock.nowMs() - this.#readAtMs < revisionFreshMs) return this.#revision;
+    try {
+      this.#revision = (await readDefinition(this.#client, kinds.cluster)).revision;
+    } catch (error) {
+      if (!isRefusedOrMissing(error)) throw error;
+    }
+    this.#readAtMs = this.#clock.nowMs();
+    return this.#revision;
+  }
 }
 
 /** Whether the answer to a list says that there is no such kind, or that the operator may not read it. */

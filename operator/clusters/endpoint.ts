@@ -14,6 +14,7 @@ export function endpointOf(
   return {
     address: `${host}:${clientPort}`,
     metricsAddress: `${host}:${metricsPort}`,
+    run: `${pod?.uid}/${pod?.restarts}`,
     ...(access === undefined ? {} : { tls: { ...access, serverName: hostOf(cluster, name) } }),
     ...(logins.length === 0 ? {} : { logins }),
   };

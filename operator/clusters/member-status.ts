@@ -17,12 +17,14 @@ export function memberStatusesOf(
       phase: phaseOf(member, of),
       ...(memberId === undefined ? {} : { memberId }),
       ...(of.version === undefined ? {} : { version: of.version }),
+      ...(of.release === undefined ? {} : { release: of.release }),
     };
     const now = member.status ?? {};
     const isSame =
       now.phase === status.phase &&
       (status.memberId === undefined || now.memberId === status.memberId) &&
-      (status.version === undefined || now.version === status.version);
+      (status.version === undefined || now.version === status.version) &&
+      (status.release === undefined || now.release === status.release);
     return isSame ? [] : [{ member, status }];
   });
 }

@@ -13,6 +13,7 @@ import type { Cluster, Member } from "../model/objects.ts";
 import type { Observation, Probe, Roster, Settings, VolumeFact } from "../model/observation.ts";
 import { hasTls, operatorSecretNameOf } from "../model/tls-names.ts";
 import { needsOf } from "../render/artifact.ts";
+import type { CrdRevision } from "./definitions.ts";
 import { endpointOf } from "./endpoint.ts";
 import type { Memory } from "./memory.ts";
 import { orphansOf } from "./orphans.ts";
@@ -36,6 +37,7 @@ export interface ObservePorts {
   readonly settings: Settings;
   readonly memory: Memory;
   readonly secrets: SecretReader;
+  readonly crdRevision: Pick<CrdRevision, "read">;
 }
 
 export async function observe(ports: ObservePorts, state: ClusterState): Promise<Observation> {
@@ -129,6 +131,10 @@ export async function observe(ports: ObservePorts, state: ClusterState): Promise
         ? await authOf(ports, endpointOf({ cluster, pods, access, logins }, participating))
         : { auth: undefined }),
     settings: ports.settings,
+    // A changed spec may have a field of CRDs that were applied a moment ago.
+    crdRevision: await ports.crdRevision.read({
+      isFresh: cluster.metadata.generation !== cluster.status?.observedGeneration,
+    }),
   };
   const hashes = await hashesOf(ports, observation);
   const unmetNeed = await unmetNeedOf(ports, observation);

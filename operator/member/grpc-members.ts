@@ -42,6 +42,7 @@ import {
   StatusRequestSchema,
   StatusResponseSchema,
 } from "../../proto/gen/etcdserverpb/rpc_pb.ts";
+import { realClock } from "../lib/real-clock.ts";
 import type { AuthChange, AuthState } from "../model/accounts.ts";
 import type { Probe, Roster } from "../model/observation.ts";
 import { AuthCalls } from "./grpc-auth.ts";
@@ -57,6 +58,7 @@ import {
   MemberError,
   type Members,
 } from "./port.ts";
+import { ReleaseCache } from "./release.ts";
 import { firstAccepted, isRefusedLogin, isSignedOut, Session } from "./session.ts";
 
 const askTimeoutMs = 5_000;
@@ -84,6 +86,7 @@ interface Connection {
   readonly client: Client;
   /** It is there when the operator has a login for the member. */
   readonly session: Session | undefined;
+  readonly release: ReleaseCache;
 }
 
 export class GrpcMembers implements Members {
@@ -99,6 +102,10 @@ export class GrpcMembers implements Members {
       const status = await this.#call(at, methods.status, {}, askTimeoutMs);
       const roster = await this.#roster(at, status.errors);
       const isAskable = roster === undefined && at.metricsAddress !== undefined;
+      const release =
+        at.metricsAddress === undefined
+          ? undefined
+          : await this.#connection(at).release.read(at.metricsAddress, at.run ?? "");
       const probe: Probe = {
         isAnswered: true,
         clusterId: hex(status.header?.clusterId ?? 0n),
@@ -109,6 +116,7 @@ export class GrpcMembers implements Members {
         raftIndex: Number(status.raftIndex),
         ...(isAskable ? await askLastLog(at.metricsAddress) : {}),
         version: status.version,
+        ...(release === undefined ? {} : { release }),
         dbSizeBytes: Number(status.dbSize),
         dbInUseBytes: Number(status.dbSizeInUse),
         dbQuotaBytes: Number(status.dbSizeQuota),
@@ -240,7 +248,7 @@ export class GrpcMembers implements Members {
       "grpc.initial_reconnect_backoff_ms": 500,
       "grpc.max_reconnect_backoff_ms": 3_000,
     }) as unknown as Client;
-    const connection = { client, session: sessionOf(client, at) };
+    const connection = { client, session: sessionOf(client, at), release: new ReleaseCache(realClock) };
     this.#connections.set(key, connection);
     for (const [oldest, unused] of this.#connections) {
       if (this.#connections.size <= connectionsMax) break;

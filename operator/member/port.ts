@@ -14,6 +14,8 @@ export interface Endpoint {
   readonly address: string;
   /** The address of the member's metrics as ADDRESS:PORT. They are always in clear text. */
   readonly metricsAddress?: string;
+  /** Identifies one run of the container: another run at the same address may be of another release. */
+  readonly run?: string;
   readonly tls?: MemberAccess & {
     /**
      * The name that the member's certificate must have. It is needed because Pods are reached by addresses, which are

@@ -57,6 +57,8 @@ export interface Observation {
   /** The hash of each member's keys, by its name. Asked for while the alarm CORRUPT stands. */
   readonly hashes?: ReadonlyMap<string, string>;
   readonly settings: Settings;
+  /** The schema revision of the installed CRDs; undefined when it could not be read. */
+  readonly crdRevision?: number | undefined;
   /** Why the snapshot that the first member begins with is out of reach. */
   readonly unmetNeed?: UnmetNeed;
   /** The actions that were refused and have not been done since, oldest first. */
@@ -213,7 +215,10 @@ export type Probe =
       readonly lastLog?: LogPosition;
       /** It was asked for, and no answer came: `raftIndex` may be far behind it. */
       readonly isLastLogUnknown?: true;
+      /** The etcd version that it is compatible with. */
       readonly version: string;
+      /** Its etcdlike release; undefined when that is not known. */
+      readonly release?: string;
       readonly dbSizeBytes: number;
       readonly dbInUseBytes: number;
       /** 0 without one. */

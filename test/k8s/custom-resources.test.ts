@@ -310,7 +310,7 @@ test("status is a subresource: only its own endpoint writes it", async () => {
   await kubectl("patch", "elc", "reported", "--subresource=status", "--type=merge", "-p", patch);
   assert.deepEqual((await get("reported")).status, { replicas: 3, readyReplicas: 2, quorum: "2/2 (+0)" });
   const line = await kubectl("get", "elc", "reported");
-  assert.match(line, /NAME\s+READY\s+MEMBERS\s+DESIRED\s+VERSION\s+LEADER\s+QUORUM\s+AGE/);
+  assert.match(line, /NAME\s+READY\s+MEMBERS\s+DESIRED\s+VERSION\s+LEADER\s+QUORUM\s+AGE\s+RELEASE/);
   assert.match(line, /reported\s+2\s+3\s+2\/2 \(\+0\)/);
 });
 

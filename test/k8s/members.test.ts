@@ -5,9 +5,12 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { eventually } from "../../node/lib/testing/eventually.ts";
 import { freePort, scratchFolder } from "../../node/lib/testing/scratch.ts";
+import { buildVersion } from "../../node/lib/version.ts";
 import { GrpcMembers } from "../../operator/member/grpc-members.ts";
+import { firstRelease } from "../../operator/model/releases.ts";
 import { createPki } from "../../operator/pki/issuer.ts";
 import { type MemberKind, start } from "../tools/member.ts";
+import { releasedProgram } from "../tools/released.ts";
 
 for (const kind of ["etcd", "etcdlike"] satisfies readonly MemberKind[]) {
   test(`${kind} tells who it is, takes a learner and lets it go`, async (t) => {
@@ -101,5 +104,25 @@ for (const kind of ["etcd", "etcdlike"] satisfies readonly MemberKind[]) {
     assert.equal(await ask(operator, authority.certPem, "c-1.c-peer.default.svc"), false, "another name");
     assert.equal(await ask(stranger, authority.certPem, serverName), false, "another authority's client");
     assert.equal((await members.ask({ address: member.endpoint })).probe.isAnswered, false, "clear text");
+  });
+}
+
+for (const [build, release] of [
+  ["82b1ff0", firstRelease],
+  ["2a818f9", "0.1.0"],
+  ["this checkout", buildVersion],
+  ["etcd", undefined],
+] as const) {
+  test(`the release of ${build} is ${release}`, async (t) => {
+    const program = /^[0-9a-f]{7}$/.test(build) ? { program: await releasedProgram(build) } : {};
+    const member = await start({ kind: build === "etcd" ? "etcd" : "etcdlike", ...program });
+    const members = new GrpcMembers();
+    t.after(async () => {
+      members.close();
+      await member.stop();
+    });
+    const { probe } = await members.ask({ address: member.endpoint, metricsAddress: member.endpoint });
+    assert.ok(probe.isAnswered);
+    assert.equal(probe.release, release);
   });
 }

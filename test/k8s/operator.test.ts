@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { eventually } from "../../node/lib/testing/eventually.ts";
+import { schemaRevision, schemaRevisionAnnotation } from "../../operator/api/group.ts";
 import { type ControlPlane, startControlPlane } from "./support/control-plane.ts";
 import { apply, type Cli, kubectlFor } from "./support/kubectl.ts";
 import { type RunningOperator, startOperator } from "./support/operator.ts";
@@ -141,4 +142,15 @@ test("a class that does not allow it is told, with the API server's words", asyn
   assert.match(message, /must support resize/);
   const requested = await kubectl("get", "pvc", claim, "-o", "jsonpath={.spec.resources.requests.storage}");
   assert.equal(requested, "1Gi");
+});
+
+test("a cluster is not Ready while the CRDs are newer than the operator", async () => {
+  const crd = "crd/etcdlikeclusters.etcdlike.io";
+  const reasonOf = (type: string) =>
+    kubectl("get", "elc", "fixed", "-o", `jsonpath={.status.conditions[?(@.type=="${type}")].reason}`);
+  assert.equal(await reasonOf("VersionsCompatible"), "Compatible");
+  await kubectl("annotate", "--overwrite", crd, `${schemaRevisionAnnotation}=${schemaRevision + 1}`);
+  await eventually("the operator notices", async () => (await reasonOf("Ready")) === "OperatorTooOld");
+  await kubectl("annotate", "--overwrite", crd, `${schemaRevisionAnnotation}=${schemaRevision}`);
+  await eventually("it recovers", async () => (await reasonOf("VersionsCompatible")) === "Compatible");
 });

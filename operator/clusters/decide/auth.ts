@@ -5,6 +5,7 @@ import type { Observation } from "../../model/observation.ts";
 import { accountsPlanOf } from "./accounts.ts";
 import { act, type Step, wait } from "./decision.ts";
 import { refusalOfStep } from "./refused.ts";
+import { memberTooOldOf } from "./versions.ts";
 import type { View } from "./view.ts";
 
 export function* stepsToAccounts(view: View): Generator<Step> {
@@ -15,8 +16,10 @@ export function* stepsToAccounts(view: View): Generator<Step> {
 }
 
 /** Neither a refused change nor a Secret that cannot be made holds up the other. */
-function* stepsToChange({ observation, hasQuorum }: View): Generator<Step> {
-  if (!hasQuorum) return;
+function* stepsToChange(view: View): Generator<Step> {
+  const { observation, hasQuorum } = view;
+  // A member without authentication exits on the first such entry in its log.
+  if (!hasQuorum || memberTooOldOf(view) !== undefined) return;
   const { missing, changes, recordAfter: record } = accountsPlanOf(observation);
   const [first] = changes;
   if (first !== undefined) {
@@ -37,7 +40,10 @@ export function stepBeforeServing(view: View): Step | undefined {
   // A user or a role that is refused keeps nobody else out. It is tried again once the cluster serves.
   if (next !== undefined || !isOpen || !view.hasQuorum) return next;
   if (steps.length > 0) return steps[0];
-  const why = accountsPlanOf(view.observation).problem?.message ?? "members do not tell their users";
+  const why =
+    memberTooOldOf(view) ??
+    accountsPlanOf(view.observation).problem?.message ??
+    "members do not tell their users";
   return wait(`the cluster serves nobody before authentication is enabled: ${why}`, "CredentialsMissing");
 }
 

@@ -18,6 +18,7 @@ import { objectsVerdict } from "./objects.ts";
 import { quotaRecordOf, quotaVerdict } from "./quota.ts";
 import { reachRecordOf, reachVerdict } from "./reach.ts";
 import { refusalOfStep } from "./refused.ts";
+import { lowestVersionsOf, releaseOf, versionsVerdict } from "./versions.ts";
 import { isHealthyVoter, type MemberView, quorumText, type View } from "./view.ts";
 
 const waitMs = 2_000;
@@ -56,8 +57,7 @@ export function statusOf(
     ...quotaRecordOf(view, step),
     ...reachRecordOf(view, step),
     ...(view.leader === undefined ? {} : { leader: view.leader.name }),
-    ...(lowestVersion(view) ??
-      (before.currentVersion === undefined ? {} : { currentVersion: before.currentVersion })),
+    ...lowestVersionsOf(members, before),
     ...settledVersionOf(view, updated),
     ...probeTimeOf(before, nowMs),
     members,
@@ -154,6 +154,7 @@ function memberStatusOf(view: View, one: MemberView): MemberStatus {
     .filter((each) => each.memberId === id)
     .map((each) => each.alarm)
     .toSorted();
+  const release = releaseOf(view, one);
   return {
     name: one.name,
     ...(id === undefined ? {} : { id }),
@@ -162,6 +163,7 @@ function memberStatusOf(view: View, one: MemberView): MemberStatus {
     health: one.health,
     ...(one.reason === "" ? {} : { reason: plainLine(one.reason).slice(0, 256) }),
     since: secondTime(one.sinceMs),
+    ...(release === undefined ? {} : { release }),
     ...(probe === undefined
       ? {}
       : {
@@ -216,16 +218,6 @@ function lastKnownQuorum(before: ClusterStatus, view: View): Partial<ClusterStat
   };
 }
 
-function lowestVersion(view: View): { readonly currentVersion: string } | undefined {
-  const versions = view.members.flatMap((one) => (one.probe === undefined ? [] : [one.probe.version]));
-  const parts = (version: string) => version.split(".").map(Number);
-  const [lowest] = versions.toSorted((a, b) => {
-    const [left, right] = [parts(a), parts(b)];
-    return left.map((part, i) => part - (right[i] ?? 0)).find((difference) => difference !== 0) ?? 0;
-  });
-  return lowest === undefined ? undefined : { currentVersion: lowest };
-}
-
 function settledVersionOf({ observation, members }: View, updated: number): Partial<ClusterStatus> {
   const { spec, status } = observation.cluster;
   const isSettled = updated > 0 && updated === members.length && members.every(isHealthyVoter);
@@ -254,24 +246,23 @@ function conditionsOf(
   const auth = authVerdict(view);
   // Who waits for Ready relies on passwords being asked for.
   const isAuthMissing = cluster.spec.auth?.enabled !== undefined && auth.some(({ holds }) => !holds);
+  const versions = versionsVerdict(view);
   const isReady =
     available.holds &&
+    versions.holds &&
     !progressing.holds &&
     !degraded.holds &&
     (objects.holds || objects.reason === "Changed") &&
     !isAuthMissing &&
     (isComplete || cluster.spec.paused);
-  const firstProblem = !available.holds
-    ? available
-    : progressing.holds
-      ? progressing
-      : degraded.holds
-        ? degraded
-        : objects.holds
-          ? isAuthMissing
-            ? auth[0]
-            : undefined
-          : objects;
+  const firstProblem = [
+    !versions.holds && versions,
+    !available.holds && available,
+    progressing.holds && progressing,
+    degraded.holds && degraded,
+    !objects.holds && objects,
+    isAuthMissing && auth[0],
+  ].find((verdict) => verdict !== false);
   const verdicts: readonly ClusterVerdict[] = [
     available,
     progressing,
@@ -283,6 +274,7 @@ function conditionsOf(
       message: firstProblem?.message ?? (isReady ? "all members are healthy" : "members are missing"),
     },
     updatedOf(view, status),
+    versions,
     ...auth,
     ...certificatesReadyOf(report),
     storageVerdict(view),

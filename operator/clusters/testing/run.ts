@@ -284,6 +284,7 @@ export class Run {
       pki,
       makePassword: () => `password-${++this.#passwords}`,
       secrets: this.#secrets,
+      crdRevision: { read: async () => undefined },
       clock: { nowMs: () => world.nowMs, wallMs: () => world.nowMs, after: () => () => {} },
       holder: `operator-${this.holder}`,
       settings: { memberImageRepository: "etcdlike", operator: "system/operator" },

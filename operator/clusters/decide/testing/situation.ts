@@ -46,6 +46,8 @@ export interface Situation {
   readonly lastLogs?: Readonly<Record<string, readonly [number, number]>>;
   /** Members that answer, but not where their logs end. */
   readonly withoutLastLog?: readonly string[];
+  /** The etcdlike release of each member that reports one. */
+  readonly releases?: Readonly<Record<string, string>>;
   /** Further volumes. */
   readonly volumes?: readonly string[];
   readonly strays?: readonly RosterEntry[];
@@ -114,6 +116,7 @@ export function observationOf(situation: Situation): Observation {
           raftIndex: situation.raftIndexes?.[name] ?? 100,
           ...lastLogOf(name),
           version: "0.1.0",
+          ...(situation.releases?.[name] === undefined ? {} : { release: situation.releases[name] }),
           dbSizeBytes,
           dbInUseBytes,
           dbQuotaBytes,

@@ -1,0 +1,73 @@
+// Whether the operator and the members are new enough for the CRDs and the spec. A feature that one of them does not
+// know would otherwise be ignored silently.
+import type { ClusterStatus, MemberStatus } from "../../api/cluster-status.ts";
+import { schemaRevision } from "../../api/group.ts";
+import type { ClusterVerdictOf } from "../../api/reasons.ts";
+import type { Observation } from "../../model/observation.ts";
+import { compareVersions } from "../../model/releases.ts";
+import type { MemberView, View } from "./view.ts";
+
+interface Feature {
+  /** What the user declared. */
+  readonly name: string;
+  /** The first member release that supports it. */
+  readonly since: string;
+  readonly isUsed: (observation: Observation) => boolean;
+}
+
+/** Add a row for every field that older members cannot serve. */
+const features: readonly Feature[] = [
+  { name: "spec.auth.enabled", since: "0.1.0", isUsed: ({ cluster }) => cluster.spec.auth?.enabled === true },
+  { name: "an EtcdLikeUser", since: "0.1.0", isUsed: ({ users }) => users.length > 0 },
+  { name: "an EtcdLikeRole", since: "0.1.0", isUsed: ({ roles }) => roles.length > 0 },
+];
+
+/** A member that is down counts with the release that it had, since it may come back with it. */
+export function releaseOf({ observation }: View, { name, probe }: MemberView): string | undefined {
+  return probe?.release ?? observation.cluster.status?.members?.find((one) => one.name === name)?.release;
+}
+
+/** The status keeps its previous values while no member reports any. */
+export function lowestVersionsOf(
+  members: readonly MemberStatus[],
+  before: ClusterStatus,
+): Pick<ClusterStatus, "currentVersion" | "currentRelease"> {
+  const lowest = (field: "version" | "release") =>
+    members.flatMap((one) => one[field] ?? []).toSorted(compareVersions)[0];
+  const currentVersion = lowest("version") ?? before.currentVersion;
+  const currentRelease = lowest("release") ?? before.currentRelease;
+  return {
+    ...(currentVersion === undefined ? {} : { currentVersion }),
+    ...(currentRelease === undefined ? {} : { currentRelease }),
+  };
+}
+
+/** Describes the first member that is too old for something declared; undefined when there is none. */
+export function memberTooOldOf(view: View): string | undefined {
+  const { observation, members } = view;
+  for (const { name, since } of features.filter(({ isUsed }) => isUsed(observation))) {
+    for (const member of members) {
+      const release = releaseOf(view, member);
+      if (release === undefined || compareVersions(release, since) >= 0) continue;
+      return `${name} needs etcdlike ${since} or newer, but ${member.name} runs ${release}: raise spec.version`;
+    }
+  }
+  return undefined;
+}
+
+export function versionsVerdict(view: View): ClusterVerdictOf<"VersionsCompatible"> {
+  const type = "VersionsCompatible";
+  const { crdRevision = schemaRevision } = view.observation;
+  if (crdRevision > schemaRevision) {
+    const message = `the CRDs have schema revision ${crdRevision}, but the operator only knows ${schemaRevision} and ignores newer fields: upgrade the operator`;
+    return { type, holds: false, reason: "OperatorTooOld", message };
+  }
+  const tooOld = memberTooOldOf(view);
+  if (tooOld !== undefined) return { type, holds: false, reason: "MemberTooOld", message: tooOld };
+  return {
+    type,
+    holds: true,
+    reason: "Compatible",
+    message: "the operator and the members support the spec",
+  };
+}

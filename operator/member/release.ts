@@ -1,0 +1,37 @@
+// Finds out which etcdlike release a member runs. etcd's Status only has the etcd version that it is compatible with.
+import type { Clock } from "../lib/clock.ts";
+import { firstRelease } from "../model/releases.ts";
+import { fetchMetrics } from "./metrics-page.ts";
+
+/** A metrics port that a NetworkPolicy blocks must not delay every reconcile. */
+const retryMs = 60_000;
+
+/** The release behind one address. It is read once for each run of the container. */
+export class ReleaseCache {
+  readonly #clock: Pick<Clock, "nowMs">;
+  #known:
+    | { readonly run: string; readonly release: string | undefined; readonly untilMs: number }
+    | undefined;
+
+  constructor(clock: Pick<Clock, "nowMs">) {
+    this.#clock = clock;
+  }
+
+  /** Resolves to undefined for a real etcd, and while the metrics cannot be read. */
+  async read(metricsAddress: string, run: string): Promise<string | undefined> {
+    if (this.#known?.run !== run || this.#clock.nowMs() >= this.#known.untilMs) {
+      const metrics = await fetchMetrics(metricsAddress);
+      this.#known =
+        metrics === undefined
+          ? { run, release: undefined, untilMs: this.#clock.nowMs() + retryMs }
+          : { run, release: releaseOf(metrics), untilMs: Number.POSITIVE_INFINITY };
+    }
+    return this.#known.release;
+  }
+}
+
+function releaseOf(metrics: string): string | undefined {
+  const version = /^etcdlike_build_info\{version="(\d+\.\d+\.\d+[\w.+-]{0,32})"\} 1$/m.exec(metrics)?.[1];
+  // Two builds call themselves 0.1.0. Only the second has this metric.
+  return version === "0.1.0" && !metrics.includes("etcdlike_raft_last_log_") ? firstRelease : version;
+}

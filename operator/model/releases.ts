@@ -1,0 +1,15 @@
+// The order of etcdlike releases and etcd versions.
+
+/** The first of the two builds that were released as 0.1.0, named so that it sorts before the second. */
+export const firstRelease = "0.1.0-82b1ff0";
+
+/** Orders versions of the form x.y.z. One with a suffix such as -rc.1 comes before the one without. */
+export function compareVersions(a: string, b: string): number {
+  const partsOf = (version: string) => {
+    const [numbers = "", suffix] = version.split("-");
+    return [...numbers.split(".").map((part) => Number.parseInt(part, 10)), suffix === undefined ? 1 : 0];
+  };
+  const right = partsOf(b);
+  const differences = partsOf(a).map((part, i) => part - (right[i] ?? 0));
+  return differences.find((difference) => difference !== 0) ?? 0;
+}
