@@ -128,7 +128,12 @@ export class ClusterService {
       const one = await calls.promote(url, nodeId(ID), authorization);
       return !one.ok && one.reason === "other" ? undefined : one;
     });
-    if (answer.ok) return decodeMembers(answer.membersJson);
+    if (answer.ok) {
+      // The client's next MemberList, which need not be linearizable, must show the voter. The promotion stands even
+      // if the barrier fails.
+      await new Promise((done) => this.#api.replica.readBarrier(done));
+      return decodeMembers(answer.membersJson);
+    }
     switch (answer.reason) {
       case "notFound":
         throw apiError("memberNotFound");
