@@ -59,8 +59,11 @@ async function build() {
   writeFileSync(join(node, "callers.json"), JSON.stringify(callers));
   const index = readFileSync(join(root, "node", "index.ts"), "utf8");
   writeFileSync(join(node, "index.d.ts"), isolatedDeclarationSync("index.ts", index).code);
-  writeFileSync(join(node, "LICENSES"), licensesOf(member));
-  writeFileSync(join(dist, "operator", "LICENSES"), licensesOf(operator));
+  for (const [folder, chunks] of Object.entries({ node: member, operator })) {
+    const packages = packagesOf(chunks);
+    writeFileSync(join(dist, folder, "LICENSES"), licensesOf(packages));
+    writeFileSync(join(dist, folder, "bundled.cdx.json"), sbomOf(packages));
+  }
 }
 
 /** V8 takes two bytes for every character of a file with a single one beyond Latin-1. */
@@ -84,18 +87,36 @@ function callersIn({ code, map }) {
   return callers;
 }
 
-/** What the licences of the bundled packages ask to be handed on. */
-function licensesOf(chunks) {
+/** The packages that are bundled into these chunks. */
+function packagesOf(chunks) {
   const folders = new Set(chunks.flatMap(({ moduleIds }) => moduleIds.map(packageFolder)).filter(Boolean));
-  return [...folders]
-    .sort()
-    .map((folder) => {
-      const { name, version, license } = JSON.parse(readFileSync(join(folder, "package.json"), "utf8"));
+  return [...folders].sort().map((folder) => {
+    const { name, version, license } = JSON.parse(readFileSync(join(folder, "package.json"), "utf8"));
+    return { folder, name, version, license };
+  });
+}
+
+/** The texts that the packages' licences require us to pass on. */
+function licensesOf(packages) {
+  return packages
+    .map(({ folder, name, version, license }) => {
       const texts = fs.globSync("{LICEN[SC]E,licen[sc]e,COPYING,NOTICE}*", { cwd: folder }).sort();
       const text = texts.map((file) => readFileSync(join(folder, file), "utf8").trim()).join("\n\n");
       return `${name} ${version} (${license})\n\n${text}\n`;
     })
     .join(`\n${"-".repeat(80)}\n`);
+}
+
+/** Lists the packages in CycloneDX, for scanners, which cannot find them in a bundle. */
+function sbomOf(packages) {
+  const components = packages.map(({ name, version, license }) => ({
+    type: "library",
+    name,
+    version,
+    purl: `pkg:npm/${name.replace("@", "%40")}@${version}`,
+    ...(typeof license === "string" ? { licenses: [{ expression: license }] } : {}),
+  }));
+  return JSON.stringify({ bomFormat: "CycloneDX", specVersion: "1.5", version: 1, components });
 }
 
 /** The folder of the package that a module belongs to; undefined for our own. */

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { optionsOf } from "../.ci/release/options.ts";
 import { scratchFolder } from "../node/lib/testing/scratch.ts";
 import { parts } from "./release/parts.ts";
 import { runParts } from "./release/runner.ts";
@@ -56,4 +57,29 @@ test("a run resumes after the parts that have a result, and repeats a failed par
   const third = await run();
   assert.deepEqual([third.hasPassed, third.ran], [false, "good\nbad\n"]);
   assert.equal((await run("bad")).ran, "good\nbad\nbad\n");
+});
+
+test("the release command accepts registries as docker and helm both read them, and names what it rejects", () => {
+  for (const registry of ["localhost", "127.0.0.1:5000", "registry.example/team/a-b_c", "registry:5000/x"]) {
+    assert.equal(optionsOf(["--registry", `${registry}/`])?.registry, registry);
+  }
+  assert.deepEqual(optionsOf(["--registry=localhost"])?.platforms, ["linux/amd64", "linux/arm64"]);
+  for (const registry of [
+    "",
+    "team",
+    "https://registry.example",
+    "registry.example/Team",
+    "a.example/b,push=false",
+  ]) {
+    assert.throws(
+      () => optionsOf([`--registry=${registry}`]),
+      (error: Error) => error.message.startsWith(`--registry is "${registry}"; expected`),
+    );
+  }
+  assert.throws(() => optionsOf([]), /--registry is required/);
+  assert.throws(
+    () => optionsOf(["--registry=localhost", "--platforms=arm"]),
+    /--platforms is "arm"; expected/,
+  );
+  assert.throws(() => optionsOf(["--push"]), /Unknown option '--push'/);
 });

@@ -221,9 +221,7 @@ async function startNode(node: BedNode, archives: readonly string[], used: Famil
     ...inside(node, await debianTool("containerd"), ["--config", join(node.folder, "containerd.toml")]),
   );
   await until("containerd", containerd, async () => (await attempt("ctr", "-a", socket, "version")) !== "");
-  for (const archive of archives) {
-    await run("ctr", "-a", socket, "-n", "k8s.io", "images", "import", "--no-unpack", archive);
-  }
+  for (const archive of archives) await importImage(node, archive);
 
   // Below a root of its own in every controller: kubelets that share one delete each other's Pods.
   for (const controller of await readdir(cgroupRoot)) {
@@ -347,7 +345,12 @@ export async function killContainer(node: BedNode, id: string): Promise<void> {
   await run("ctr", ...ctrFlags(node), "tasks", "kill", "-s", "SIGKILL", id);
 }
 
-function ctrFlags(node: BedNode): readonly string[] {
+/** Loads a docker-archive file into the node's containerd. It replaces an image of the same name. */
+export async function importImage(node: BedNode, archive: string): Promise<void> {
+  await run("ctr", ...ctrFlags(node), "images", "import", "--no-unpack", archive);
+}
+
+export function ctrFlags(node: BedNode): readonly string[] {
   return ["-a", join(node.folder, "containerd.sock"), "-n", "k8s.io"];
 }
 

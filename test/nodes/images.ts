@@ -14,6 +14,7 @@ import {
 } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { buildVersion, compatibleVersion } from "../../node/lib/version.ts";
+import type { releases } from "../release/version.ts";
 import { debianTool } from "../tools/debian.ts";
 import { exclusively, toolCache } from "../tools/lock.ts";
 import { toolPath } from "../tools/toolchain.ts";
@@ -34,6 +35,8 @@ const keptMax = 3;
 const nodeBase = `docker.io/library/node:${process.versions.node}-bookworm-slim`;
 const etcdBase = `gcr.io/etcd-development/etcd:v${compatibleVersion}`;
 const debianBase = "docker.io/library/debian:bookworm-slim";
+/** The stand-ins for the Dockerfile's base images. */
+export const baseImages = [debianBase, nodeBase, etcdBase] as const;
 
 /** Builds what changed; returns the archives' paths. */
 export async function buildImages(): Promise<readonly string[]> {
@@ -76,6 +79,37 @@ async function build(): Promise<readonly string[]> {
     await rm(building, { recursive: true, force: true });
   }
   await removeOld();
+  return archivesIn(folder);
+}
+
+/** Builds both images of a released commit from git history, once. Returns the archives' paths. */
+export async function releasedImages({
+  commit,
+  version,
+}: (typeof releases)[number]): Promise<readonly string[]> {
+  await prepareBases();
+  const folder = join(toolCache, `released-images-${commit}`);
+  await exclusively("images", async () => {
+    if (await exists(folder)) return;
+    const building = await mkdtemp(join(toolCache, ".building-images-"));
+    try {
+      await run("git", "-C", root, "archive", "--output", join(building, "source"), commit);
+      await run("tar", "-xf", join(building, "source"), "-C", building);
+      await buildah("tag", nodeBase, "docker.io/library/node:24-bookworm-slim");
+      await mkdir(join(building, "archives"));
+      for (const [target, current] of [
+        ["node", images.member],
+        ["operator", images.operator],
+      ] as const) {
+        const image = current.replace(buildVersion, version);
+        await buildTarget({ context: building, target, image });
+        await archive(image, join(building, "archives", `${target}.tar`));
+      }
+      await rename(join(building, "archives"), folder);
+    } finally {
+      await rm(building, { recursive: true, force: true });
+    }
+  });
   return archivesIn(folder);
 }
 

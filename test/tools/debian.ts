@@ -17,6 +17,7 @@ const programs: Readonly<Record<string, Program>> = {
   unzip: { path: "/usr/bin/unzip", debianPackage: "unzip" },
   buildah: { path: "/usr/bin/buildah", debianPackage: "buildah" },
   debootstrap: { path: "/usr/sbin/debootstrap", debianPackage: "debootstrap" },
+  registry: { path: "/usr/bin/docker-registry", debianPackage: "docker-registry" },
   busybox: { path: "/bin/busybox", debianPackage: "busybox-static" },
   containerd: { path: "/usr/bin/containerd", debianPackage: "containerd" },
   runc: { path: "/usr/sbin/runc", debianPackage: "runc" },

@@ -128,6 +128,14 @@ const families: Readonly<Record<string, Family>> = {
     isOnDemand: true,
     linkerFlags: "-s -w",
   },
+  // The builder behind `docker buildx`.
+  buildkit: {
+    source: "go/buildkit",
+    packages: ["github.com/moby/buildkit/cmd/buildkitd"],
+    renames: {},
+    tools: ["buildkitd"],
+    isOnDemand: true,
+  },
   "kubernetes-nodes": {
     source: "go/kubernetes",
     packages: [

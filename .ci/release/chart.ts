@@ -1,0 +1,69 @@
+// Packages and pushes the chart, and renders the install manifest from it.
+import { cpSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { parseAllDocuments, parseDocument, stringify } from "yaml";
+import { imageNames } from "./images.ts";
+import type { Release } from "./release.ts";
+import { attempt, capture, checkout, ReleaseError } from "./run.ts";
+
+const name = "etcdlike";
+/** Labels that say that Helm manages an object, which is not true of an applied manifest. */
+const helmLabels = ["app.kubernetes.io/managed-by", "helm.sh/chart"];
+
+const transportOf = ({ isPlainHttp }: Release) => (isPlainHttp ? ["--plain-http"] : []);
+
+export function chartUrlOf({ registry }: Release): string {
+  return `oci://${registry}/charts/${name}`;
+}
+
+/** Throws a ReleaseError when the registry has this version. The chart is pushed last, so it marks a complete release. */
+export function checkUnpublished(release: Release): void {
+  const url = chartUrlOf(release);
+  if (!attempt(["helm", "show", "chart", url, `--version=${release.version}`, ...transportOf(release)]).isOk)
+    return;
+  throw new ReleaseError(`${url} already has version ${release.version}: raise the version with npm version`);
+}
+
+/** Packages the chart with the release's images as its defaults. Returns the file's path. */
+export function packageChart({ registry, version, out, scratch }: Release): string {
+  const folder = join(scratch, name);
+  cpSync(join(checkout, "charts", name), folder, { recursive: true });
+  const valuesFile = join(folder, "values.yaml");
+  const values = parseDocument(readFileSync(valuesFile, "utf8"));
+  values.setIn(["image", "repository"], `${registry}/${imageNames.operator}`);
+  values.setIn(["memberImage", "repository"], `${registry}/${imageNames.node}`);
+  writeFileSync(valuesFile, values.toString({ lineWidth: 0 }));
+  capture(["helm", "package", folder, `--destination=${scratch}`]);
+  // Helm's name for the file is that of the npm package.
+  const file = join(out, `${name}-chart-${version}.tgz`);
+  cpSync(join(scratch, `${name}-${version}.tgz`), file);
+  return file;
+}
+
+/** Writes install.yaml: a namespace, and what the chart installs into it with its default values. */
+export function writeManifest({ out }: Release, chartFile: string): void {
+  const { stdout } = capture(["helm", "template", name, chartFile, `--namespace=${name}`, "--no-hooks"]);
+  const objects = parseAllDocuments(stdout, { version: "1.1" }).flatMap(
+    (document) =>
+      document.toJS({ reviver: (key, value) => (helmLabels.includes(String(key)) ? undefined : value) }) ??
+      [],
+  );
+  const namespace = { apiVersion: "v1", kind: "Namespace", metadata: { name } };
+  const texts = [namespace, ...objects].map((object) => stringify(object, { version: "1.1", lineWidth: 0 }));
+  writeFileSync(join(out, "install.yaml"), texts.join("---\n"));
+}
+
+/** Returns the pushed chart as REPOSITORY@DIGEST. */
+export function pushChart(release: Release, chartFile: string): string {
+  const { registry } = release;
+  const { stdout, stderr } = capture([
+    "helm",
+    "push",
+    chartFile,
+    `oci://${registry}/charts`,
+    ...transportOf(release),
+  ]);
+  const digest = /^Digest: (sha256:[0-9a-f]{64})$/m.exec(`${stdout}${stderr}`)?.[1];
+  if (digest === undefined) throw new ReleaseError(`helm push printed no digest:\n${stdout}${stderr}`);
+  return `${registry}/charts/${name}@${digest}`;
+}

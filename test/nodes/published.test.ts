@@ -1,0 +1,130 @@
+// `npm run release` against a registry on loopback, and both ways to install what it published. The nodes pull the
+// images that BuildKit built. Only this machine's platform is built, since another one needs an emulator.
+import assert from "node:assert/strict";
+import { mkdtemp, readdir, readFile, rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { after, before, type TestContext, test } from "node:test";
+import { eventually } from "../../node/lib/testing/eventually.ts";
+import { helmFor } from "../k8s/support/kubectl.ts";
+import { checkout, packageVersion } from "../release/version.ts";
+import { adminKubeconfig, bedDown, bedFolder, bedUp, nodes } from "./bed.ts";
+import { firstCluster, kubectl, make, minutes, pods, status, untilReady } from "./first-cluster.ts";
+import { LoopbackRegistry } from "./registry.ts";
+import { run } from "./shell.ts";
+
+const version = packageVersion();
+const architecture = process.arch === "arm64" ? "arm64" : "amd64";
+const folder = await mkdtemp(join(tmpdir(), "published-"));
+const out = join(folder, "out");
+
+let registry: LoopbackRegistry;
+let env: readonly string[];
+let prefix: string;
+
+function release(to: string): Promise<string> {
+  return run(
+    ...["env", "-C", checkout, ...env, "npm", "run", "release", "--", `--registry=${prefix}`, `--out=${to}`],
+    ...[`--platforms=linux/${architecture}`, "--plain-http", "--allow-dirty"],
+  );
+}
+
+before(async () => {
+  registry = await LoopbackRegistry.start(folder);
+  prefix = `${registry.address}/team`;
+  env = await registry.startBuilder();
+  await release(out);
+  await bedUp();
+  for (const node of nodes) await registry.serve(node);
+  await kubectl("create", "namespace", "apps");
+});
+after(async () => {
+  await registry.stop();
+  await bedDown();
+  await rm(folder, { recursive: true, force: true });
+});
+
+async function packagesOf(name: string): Promise<readonly string[]> {
+  const { packages } = JSON.parse(await readFile(join(out, name), "utf8")) as {
+    packages: { name: string }[];
+  };
+  return packages.map((one) => one.name);
+}
+
+test("the files are complete, match their checksums, and the SBOMs list what is bundled", async () => {
+  const [member = "", operator = ""] = ["etcdlike", "etcdlike-operator"].map(
+    (name) => `${name}-image-${version}-linux-${architecture}.spdx.json`,
+  );
+  const npm = `etcdlike-npm-${version}.spdx.json`;
+  const files = [
+    ...["digests.txt", `etcdlike-${version}.tgz`, `etcdlike-chart-${version}.tgz`, "install.yaml"],
+    ...[member, operator, npm],
+  ].sort();
+  assert.deepEqual((await readdir(out)).sort(), ["SHA256SUMS", ...files]);
+  const checked = await run("env", "-C", out, "sha256sum", "--check", "--strict", "SHA256SUMS");
+  assert.equal(checked, files.map((file) => `${file}: OK\n`).join(""));
+  for (const [file, wanted] of [
+    [member, ["lmdb", "@grpc/grpc-js", "node", "libc6", "go.etcd.io/etcd/etcdctl/v3"]],
+    [operator, ["@kubernetes/client-node", "node", "libc6"]],
+    [npm, ["lmdb", "@grpc/grpc-js"]],
+  ] as const) {
+    const listed = await packagesOf(file);
+    assert.deepEqual(
+      wanted.filter((name) => !listed.includes(name)),
+      [],
+      file,
+    );
+  }
+});
+
+test("the digests to sign are those of the pushed tags", async () => {
+  const accept = ["manifest", "index"].map((kind) => `application/vnd.oci.image.${kind}.v1+json`).join();
+  let expected = "";
+  for (const name of ["etcdlike", "etcdlike-operator", "charts/etcdlike"]) {
+    const url = `http://${registry.address}/v2/team/${name}/manifests/${version}`;
+    const { headers } = await fetch(url, { method: "HEAD", headers: { accept } });
+    expected += `${prefix}/${name}@${headers.get("docker-content-digest")}\n`;
+  }
+  assert.equal(await readFile(join(out, "digests.txt"), "utf8"), expected);
+});
+
+test("a published version is not overwritten", async () => {
+  await assert.rejects(release(join(folder, "again")), /already has version .*: raise the version/);
+});
+
+/** Creates a cluster with the operator's defaults, uses it, and deletes it. */
+async function useCluster(t: TestContext): Promise<void> {
+  await make(firstCluster({ storage: { size: "1Gi", reclaimPolicy: "Delete" } }));
+  await untilReady(t, "three members", performance.now());
+  assert.deepEqual(
+    (await pods()).map(({ spec }) => `${spec.nodeName} ${spec.containers[0]?.image}`).sort(),
+    nodes.map(({ name }) => `${name} ${prefix}/etcdlike:${version}`),
+  );
+  assert.equal(await status("currentRelease"), version);
+  assert.equal(
+    await kubectl("exec", "-n", "apps", "service/first-client", "--", "etcdctl", "put", "a", "b"),
+    "OK\n",
+  );
+  await kubectl("delete", "elc", "first", "-n", "apps");
+  const left = () => kubectl("get", "elm,pods,pvc", "-n", "apps", "-o", "name");
+  await eventually("the cluster is gone", async () => (await left()) === "", 5 * minutes);
+}
+
+test("helm install oci:// without any value gives a Ready cluster", async (t) => {
+  const helm = await helmFor(adminKubeconfig, bedFolder);
+  await helm(
+    ...["install", "etcdlike", `oci://${prefix}/charts/etcdlike`, "--plain-http"],
+    ...["--namespace", "etcdlike", "--create-namespace", "--wait", "--timeout=10m"],
+  );
+  await useCluster(t);
+  await helm("uninstall", "etcdlike", "--namespace", "etcdlike", "--wait");
+  await kubectl("delete", "-f", join(checkout, "crds"));
+  await kubectl("delete", "namespace", "etcdlike");
+});
+
+test("kubectl apply of the install manifest gives a Ready cluster", async (t) => {
+  await kubectl("apply", "-f", join(out, "install.yaml"));
+  await kubectl("rollout", "status", "deployment/etcdlike-operator", "-n", "etcdlike", "--timeout=10m");
+  assert.equal(await kubectl("get", "crd", "-l", "app.kubernetes.io/managed-by=Helm", "-o", "name"), "");
+  await useCluster(t);
+});

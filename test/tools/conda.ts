@@ -1,0 +1,29 @@
+// Programs from conda-forge, installed once into the cache of tools.
+import { execFile } from "node:child_process";
+import { existsSync } from "node:fs";
+import { rm, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { promisify } from "node:util";
+import { exclusively, toolCache } from "./lock.ts";
+
+const packages = {
+  docker: "docker-cli=29.5.2",
+  "docker-buildx": "docker-buildx=0.34.1",
+  syft: "syft=1.44.0",
+} as const;
+
+/** Returns the path of the program. Rejects when it is missing and micromamba cannot install it. */
+export async function condaTool(name: keyof typeof packages): Promise<string> {
+  const folder = join(toolCache, packages[name].replace("=", "-"));
+  const mark = join(folder, "complete");
+  await exclusively("conda", async () => {
+    if (existsSync(mark)) return;
+    await rm(folder, { recursive: true, force: true });
+    const args = ["create", "--yes", "--prefix", folder, "--channel", "conda-forge", packages[name]];
+    await promisify(execFile)("micromamba", args).catch((cause: unknown) => {
+      throw new Error(`installing ${packages[name]} needs micromamba on PATH, and conda-forge`, { cause });
+    });
+    await writeFile(mark, "");
+  });
+  return join(folder, "bin", name);
+}
