@@ -1,0 +1,52 @@
+// charts/local-install.sh on the three nodes. kind needs a Docker engine, which this test cannot count on, so two small
+// scripts stand in for them: `docker build` builds with buildah, and `kind load` imports into the nodes' containerd.
+import assert from "node:assert/strict";
+import { copyFile, writeFile } from "node:fs/promises";
+import { dirname, join } from "node:path";
+import { test } from "node:test";
+import { scratchFolder } from "../../node/lib/testing/scratch.ts";
+import { checkout } from "../release/version.ts";
+import { kubernetesTool } from "../tools/kubectl-helm.ts";
+import { adminKubeconfig, ctrFlags, nodes } from "./bed.ts";
+import { useBed } from "./first-cluster.ts";
+import { run } from "./shell.ts";
+
+useBed(async () => {});
+
+test("one command gives a Ready cluster, twice, and the commands that it prints work", async (t) => {
+  const bin = scratchFolder(t);
+  const archive = join(bin, "image.tar");
+  const programs = {
+    docker: [
+      '[ "$1" = build ] && shift && exec buildah bud --isolation chroot --pull-never --network=host --layers "$@"',
+    ],
+    kind: [
+      '[ "$*" = "get clusters" ] && exec echo trial',
+      '[ "$*" = "load docker-image $3 --name trial" ]',
+      `rm -f ${archive}`,
+      `buildah push "localhost/$3" "docker-archive:${archive}:docker.io/library/$3"`,
+      ...nodes.map((node) => `ctr ${ctrFlags(node).join(" ")} images import --no-unpack ${archive}`),
+    ],
+  };
+  for (const [name, lines] of Object.entries(programs)) {
+    await writeFile(join(bin, name), ["#!/bin/sh -e", ...lines, ""].join("\n"), { mode: 0o755 });
+  }
+  const tools = [await kubernetesTool("kubectl"), await kubernetesTool("helm")].map((tool) => dirname(tool));
+  const env = [
+    `PATH=${[bin, ...tools, process.env["PATH"]].join(":")}`,
+    `KUBECONFIG=${join(bin, "kubeconfig")}`,
+    ...["CACHE", "CONFIG", "DATA"].map((kind) => `HELM_${kind}_HOME=${join(bin, kind)}`),
+  ];
+  const shell = (command: string) => run("env", "-C", checkout, ...env, "sh", "-c", command);
+  await copyFile(adminKubeconfig, join(bin, "kubeconfig"));
+  // Without a current context, a command that does not name one fails.
+  await shell('kubectl config rename-context "$(kubectl config current-context)" kind-trial');
+  await shell("kubectl config unset current-context");
+
+  for (const round of ["first", "second"]) {
+    const output = await shell("charts/local-install.sh kind trial");
+    assert.match(output, /^example +True +3 /m, round);
+    const [, commands = ""] = output.split("Try it:\n");
+    assert.equal(await shell(commands), "OK\ngreeting\nhello\n", round);
+  }
+});
