@@ -1,6 +1,6 @@
-// Sorts in the order that Go's sort.Sort leaves. That is a pattern-defeating quicksort (Peters, arXiv:2106.05123),
-// which is deterministic but not stable. Where items of a sorted range compare equal, etcd's response has them in the
-// order that this algorithm happens to leave, so the same steps are taken here. The work is done in slices.
+// Sorts in the order that Go's sort.Sort leaves (The Go Authors, BSD-3-Clause). That is a pattern-defeating quicksort
+// (Peters, arXiv:2106.05123), which is deterministic but not stable. Where items of a sorted range compare equal, etcd's
+// response has them in the order that this algorithm happens to leave, so the same steps are taken here, in slices.
 
 /** Insertion sort is used up to this many items. */
 const insertionMax = 12;
