@@ -70,6 +70,7 @@ class History {
   readonly #recent: string[] = [];
   /** Streams with a watch that may still be catching up on old revisions. */
   readonly #catchingUp = new Set<number>();
+  readonly #startMs = performance.now();
   #logRead = 0;
 
   constructor(options: HistoryOptions) {
@@ -140,6 +141,11 @@ class History {
     if (revision > this.#model.revision) await this.#readLog(revision);
   }
 
+  #mask(outcome: Outcome, request: InputMessage): Outcome {
+    const ageSeconds = (performance.now() - this.#startMs) / 1000;
+    return outcome.ok ? { ok: true, response: masked(outcome.response, request, ageSeconds) } : outcome;
+  }
+
   /** Calls both members, compares, and returns their answers as they came. */
   async #both(
     method: string,
@@ -152,7 +158,7 @@ class History {
         .call(method, subjectRequest)
         .then((outcome) => damageAnswer(this.#subject.defect, outcome)),
     ]);
-    const difference = differOutcome(maskOutcome(expected, request), maskOutcome(got, request));
+    const difference = differOutcome(this.#mask(expected, request), this.#mask(got, request));
     this.#remember(`    -> ${showOutcome(expected)}`);
     if (difference === undefined) return [expected, got];
     this.#remember(`    got ${showOutcome(got)}`);
@@ -222,7 +228,7 @@ class History {
         this.#reference.client.call(method, { ID: own }),
         this.#subject.client.call(method, { ID: other }),
       ]);
-      const [first, second] = outcomes.map((outcome) => maskOutcome(outcome, {})) as [Outcome, Outcome];
+      const [first, second] = outcomes.map((outcome) => this.#mask(outcome, {})) as [Outcome, Outcome];
       const difference = differOutcome(first, second, method);
       if (difference !== undefined) throw new Difference(difference);
     }
@@ -453,10 +459,6 @@ function openSide(name: string, endpoint: string, defect: string | undefined): S
   const client = new TestClient(endpoint);
   const watches = Array.from({ length: streamCount }, () => new WatchTracks(client.watch(), defect));
   return { name, client, watches, keepAlive: client.keepAlive(), defect };
-}
-
-function maskOutcome(outcome: Outcome, request: InputMessage): Outcome {
-  return outcome.ok ? { ok: true, response: masked(outcome.response, request) } : outcome;
 }
 
 function describe(op: Op): string {

@@ -2,17 +2,24 @@
 // every run prints it, and everything it does not name must be equal, presence of fields included.
 import type { InputMessage, Message, Value } from "./messages.ts";
 
+interface Context {
+  readonly request: InputMessage;
+  /** The most time that can have passed since a lease of this test was granted. */
+  readonly leaseAgeSecondsMax: number;
+}
+
 interface MaskRow {
   /** What a reader of the printed table sees. */
   readonly what: string;
   readonly rule: string;
   /** Field paths that the row covers, arrays left out; empty where the rule is about order and lives in watches.ts. */
   readonly paths: readonly string[];
-  readonly replace: (value: Value, owner: Message, request: InputMessage) => Value;
+  readonly replace: (value: Value, owner: Message, context: Context) => Value;
 }
 
 const hidden = () => "<masked>";
-const leaseTtlSlackSeconds = 10n;
+/** For tests that ask about a lease right after they have granted it. */
+const leaseAgeSecondsDefault = 10;
 
 const maskTable: readonly MaskRow[] = [
   {
@@ -49,7 +56,7 @@ const maskTable: readonly MaskRow[] = [
     what: "lease ids picked by the server",
     rule: "LeaseGrant with ID 0: a positive id is compared as such",
     paths: ["ID"],
-    replace: (value, _owner, request) =>
+    replace: (value, _owner, { request }) =>
       request["ID"] === undefined || request["ID"] === 0
         ? BigInt(String(value)) > 0n
           ? "<picked>"
@@ -58,12 +65,12 @@ const maskTable: readonly MaskRow[] = [
   },
   {
     what: "remaining lease time",
-    rule: `LeaseTimeToLive.TTL: at most ${leaseTtlSlackSeconds} s below grantedTTL`,
+    rule: `LeaseTimeToLive.TTL: at most ${leaseAgeSecondsDefault} s below grantedTTL; in a history, at most as long as that has run`,
     paths: ["TTL"],
-    replace: (value, owner) => {
+    replace: (value, owner, { leaseAgeSecondsMax }) => {
       const granted = owner["grantedTTL"];
       if (typeof value !== "bigint" || typeof granted !== "bigint") return value;
-      return value <= granted && value >= granted - leaseTtlSlackSeconds
+      return value <= granted && value >= granted - BigInt(Math.ceil(leaseAgeSecondsMax))
         ? "<granted, less what passed>"
         : value;
     },
@@ -102,20 +109,24 @@ export function printMask(): void {
 const rowsByPath = new Map(maskTable.flatMap((row) => row.paths.map((path) => [path, row] as const)));
 
 /** A copy of the response with everything the table names replaced. */
-export function masked(response: Message, request: InputMessage = {}): Message {
-  return maskMessage(response, "", request);
+export function masked(
+  response: Message,
+  request: InputMessage = {},
+  leaseAgeSecondsMax = leaseAgeSecondsDefault,
+): Message {
+  return maskMessage(response, "", { request, leaseAgeSecondsMax });
 }
 
-function maskMessage(message: Message, path: string, request: InputMessage): Message {
+function maskMessage(message: Message, path: string, context: Context): Message {
   const copy: Record<string, Value> = {};
   for (const [name, value] of Object.entries(message)) {
     const here = path === "" ? name : `${path}.${name}`;
     // Inside a transaction's answer no field is masked but those of a header.
     const row = rowsByPath.get(here);
     if (Array.isArray(value)) {
-      const items = value.map((item: Value) => maskValue(item, here, row, message, request));
+      const items = value.map((item: Value) => maskValue(item, here, row, message, context));
       copy[name] = name === "keys" ? items.sort(byText) : items;
-    } else copy[name] = maskValue(value, here, row, message, request);
+    } else copy[name] = maskValue(value, here, row, message, context);
   }
   return copy;
 }
@@ -125,11 +136,11 @@ function maskValue(
   path: string,
   row: MaskRow | undefined,
   owner: Message,
-  request: InputMessage,
+  context: Context,
 ): Value {
-  if (row !== undefined) return row.replace(value, owner, request);
+  if (row !== undefined) return row.replace(value, owner, context);
   if (typeof value === "object" && !(value instanceof Uint8Array) && !Array.isArray(value))
-    return maskMessage(value as Message, path, request);
+    return maskMessage(value as Message, path, context);
   return value;
 }
 
