@@ -3,13 +3,14 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Release } from "./release.ts";
 import { run } from "./run.ts";
+import { writeImageSboms } from "./sbom.ts";
 
 /** The image name of each target of the Dockerfile. */
 export const imageNames = { node: "etcdlike", operator: "etcdlike-operator" } as const;
 
 /** Returns the pushed image as REPOSITORY@DIGEST. */
 export function publishImage(release: Release, target: keyof typeof imageNames): string {
-  const { registry, version, commit, platforms, isPlainHttp, out, scratch } = release;
+  const { registry, version, commit, platforms, isPlainHttp, scratch } = release;
   const name = imageNames[target];
   const metadataFile = join(scratch, `${name}.json`);
   const labels = { title: name, version, revision: commit, licenses: "Apache-2.0" };
@@ -21,17 +22,6 @@ export function publishImage(release: Release, target: keyof typeof imageNames):
   ]);
   const metadata = JSON.parse(readFileSync(metadataFile, "utf8")) as { "containerimage.digest": string };
   const image = `${registry}/${name}@${metadata["containerimage.digest"]}`;
-
-  for (const platform of platforms) {
-    const file = join(out, `${name}-image-${version}-${platform.replace("/", "-")}.spdx.json`);
-    run(
-      [
-        ...["syft", "scan", `registry:${image}`, `--platform=${platform}`, `--output=spdx-json=${file}`],
-        // A scanner cannot see into the bundles, so the build lists their packages in a file that this cataloger reads.
-        ...["--select-catalogers=+sbom-cataloger", "--quiet"],
-      ],
-      { SYFT_CHECK_FOR_APP_UPDATE: "false", SYFT_REGISTRY_INSECURE_USE_HTTP: String(isPlainHttp) },
-    );
-  }
+  writeImageSboms(release, { name, image });
   return image;
 }

@@ -9,6 +9,7 @@ import { publishImage } from "./images.ts";
 import { optionsOf, usage } from "./options.ts";
 import { checkedRelease, type Release } from "./release.ts";
 import { capture, ReleaseError } from "./run.ts";
+import { writePackageSbom } from "./sbom.ts";
 
 const scratch = mkdtempSync(join(tmpdir(), "etcdlike-release-"));
 try {
@@ -30,8 +31,7 @@ function publish(release: Release): void {
 
   console.log("[1/5] npm package");
   capture(["npm", "pack", `--pack-destination=${out}`]);
-  const sbom = capture(["npm", "sbom", "--sbom-format=spdx", "--omit=dev", "--package-lock-only"]);
-  writeFileSync(join(out, `etcdlike-npm-${version}.spdx.json`), sbom.stdout);
+  writePackageSbom(release);
   console.log("[2/5] chart and install manifest");
   const chartFile = packageChart(release);
   writeManifest(release, chartFile);

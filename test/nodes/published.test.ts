@@ -74,6 +74,7 @@ test("the files are complete, match their checksums, and the SBOMs list what is 
       [],
       file,
     );
+    assert.ok(!listed.includes("typescript"), file);
   }
 });
 

@@ -4,8 +4,8 @@ import { after } from "node:test";
 import { isMainThread } from "node:worker_threads";
 import { endProcess } from "../../node/lib/end-process.ts";
 
-/** For the results to be read, and for what ends by itself. */
-const graceMs = 30_000;
+/** The file's own `after` hooks run within this time. Taking three nodes down on a busy machine takes a minute. */
+const graceMs = 180_000;
 
 if (isMainThread && process.argv[1]?.endsWith(".test.ts") === true) {
   after(() => {
