@@ -1,7 +1,7 @@
 // The generated requests that a real etcd does not get, or answers differently on purpose. This is the whole list.
 import { parsePeerUrls } from "../../node/core/membership/peer-urls.ts";
 import { services } from "../../node/wire/services.ts";
-import type { Fields } from "./generate.ts";
+import type { Fields, Value } from "./generate.ts";
 import type { Reply, Request } from "./send.ts";
 
 interface Departure {
@@ -68,6 +68,25 @@ export const toleratedReplies: readonly {
     applies: ({ method }, { body }) => method.service === health.check.service && body.startsWith("grpc: "),
   },
 ];
+
+export const rewrittenForEtcd =
+  "an empty range_end that is encoded in a read: etcd takes it for all keys from the key on, we take it for an absent one";
+
+/** Returns the request for which etcd must respond as we do to the original. */
+export function equivalentForEtcd(request: Request): Request {
+  const { method, transport, fields } = request;
+  const isAffected = transport === "gRPC" && (method === kv.range || method === kv.txn);
+  return isAffected ? { ...request, fields: withoutEmptyRangeEnd(fields) } : request;
+}
+
+function withoutEmptyRangeEnd(fields: Fields): Fields {
+  const inner = (value: Value): Value =>
+    typeof value === "object" ? withoutEmptyRangeEnd(value as Fields) : value;
+  const kept = Object.entries(fields).filter(([name, value]) => name !== "range_end" || value !== "");
+  return Object.fromEntries(
+    kept.map(([name, value]) => [name, Array.isArray(value) ? value.map(inner) : inner(value as Value)]),
+  );
+}
 
 /** etcd 3.5 exits on an unknown sort target, and on an unknown type of alarm. */
 export function endsEtcd35({ fields }: Request): boolean {

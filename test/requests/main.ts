@@ -11,7 +11,7 @@ import { parseArgs } from "node:util";
 import { endProcess } from "../../node/lib/end-process.ts";
 import { eventually } from "../../node/lib/testing/eventually.ts";
 import { Cluster, type ClusterOptions } from "../tools/cluster.ts";
-import { departures, endsEtcd35, toleratedReplies } from "./departures.ts";
+import { departures, endsEtcd35, rewrittenForEtcd, toleratedReplies } from "./departures.ts";
 import { type RunOptions, sendRequests, serverFlags } from "./run.ts";
 import { Subject } from "./subject.ts";
 
@@ -95,6 +95,7 @@ function sendThrough(tool: string): Promise<number> {
 
 for (const { what } of departures) console.log(`not sent to etcd: ${what}`);
 for (const { what } of toleratedReplies) console.log(`not compared: ${what}`);
+console.log(`left out of the request to etcd: ${rewrittenForEtcd}`);
 const parts = positionals.length > 0 ? positionals : ["compare", "etcd-3.5", "etcd", "etcd-3.7"];
 let failedCount = 0;
 for (const part of parts) {

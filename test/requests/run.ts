@@ -4,7 +4,7 @@ import { type AddressInfo, createServer } from "node:net";
 import { SeededRandom } from "../../node/lib/random.ts";
 import { type Method, methods, services } from "../../node/wire/services.ts";
 import { type InputMessage, show } from "../conformance/messages.ts";
-import { departures, toleratedReplies } from "./departures.ts";
+import { departures, equivalentForEtcd, toleratedReplies } from "./departures.ts";
 import { type Fields, recipesOf, type Value } from "./generate.ts";
 import { gatewayPaths, type Reply, type Request, type Transport } from "./send.ts";
 import { type Caller, callers, type Subject } from "./subject.ts";
@@ -107,9 +107,9 @@ async function problemOf(
   const { method, transport, fields } = request;
   const what = `${method.name} over ${transport} as ${caller}: ${show(fields as InputMessage).slice(0, 600)}`;
   const isDeparture = departures.some(({ applies }) => applies(request));
-  const send = (name: string, subject: Subject | undefined) =>
+  const send = (name: string, subject: Subject | undefined, sent: Request) =>
     subject
-      ?.send(request, caller)
+      ?.send(sent, caller)
       .then((reply) => {
         if (reply.code === 14 && !reply.body.startsWith("etcdserver:")) throw new Error(reply.body);
         return reply;
@@ -118,8 +118,12 @@ async function problemOf(
         throw new Error(`${name} does not respond after ${what}: ${cause.message}`, { cause });
       });
   const [ours, etcd] = await Promise.all([
-    send("our member", servers.ours),
-    send("etcd", isDeparture ? undefined : servers.etcd),
+    send("our member", servers.ours, request),
+    send(
+      "etcd",
+      isDeparture ? undefined : servers.etcd,
+      servers.ours === undefined ? request : equivalentForEtcd(request),
+    ),
   ]);
   if (ours?.code === 13 && !ours.body.startsWith("grpc: ")) return `${what}\n  ours: ${shown(ours)}`;
   if (ours === undefined || etcd === undefined) return undefined;
