@@ -65,8 +65,9 @@ export class Subject {
 
   /** Returns a text that is equal for servers with the same keys and history. */
   async hashKv(): Promise<string> {
-    const { hash, hash_revision } = await this.#call("HashKV", {});
-    return `${hash} at revision ${hash_revision}`;
+    // The response of etcd 3.5 has no hash_revision.
+    const { hash, header } = await this.#call("HashKV", {});
+    return `${hash} at revision ${(header as { readonly revision: bigint }).revision}`;
   }
 
   /** Logs in again, as after a restart. */
