@@ -1322,9 +1322,6 @@ spec:
         - name: Age
           type: date
           jsonPath: .metadata.creationTimestamp
-        - name: Release
-          type: string
-          jsonPath: .status.currentRelease
         - name: Updated
           type: integer
           jsonPath: .status.updatedReplicas
@@ -1337,3 +1334,6 @@ spec:
           type: string
           jsonPath: .status.operation.type
           priority: 1
+        - name: Release
+          type: string
+          jsonPath: .status.currentRelease

@@ -1,6 +1,6 @@
 // `npm run release`: builds everything that a release consists of, and pushes the images and the chart. It signs
 // nothing; .github/workflows/release.yml does that. Tested against a real registry by test/nodes/published.test.ts.
-import { createHash } from "node:crypto";
+import { hash } from "node:crypto";
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -45,12 +45,7 @@ function publish(release: Release): void {
   writeFileSync(join(out, "digests.txt"), `${[member, operator, chart].join("\n")}\n`);
   const sums = readdirSync(out)
     .sort()
-    .map(
-      (file) =>
-        `${createHash("sha256")
-          .update(readFileSync(join(out, file)))
-          .digest("hex")}  ${file}\n`,
-    );
+    .map((file) => `${hash("sha256", readFileSync(join(out, file)))}  ${file}\n`);
   writeFileSync(join(out, "SHA256SUMS"), sums.join(""));
   console.log(`Released ${version}. The files are in ${out}. Install it with:`);
   console.log(

@@ -117,11 +117,11 @@ const definitions: readonly Definition[] = [
         description: "healthy/needed (+tolerance)",
       },
       age,
-      // After the older columns, so that scripts find these where they were.
-      { name: "Release", type: "string", jsonPath: ".status.currentRelease" },
       { name: "Updated", type: "integer", jsonPath: ".status.updatedReplicas", priority: 1 },
       { name: "Cluster ID", type: "string", jsonPath: ".status.clusterId", priority: 1 },
       { name: "Operation", type: "string", jsonPath: ".status.operation.type", priority: 1 },
+      // New columns come last, so that scripts find the others where they were.
+      { name: "Release", type: "string", jsonPath: ".status.currentRelease" },
     ],
   },
   {
@@ -136,8 +136,8 @@ const definitions: readonly Definition[] = [
       { name: "ID", type: "string", jsonPath: ".status.memberId" },
       { name: "Version", type: "string", jsonPath: ".status.version" },
       age,
-      { name: "Release", type: "string", jsonPath: ".status.release" },
       { name: "Volume", type: "string", jsonPath: ".spec.volumeName", priority: 1 },
+      { name: "Release", type: "string", jsonPath: ".status.release" },
     ],
   },
   {

@@ -89,15 +89,15 @@ export class CrdRevision {
   }
 
   /**
-   * Returns a value that is at most 10 s old, or the current one with `isFresh`. While the CRD is missing or forbidden
-   * it is the last one that was read. Other errors of the client are thrown.
+   * Returns a value that is at most 10 s old, or the current one with `isFresh`. While the CRD cannot be read it is
+   * the last one that was. With `isFresh`, errors other than "missing" and "forbidden" are thrown instead.
    */
   async read({ isFresh }: { readonly isFresh: boolean }): Promise<number | undefined> {
     if (!isFresh && this.#clock.nowMs() - this.#readAtMs < revisionFreshMs) return this.#revision;
     try {
       this.#revision = (await readDefinition(this.#client, kinds.cluster)).revision;
     } catch (error) {
-      if (!isRefusedOrMissing(error)) throw error;
+      if (isFresh && !isRefusedOrMissing(error)) throw error;
     }
     this.#readAtMs = this.#clock.nowMs();
     return this.#revision;

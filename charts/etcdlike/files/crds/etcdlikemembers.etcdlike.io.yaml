@@ -262,10 +262,10 @@ spec:
         - name: Age
           type: date
           jsonPath: .metadata.creationTimestamp
-        - name: Release
-          type: string
-          jsonPath: .status.release
         - name: Volume
           type: string
           jsonPath: .spec.volumeName
           priority: 1
+        - name: Release
+          type: string
+          jsonPath: .status.release
