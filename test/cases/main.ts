@@ -118,6 +118,8 @@ function outcomeOf(file: string, limitSeconds: number, { tools, lane }: Setting)
     detached: true,
     env: {
       ...process.env,
+      // npm sets this to the Node that runs npm itself, which may be too old.
+      NODE: process.execPath,
       P: checkout,
       T: tools,
       OLD_NODE: join(tools, "node-20"),
