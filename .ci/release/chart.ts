@@ -19,8 +19,18 @@ export function chartUrlOf({ registry }: Release): string {
 /** Throws a ReleaseError when the registry has this version. The chart is pushed last, so it marks a complete release. */
 export function checkUnpublished(release: Release): void {
   const url = chartUrlOf(release);
-  if (!attempt(["helm", "show", "chart", url, `--version=${release.version}`, ...transportOf(release)]).isOk)
-    return;
+  const shown = attempt([
+    "helm",
+    "show",
+    "chart",
+    url,
+    `--version=${release.version}`,
+    ...transportOf(release),
+  ]);
+  // Some registries deny access to a repository that does not exist yet.
+  if (!shown.isOk && /not found|unknown|denied|40[134]/i.test(shown.stderr)) return;
+  if (!shown.isOk)
+    throw new ReleaseError(`cannot tell whether ${url} has version ${release.version}:\n${shown.stderr}`);
   throw new ReleaseError(`${url} already has version ${release.version}: raise the version with npm version`);
 }
 

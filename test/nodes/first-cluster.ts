@@ -55,6 +55,13 @@ export async function patchSpec(spec: object): Promise<void> {
   await kubectl("patch", "elc", "first", "-n", "apps", "--type=merge", "-p", JSON.stringify({ spec }));
 }
 
+/** Deletes the cluster, whose volumes have the reclaim policy Delete, and waits until nothing is left of it. */
+export async function deleteCluster(): Promise<void> {
+  await kubectl("delete", "elc", "first", "-n", "apps");
+  const left = () => kubectl("get", "elm,pods,pvc", "-n", "apps", "-o", "name");
+  await eventually("the cluster is gone", async () => (await left()) === "", 5 * minutes);
+}
+
 export interface Pod {
   readonly metadata: {
     readonly name: string;
@@ -111,8 +118,8 @@ export async function hasRestarted({ metadata, status: { containerStatuses } }: 
 }
 
 /** Where the files of a claim are on this machine. */
-export async function folderOf(claim: string): Promise<string> {
-  const volume = await get(`pvc/${claim}`, ".spec.volumeName");
+export async function folderOf(claim: string, namespace = "apps"): Promise<string> {
+  const volume = await kubectl("get", "pvc", claim, "-n", namespace, "-o", "jsonpath={.spec.volumeName}");
   return kubectl("get", "pv", volume, "-o", "jsonpath={.spec.hostPath.path}");
 }
 

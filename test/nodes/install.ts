@@ -18,14 +18,28 @@ export async function installOperator(): Promise<number> {
 
 /** As installOperator, where the namespaces are there. */
 export async function installRelease(): Promise<number> {
-  const helm = await helmFor(adminKubeconfig, bedFolder);
   const started = performance.now();
   const [operator, member] = [images.operator, images.member].map((image) =>
     image.slice(0, image.lastIndexOf(":")),
   );
   await helm(
-    ...["install", "one", chart, "--namespace", "system", "--wait", "--timeout", "5m"],
+    ...["install", "one", chart],
     ...["--set", `image.repository=${operator},memberImage.repository=${member},scope.namespaces={apps}`],
   );
   return performance.now() - started;
+}
+
+/** Runs helm in the operator's namespace, and waits for what it changes. */
+export async function helm(...args: readonly string[]): Promise<string> {
+  return (await helmFor(adminKubeconfig, bedFolder))(
+    ...args,
+    "--namespace=system",
+    "--wait",
+    "--timeout=10m",
+  );
+}
+
+/** Changes values of the installed release, with flags such as --set. */
+export async function setValues(...flags: readonly string[]): Promise<void> {
+  await helm("upgrade", "one", chart, "--reuse-values", ...flags);
 }

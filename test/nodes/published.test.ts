@@ -5,11 +5,10 @@ import { mkdtemp, readdir, readFile, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, type TestContext, test } from "node:test";
-import { eventually } from "../../node/lib/testing/eventually.ts";
 import { helmFor } from "../k8s/support/kubectl.ts";
 import { checkout, packageVersion } from "../release/version.ts";
 import { adminKubeconfig, bedDown, bedFolder, bedUp, nodes } from "./bed.ts";
-import { firstCluster, kubectl, make, minutes, pods, status, untilReady } from "./first-cluster.ts";
+import { deleteCluster, firstCluster, kubectl, make, pods, status, untilReady } from "./first-cluster.ts";
 import { LoopbackRegistry } from "./registry.ts";
 import { run } from "./shell.ts";
 
@@ -106,9 +105,7 @@ async function useCluster(t: TestContext): Promise<void> {
     await kubectl("exec", "-n", "apps", "service/first-client", "--", "etcdctl", "put", "a", "b"),
     "OK\n",
   );
-  await kubectl("delete", "elc", "first", "-n", "apps");
-  const left = () => kubectl("get", "elm,pods,pvc", "-n", "apps", "-o", "name");
-  await eventually("the cluster is gone", async () => (await left()) === "", 5 * minutes);
+  await deleteCluster();
 }
 
 test("helm install oci:// without any value gives a Ready cluster", async (t) => {

@@ -3,8 +3,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { helmFor } from "../k8s/support/kubectl.ts";
-import { adminKubeconfig, bedFolder } from "./bed.ts";
 import {
   firstCluster,
   kubectl,
@@ -16,7 +14,7 @@ import {
   useBed,
   verifiedLoad,
 } from "./first-cluster.ts";
-import { chart, installOperator, installRelease } from "./install.ts";
+import { chart, helm, installOperator, installRelease } from "./install.ts";
 import type { ClientLoad } from "./load.ts";
 
 /** Long enough for an operator that should not be there to show itself. */
@@ -27,16 +25,6 @@ let running: readonly string[] = [];
 let members: readonly string[] = [];
 
 useBed(installOperator);
-
-async function helm(...args: readonly string[]): Promise<string> {
-  return (await helmFor(adminKubeconfig, bedFolder))(
-    ...args,
-    "--namespace",
-    "system",
-    "--wait",
-    "--timeout=5m",
-  );
-}
 
 /** Every Pod, and how often its container started again. */
 async function lives(): Promise<readonly string[]> {

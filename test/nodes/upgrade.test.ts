@@ -6,16 +6,15 @@ import { type TestContext, test } from "node:test";
 import { eventually } from "../../node/lib/testing/eventually.ts";
 import { scratchFolder } from "../../node/lib/testing/scratch.ts";
 import { firstRelease } from "../../operator/model/releases.ts";
-import { helmFor } from "../k8s/support/kubectl.ts";
 import { checkout, packageVersion, releases } from "../release/version.ts";
-import { adminKubeconfig, bedFolder, importImage, nodes } from "./bed.ts";
+import { importImage, nodes } from "./bed.ts";
 import {
   condition,
+  deleteCluster,
   firstCluster,
   get,
   kubectl,
   make,
-  minutes,
   type Pod,
   patchSpec,
   pods,
@@ -26,7 +25,7 @@ import {
   verifiedLoad,
 } from "./first-cluster.ts";
 import { releasedImages } from "./images.ts";
-import { chart } from "./install.ts";
+import { chart, helm } from "./install.ts";
 import { run } from "./shell.ts";
 
 const values = [
@@ -37,15 +36,6 @@ const values = [
 useBed(async () => {
   for (const namespace of ["system", "apps"]) await kubectl("create", "namespace", namespace);
 });
-
-async function helm(...args: readonly string[]): Promise<string> {
-  return (await helmFor(adminKubeconfig, bedFolder))(
-    ...args,
-    "--namespace=system",
-    "--wait",
-    "--timeout=10m",
-  );
-}
 
 /** Waits until the only operator Pod has this version, holds the Lease, and has written the cluster's status. */
 async function untilOperator(t: TestContext, version: string): Promise<void> {
@@ -113,9 +103,7 @@ for (const released of releases) {
     });
     assert.equal(await verifiedLoad(t, load), 0);
 
-    await kubectl("delete", "elc", "first", "-n", "apps");
-    const left = () => kubectl("get", "elm,pods,pvc", "-n", "apps", "-o", "name");
-    await eventually("the cluster is gone", async () => (await left()) === "", 5 * minutes);
+    await deleteCluster();
     await helm("uninstall", "one");
     await kubectl("delete", "-f", join(checkout, "crds"));
     await kubectl("delete", "leases", "--all", "-n", "system");
