@@ -70,7 +70,8 @@ export class ClusterService {
     const id = bootstrapMemberId(peerUrls, String(Math.floor(nowSeconds())), sha1);
     refuse(this.#reconfiguration.refusalOfAdd({ isLearner }));
     const member: Member = { id, name: "", peerUrls, clientUrls: [], isLearner };
-    const members = await this.#change({ kind: "add", member });
+    const limit = isLearner ? { learnersMax: this.#api.replica.learnersMax } : {};
+    const members = await this.#change({ kind: "add", member, ...limit });
     return { header: this.#header(), member: memberMessage(member), members };
   }
 

@@ -10,7 +10,8 @@ import { decodeMember, encodeMember, type Member } from "./member.ts";
 import type { Members } from "./members.ts";
 
 export type MembershipChange =
-  | { readonly kind: "add"; readonly member: Member }
+  /** `learnersMax` is the proposer's `--max-learners`. Entries of etcd and of 0.1.0 do not carry it. */
+  | { readonly kind: "add"; readonly member: Member; readonly learnersMax?: number }
   | { readonly kind: "promote"; readonly id: NodeId }
   | { readonly kind: "remove"; readonly id: NodeId }
   | { readonly kind: "update"; readonly id: NodeId; readonly peerUrls: readonly string[] };
@@ -29,7 +30,8 @@ export function idOf(change: MembershipChange): NodeId {
 
 /**
  * Returns why a change is refused, or undefined when it is allowed. The rules are checked in etcd's order.
- * `learnersMax` is `--max-learners`.
+ * `learnersMax` is this member's `--max-learners`. The limit in the change comes first: members whose flags differ must
+ * still agree on who is a member.
  */
 export function refusalOfChange(
   members: Members,
@@ -46,7 +48,9 @@ export function refusalOfChange(
       if (known !== undefined) return "memberExists";
       if (hasUrlOf(members, id, member.peerUrls)) return "peerUrlExists";
       const learners = members.list().filter((one) => one.isLearner).length;
-      return member.isLearner && learners >= learnersMax ? "tooManyLearners" : undefined;
+      return member.isLearner && learners >= (change.learnersMax ?? learnersMax)
+        ? "tooManyLearners"
+        : undefined;
     }
     case "promote":
       if (known === undefined) return "memberNotFound";
@@ -72,14 +76,21 @@ function hasUrlOf(members: Members, id: NodeId, peerUrls: readonly string[]): bo
 export function confChangeOf(change: MembershipChange, id: bigint): ConfChange {
   switch (change.kind) {
     case "add": {
-      const { member } = change;
+      const { member, learnersMax } = change;
       const type = member.isLearner ? "ConfChangeAddLearnerNode" : "ConfChangeAddNode";
-      return { id, type, nodeId: member.id, context: contextOf(member, false) };
+      // etcd ignores a field that it does not know.
+      const limit = learnersMax === undefined ? "" : `,"maxLearners":${learnersMax}`;
+      return { id, type, nodeId: member.id, context: contextOf(member, limit) };
     }
     case "promote": {
       // etcd sends only the id here, and reads nothing else.
       const member: Member = { id: change.id, name: "", peerUrls: [], clientUrls: [], isLearner: false };
-      return { id, type: "ConfChangeAddNode", nodeId: change.id, context: contextOf(member, true) };
+      return {
+        id,
+        type: "ConfChangeAddNode",
+        nodeId: change.id,
+        context: contextOf(member, ',"isPromote":true'),
+      };
     }
     case "remove":
       return { id, type: "ConfChangeRemoveNode", nodeId: change.id, context: utf8("") };
@@ -102,10 +113,12 @@ export function changeOf({ type, nodeId, context }: ConfChange): MembershipChang
     member: member.id,
   });
   if (type === "ConfChangeUpdateNode") return { kind: "update", id: nodeId, peerUrls: member.peerUrls };
-  return isPromote ? { kind: "promote", id: nodeId } : { kind: "add", member };
+  if (isPromote) return { kind: "promote", id: nodeId };
+  const { maxLearners } = JSON.parse(textOf(context)) as { readonly maxLearners?: unknown };
+  return { kind: "add", member, ...(typeof maxLearners === "number" ? { learnersMax: maxLearners } : {}) };
 }
 
-function contextOf(member: Member, isPromote: boolean): Uint8Array {
-  const text = encodeMember(member);
-  return utf8(isPromote ? `${text.slice(0, -1)},"isPromote":true}` : text);
+/** `moreFields` is JSON text that begins with a comma, or is empty. */
+function contextOf(member: Member, moreFields: string): Uint8Array {
+  return utf8(`${encodeMember(member).slice(0, -1)}${moreFields}}`);
 }

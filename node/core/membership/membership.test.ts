@@ -2,8 +2,10 @@ import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { test } from "node:test";
 import { hexId, nodeId } from "../../lib/ids.ts";
+import { changeOf, confChangeOf, refusalOfChange } from "./change.ts";
 import { bootstrapClusterId, bootstrapMemberId } from "./identity.ts";
 import { decodeMember, encodeMember, type Member } from "./member.ts";
+import type { Members } from "./members.ts";
 import { encodeV2Document } from "./v2-document.ts";
 
 const sha1 = (bytes: Uint8Array): Uint8Array => createHash("sha1").update(bytes).digest();
@@ -69,4 +71,24 @@ test("the v2 document holds every member's attributes and the version", () => {
   );
   assert.equal(document.Root.Children["0"].Children.version.Value, "3.6.0");
   assert.equal(document.WatcherHub.EventHistory.Queue.Events.length, 1000);
+});
+
+test("the proposer's limit on learners decides on every member, whatever its own flag says", () => {
+  const learner = (id: bigint): Member => {
+    return { id: nodeId(id), name: "", peerUrls: [`http://m${id}:2380`], clientUrls: [], isLearner: true };
+  };
+  const members = {
+    isRemoved: () => false,
+    get: () => undefined,
+    list: () => [learner(1n)],
+  } as unknown as Members;
+  const refusalOf = (proposed: object, own: number) =>
+    refusalOfChange(
+      members,
+      changeOf(confChangeOf({ kind: "add", member: learner(2n), ...proposed }, 1n)),
+      own,
+    );
+  assert.equal(refusalOf({ learnersMax: 2 }, 1), undefined);
+  assert.equal(refusalOf({ learnersMax: 1 }, 2), "tooManyLearners");
+  assert.deepEqual([refusalOf({}, 1), refusalOf({}, 2)], ["tooManyLearners", undefined], "entries of etcd");
 });
