@@ -37,7 +37,15 @@ const startGraceMs = 3_000;
 const shutdownSecondsMax = 60;
 
 /** These words may follow "snapshot", besides etcdutl's commands. */
-const backupWords: readonly string[] = ["upload", "verify", "fetch", "bootstrap", "salvage", "delete"];
+const backupWords: readonly string[] = [
+  "upload",
+  "list",
+  "verify",
+  "fetch",
+  "bootstrap",
+  "salvage",
+  "delete",
+];
 
 /** `argv` is without the program's own name. A word that is no flag's value names a command on files. */
 export async function main(argv: readonly string[], environment: Environment): Promise<void> {

@@ -6,18 +6,21 @@ import type { ArtifactStore } from "./store.ts";
 import { digestFault, fetchTo, hashCheckOf } from "./verify.ts";
 
 export interface BootstrapOptions extends FirstMemberOptions {
-  readonly store: ArtifactStore;
-  /** The SHA-256 of the artifact in lower-case hexadecimal, or undefined when it is not known. */
-  readonly sha256: string | undefined;
+  /**
+   * Chooses the artifact, with its SHA-256 in lower-case hexadecimal if that is known. It is called only when there is
+   * something to restore, so a member restarts while the storage is out of reach.
+   */
+  readonly choose: () => Promise<{ readonly store: ArtifactStore; readonly sha256: string | undefined }>;
 }
 
 /** Rejects with an Error when the restore fails; the data directory is then empty. */
 export function bootstrap(options: BootstrapOptions): Promise<Bootstrapped> {
   return formFirstMember(options, async (folder) => {
     const path = join(folder, "artifact.db");
-    const digest = await fetchTo(options.store, path);
-    const fault = digestFault(digest, options.sha256);
+    const { store, sha256 } = await options.choose();
+    const digest = await fetchTo(store, path);
+    const fault = digestFault(digest, sha256);
     if (fault !== undefined) throw new Error(`the artifact is refused: ${fault.message}`);
-    return { path, digest, hashCheck: hashCheckOf(options.sha256 !== undefined) };
+    return { path, digest, hashCheck: hashCheckOf(sha256 !== undefined) };
   });
 }

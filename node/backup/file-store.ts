@@ -5,7 +5,7 @@ import { link, mkdir, open, readdir, rename, stat, unlink } from "node:fs/promis
 import { basename, dirname, join } from "node:path";
 import { refuseStaleFile } from "../migrate/open-snapshot.ts";
 import { nodeDisk, syncParent } from "../storage/disk.ts";
-import type { ArtifactStore } from "./store.ts";
+import type { ArtifactStore, StoredFile } from "./store.ts";
 
 const partSuffix = ".part";
 const blockBytes = 1 << 20;
@@ -22,7 +22,33 @@ export class FileStore implements ArtifactStore {
     return (await sizeOf(this.#path)) !== undefined;
   }
 
-  async write(pieces: AsyncIterable<Uint8Array>): Promise<boolean> {
+  write(pieces: AsyncIterable<Uint8Array>): Promise<boolean> {
+    return this.#writePart(pieces, (part) => this.#publish(part));
+  }
+
+  replace(bytes: Uint8Array): Promise<void> {
+    return this.#writePart([bytes], async (part) => {
+      await rename(part, this.#path);
+      syncParent(nodeDisk, this.#path);
+    });
+  }
+
+  async modifiedMs(): Promise<number> {
+    return (await stat(this.#path)).mtimeMs;
+  }
+
+  list(): AsyncGenerator<StoredFile> {
+    return filesBelow(this.#path, "");
+  }
+
+  extendedBy(suffix: string): FileStore {
+    return new FileStore(this.#path + suffix);
+  }
+
+  async #writePart<T>(
+    pieces: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
+    publish: (part: string) => Promise<T>,
+  ): Promise<T> {
     const folder = dirname(this.#path);
     await mkdir(folder, { recursive: true });
     await this.#removeParts();
@@ -35,7 +61,7 @@ export class FileStore implements ArtifactStore {
       } finally {
         await file.close();
       }
-      return await this.#publish(part);
+      return await publish(part);
     } finally {
       await unlink(part).catch(ignoreMissing);
     }
@@ -83,6 +109,19 @@ export class FileStore implements ArtifactStore {
   }
 }
 
+/** Follows no symbolic links, so that it ends. */
+async function* filesBelow(folder: string, prefix: string): AsyncGenerator<StoredFile> {
+  for (const entry of await readdir(join(folder, prefix), { withFileTypes: true })) {
+    const name = prefix + entry.name;
+    // At the root of a volume, lost+found is readable for root only.
+    if (entry.isDirectory() && entry.name !== "lost+found") yield* filesBelow(folder, `${name}/`);
+    if (!entry.isFile() || name.endsWith(partSuffix)) continue;
+    // Retention may delete a file meanwhile.
+    const found = await stat(join(folder, name)).catch(ignoreMissing);
+    if (found !== undefined) yield { name, sizeBytes: found.size, modifiedMs: found.mtimeMs };
+  }
+}
+
 async function sizeOf(path: string): Promise<number | undefined> {
   try {
     return (await stat(path)).size;
@@ -92,7 +131,7 @@ async function sizeOf(path: string): Promise<number | undefined> {
   }
 }
 
-function ignoreMissing(error: unknown): void {
+function ignoreMissing(error: unknown): undefined {
   if (!isCode(error, "ENOENT")) throw error;
 }
 

@@ -17,6 +17,8 @@ export interface FirstMemberOptions {
   readonly clusterState: string;
   /** How much the revision is raised. Zero leaves it as it is; else everything up to the new revision is compacted. */
   readonly bumpRevision: number;
+  /** The new password of the user root; undefined keeps the one in the snapshot. */
+  readonly rootPassword: string | undefined;
   readonly log: Logger;
 }
 
@@ -38,7 +40,7 @@ export async function formFirstMember(
   options: FirstMemberOptions,
   obtain: (folder: string) => Promise<SnapshotFile>,
 ): Promise<Bootstrapped> {
-  const { dataDir, name, peerUrl, clusterToken, bumpRevision, log } = options;
+  const { dataDir, name, peerUrl, clusterToken, bumpRevision, rootPassword, log } = options;
   // If an existing cluster lost the disk of its first member, restoring old data here would start a second cluster.
   if (options.clusterState !== "new") return { restored: false, reason: "ClusterExists" };
   await mkdir(dataDir, { recursive: true, mode: 0o700 });
@@ -60,6 +62,7 @@ export async function formFirstMember(
       initialAdvertisePeerUrls: [peerUrl],
       hashCheck,
       bumpRevision,
+      rootPassword,
       log,
     });
     return { restored: true, ...digest };

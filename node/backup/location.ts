@@ -31,6 +31,31 @@ export function parseLocation(text: string, server: S3Server): ArtifactLocation 
   return { kind: "s3", bucket, key, server };
 }
 
+/** Parses `s3://BUCKET`, `s3://BUCKET/PREFIX` or a path. A file's name can be appended to the result. Throws an Error. */
+export function parseFolder(text: string, server: S3Server): ArtifactLocation {
+  const bucket = /^s3:\/\/([^/]+)\/?$/.exec(text)?.[1];
+  if (bucket !== undefined) return { kind: "s3", bucket, key: "", server };
+  return parseLocation(text === "" || text.endsWith("/") ? text : `${text}/`, server);
+}
+
+/** Splits the location of a file into its folder, in the form of `parseFolder`, and its name. */
+export function splitLocation(location: ArtifactLocation): readonly [folder: ArtifactLocation, name: string] {
+  const whole = location.kind === "s3" ? location.key : location.path;
+  const at = whole.lastIndexOf("/") + 1;
+  const folder = whole.slice(0, at);
+  return [
+    location.kind === "s3" ? { ...location, key: folder } : { kind: "file", path: folder || "./" },
+    whole.slice(at),
+  ];
+}
+
+/** Returns the location of a file in a folder that `parseFolder` returned. */
+export function locationIn(folder: ArtifactLocation, name: string): ArtifactLocation {
+  return folder.kind === "s3"
+    ? { ...folder, key: folder.key + name }
+    : { ...folder, path: folder.path + name };
+}
+
 export function uriOf(location: ArtifactLocation): string {
   return location.kind === "s3" ? `s3://${location.bucket}/${location.key}` : `file://${location.path}`;
 }

@@ -1,6 +1,6 @@
 // Keeps an artifact as an object in a store that speaks S3. A small one is written in one request. A larger one is sent
 // in parts, which become the object in one step at the end. Both ways fail when the object exists already. The rights
-// to get, put and delete objects are enough; steps that need more rights are skipped when the server refuses them.
+// to get, put and delete objects are enough except for `list`; other steps that need more rights are skipped when the server refuses them.
 
 import { createHash } from "node:crypto";
 import type { Readable } from "node:stream";
@@ -12,6 +12,7 @@ import {
   GetObjectCommand,
   HeadObjectCommand,
   ListMultipartUploadsCommand,
+  ListObjectsV2Command,
   ListObjectVersionsCommand,
   PutObjectCommand,
   S3Client,
@@ -19,7 +20,7 @@ import {
 } from "@aws-sdk/client-s3";
 import { concatBytes } from "../lib/bytes.ts";
 import { type ArtifactLocation, type S3Server, uriOf } from "./location.ts";
-import type { ArtifactStore } from "./store.ts";
+import type { ArtifactStore, StoredFile } from "./store.ts";
 
 /** S3 accepts 10,000 parts, which makes 160 GB at this size. One part at a time is in memory. */
 const partBytes = 16 << 20;
@@ -33,11 +34,14 @@ export class S3Store implements ArtifactStore {
   #region: string;
   #client: S3Client;
 
-  /** After `stop` is aborted, nothing more is written, and an upload that was begun is aborted. */
-  constructor(location: ArtifactLocation & { readonly kind: "s3" }, stop: AbortSignal) {
+  /**
+   * After `stop` is aborted, nothing more is written, and an upload that was begun is aborted. `client` is one for the
+   * same server whose connections are shared.
+   */
+  constructor(location: ArtifactLocation & { readonly kind: "s3" }, stop: AbortSignal, client?: S3Client) {
     this.#server = location.server;
     this.#region = location.server.region;
-    this.#client = clientOf(this.#server, this.#region);
+    this.#client = client ?? clientOf(this.#server, this.#region);
     this.#at = { Bucket: location.bucket, Key: location.key };
     this.#uri = uriOf(location);
     this.#stop = stop;
@@ -82,6 +86,37 @@ export class S3Store implements ArtifactStore {
     }
     await this.#removeVersions();
     await this.#removeUploads();
+  }
+
+  async replace(Body: Uint8Array): Promise<void> {
+    const put = { ...this.#at, Body, ContentMD5: md5Of(Body) };
+    await this.#askFor("writing", (client) => client.send(new PutObjectCommand(put)));
+  }
+
+  async modifiedMs(): Promise<number> {
+    const head = await this.#askFor("looking for", (client) => client.send(new HeadObjectCommand(this.#at)));
+    return head.LastModified?.getTime() ?? 0;
+  }
+
+  async *list(): AsyncGenerator<StoredFile> {
+    const { Bucket, Key: Prefix } = this.#at;
+    let ContinuationToken: string | undefined;
+    do {
+      const request = { Bucket, Prefix, ContinuationToken };
+      const page = await this.#askFor("listing", (client) => client.send(new ListObjectsV2Command(request)));
+      for (const { Key = "/", Size = 0, LastModified } of page.Contents ?? []) {
+        // Consoles represent a folder by an empty object whose key ends with a slash.
+        if (Key.endsWith("/")) continue;
+        yield { name: Key.slice(Prefix.length), sizeBytes: Size, modifiedMs: LastModified?.getTime() ?? 0 };
+      }
+      ContinuationToken = page.NextContinuationToken || undefined;
+    } while (ContinuationToken !== undefined);
+  }
+
+  extendedBy(suffix: string): S3Store {
+    const { Bucket: bucket, Key } = this.#at;
+    const server = { ...this.#server, region: this.#region };
+    return new S3Store({ kind: "s3", bucket, key: Key + suffix, server }, this.#stop, this.#client);
   }
 
   /** Removes old versions of the object. In a versioned bucket the deletion has only hidden them. */
@@ -164,6 +199,13 @@ export class S3Store implements ArtifactStore {
       const text = `${messageOf(reason)}; the parts already uploaded could not be removed: ${messageOf(cause)}`;
       throw new Error(text, { cause: reason });
     }
+  }
+
+  /** As `#ask`; an error names the object and what was being done. */
+  #askFor<T>(doing: string, call: (client: S3Client) => Promise<T>): Promise<T> {
+    return this.#ask(call).catch((error: unknown) => {
+      throw this.#failed(doing, error);
+    });
   }
 
   /** Calls the server. When the bucket is in another region, this call and all later ones go there. */

@@ -9,6 +9,8 @@ import type { ArtifactStore } from "./store.ts";
 export interface Uploaded extends Digest {
   /** The member that gave the snapshot. Undefined when an earlier attempt had already written the artifact. */
   readonly member: MemberStatus | undefined;
+  /** When the snapshot was requested from that member, in Unix time. */
+  readonly takenMs?: number;
 }
 
 export interface UploadOptions {
@@ -28,9 +30,10 @@ export async function upload(options: UploadOptions): Promise<Uploaded> {
   const client = new MemberClient(member.endpoint, access);
   try {
     const digest = new DigestOf();
+    const takenMs = Date.now();
     const isWritten = await store.write(digest.through(client.snapshot()));
     if (!isWritten) return { ...(await digestOf(store.read())), member: undefined };
-    return { ...digest.result(), member };
+    return { ...digest.result(), member, takenMs };
   } finally {
     client.close();
   }

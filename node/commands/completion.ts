@@ -23,7 +23,7 @@ const followers: Readonly<Record<string, readonly string[]>> = {
   "export-datadir": ["--data-dir", "--out", "--wal-dir"],
   hashkv: named(hashFlags),
   inspect: ["--result-file", "--wal-dir"],
-  snapshot: ["bootstrap", "delete", "fetch", "restore", "salvage", "status", "upload", "verify"],
+  snapshot: ["bootstrap", "delete", "fetch", "list", "restore", "salvage", "status", "upload", "verify"],
   "snapshot restore": named(restoreFlags),
   "snapshot status": named(statusFlags),
   version: [],

@@ -8,6 +8,7 @@ import { restoreSnapshot } from "../migrate/snapshot-restore.ts";
 import { formatStatus, outputFormat, snapshotStatus } from "../migrate/snapshot-status.ts";
 import { describeSnapshot, refuseOwnStore } from "./bolt-file.ts";
 import { OfflineUsageError, readOfflineArguments, usageWith } from "./offline-flags.ts";
+import { readPasswordFile } from "./password-file.ts";
 import { restoreFlags, statusFlags } from "./snapshot-flags.ts";
 
 export interface CommandResult {
@@ -32,6 +33,9 @@ Options of restore:
   --skip-hash-check                  accept a file without a hash, such as one copied from a data directory
   --bump-revision N                  amount that is added to the revision
   --mark-compacted                   mark all revisions before the new one as compacted; required with --bump-revision
+  --root-password-file FILE          file with a new password for the user root; the old one is then not needed
+
+For snapshots in object storage, see "etcdlike snapshot list --help".
 `;
 
 const exitCodes = { error: 1, badArguments: 128 } as const;
@@ -102,6 +106,7 @@ async function restore(argv: readonly string[], log: Logger): Promise<void> {
     initialAdvertisePeerUrls: advertised.value.map((url) => url.text),
     hashCheck: isSet("skip-hash-check") ? "skipped" : "required",
     bumpRevision,
+    rootPassword: readPasswordFile(text("root-password-file")),
     log,
   });
 }

@@ -1,4 +1,5 @@
-// The flags of `etcdlike snapshot status|restore` and of `etcdlike hashkv`, which are those of etcdutl.
+// The flags of `etcdlike snapshot status|restore` and of `etcdlike hashkv`, which are those of etcdutl, and
+// `--root-password-file`.
 
 import type { OfflineFlags } from "./offline-flags.ts";
 
@@ -17,6 +18,7 @@ export const restoreFlags: OfflineFlags = {
   "skip-hash-check": { kind: "boolean", default: "false" },
   "bump-revision": { kind: "uint", default: "0" },
   "mark-compacted": { kind: "boolean", default: "false" },
+  "root-password-file": { kind: "string", default: "" },
   // This sets the size of the memory map of a bbolt file. There is no such map here, so the flag has no effect.
   "initial-memory-map-size": { kind: "uint", default: "0" },
 };

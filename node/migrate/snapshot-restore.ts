@@ -30,6 +30,7 @@ import type { ConfState, Entry } from "../wire/raft.ts";
 import { raftCodecs } from "../wire/raft-codec.ts";
 import { fillStore } from "./fill-store.ts";
 import { refuseStale, withSnapshot } from "./open-snapshot.ts";
+import { hashRootPassword, setRootPassword } from "./root-password.ts";
 
 export interface RestoreOptions {
   readonly path: string;
@@ -44,6 +45,8 @@ export interface RestoreOptions {
   readonly hashCheck: "required" | "ifPresent" | "skipped";
   /** How much the revision is raised. Zero leaves it as it is; else everything up to the new revision is compacted. */
   readonly bumpRevision: number;
+  /** The new password of the user root. Without it, the one in the snapshot stays. */
+  readonly rootPassword?: string | undefined;
   readonly log: Logger;
 }
 
@@ -176,11 +179,17 @@ async function buildStore(
 ): Promise<void> {
   const isCopied = (bucket: Bucket, name: string): boolean =>
     !replacedBuckets.includes(bucket) && !(bucket === "meta" && replacedMetaKeys.includes(name));
+  const { rootPassword, log } = options;
+  const rootHash = rootPassword === undefined ? undefined : await hashRootPassword(rootPassword);
   await buildGeneration(memberPath, (engine) =>
     fillStore(engine, reader, {
       isCopied,
       complete(backend, records) {
         if (options.bumpRevision > 0) bump(records, options);
+        if (rootHash !== undefined) {
+          if (setRootPassword(backend, rootHash)) log.info("set a new password for the user root");
+          else log.warn("the snapshot has no user root, so no password was set");
+        }
         const members = new Members(backend);
         for (const member of cluster.members) members.add(member);
         backend.put("meta", utf8("storageVersion"), utf8(storageVersion));

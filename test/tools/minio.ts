@@ -17,6 +17,9 @@ export interface Minio {
   get(key: string): Promise<Uint8Array>;
   /** Whatever is there is replaced. */
   put(key: string, bytes: Uint8Array): Promise<void>;
+  /** Requests hang from now until `resume`. */
+  pause(): void;
+  resume(): void;
   stop(): Promise<void>;
 }
 
@@ -59,6 +62,8 @@ export async function startMinio(host = "127.0.0.1"): Promise<Minio> {
   }
   return {
     ...{ endpoint, bucket, accessKey, secretKey, stop },
+    pause: () => void process.kill(server.pid, "SIGSTOP"),
+    resume: () => void process.kill(server.pid, "SIGCONT"),
     async get(Key) {
       const { Body } = await client.send(new GetObjectCommand({ Bucket: bucket, Key }));
       return Body?.transformToByteArray() ?? new Uint8Array(0);

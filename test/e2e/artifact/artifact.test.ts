@@ -3,9 +3,10 @@
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { createHash } from "node:crypto";
-import { readdir, readFile } from "node:fs/promises";
+import { readdir, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
+import { promisify } from "node:util";
 import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
 import { Cluster } from "../../tools/cluster.ts";
 import { type Minio, startMinio } from "../../tools/minio.ts";
@@ -160,6 +161,47 @@ test("a new member begins with the snapshot of a real etcd", async (t) => {
     (await agent("fetch", uri("of-etcd.db"), "--out", join(folder, "none"))).error ?? "",
     /no artifact/,
   );
+});
+
+test("the latest snapshot in a bucket is restored offline with a new root password, and other users keep theirs", async (t) => {
+  const folder = scratchFolder(t);
+  const etcd = await startMember(t, { kind: "etcd" });
+  for (const words of [
+    "user add root:lost",
+    "user grant-role root root",
+    "user add shop:kept",
+    "auth enable",
+  ]) {
+    await etcdctl(etcd, ...words.split(" "));
+  }
+  const from = [
+    "--endpoints",
+    etcd.clientUrl,
+    "--user",
+    "root:lost",
+    "--scratch-dir",
+    join(folder, "scratch"),
+  ];
+  for (const name of ["z", "a"]) {
+    await etcdctl(etcd, "--user=root:lost", "put", "last", name);
+    assert.equal((await agent("upload", uri(`latest/${name}.db`), ...from)).code, 0);
+  }
+  const [file, passwordFile, dataDir] = [
+    join(folder, "s.db"),
+    join(folder, "password"),
+    join(folder, "data"),
+  ];
+  assert.equal(
+    (await agent("fetch", uri("latest"), "--latest", "--out", file)).artifact?.uri,
+    uri("latest/a.db"),
+  );
+  await writeFile(passwordFile, "new one\r\n");
+  const restore = ["snapshot", "restore", file, "--data-dir", dataDir, "--root-password-file", passwordFile];
+  await promisify(execFile)(nodePath, [binPath, ...restore]);
+  const ours = await startMember(t, { kind: "etcdlike", dataDir });
+  assert.equal((await etcdctl(ours, "--user=root:new one", "get", "last", "--print-value-only")).trim(), "a");
+  await assert.rejects(etcdctl(ours, "--user=root:lost", "get", "last"), /authentication failed/);
+  assert.match(await etcdctl(ours, "--user=shop:kept", "user", "get", "shop"), /User: shop/);
 });
 
 test("what one of three members acknowledged is salvaged from its directory, which stays as it is", async (t) => {

@@ -1,0 +1,201 @@
+// The flags and variables of the commands in backup-command.ts, and what they mean. The functions throw
+// OfflineUsageError for a wrong value.
+
+import { type ArtifactLocation, parseFolder, parseLocation, type S3Server } from "../backup/location.ts";
+import type { Login, MemberAccess, MemberTls } from "../backup/member-client.ts";
+import type { Environment } from "../config/sources.ts";
+import {
+  type OfflineArguments,
+  type OfflineFlags,
+  OfflineUsageError,
+  readOfflineArguments,
+} from "./offline-flags.ts";
+import { readPasswordFile } from "./password-file.ts";
+
+export const usageText = `Usage:
+  etcdlike snapshot upload LOCATION --endpoints URL,... [options]
+  etcdlike snapshot list FOLDER [-w table|json] [options]
+  etcdlike snapshot verify LOCATION [options]
+  etcdlike snapshot fetch LOCATION --out FILE [options]
+  etcdlike snapshot bootstrap LOCATION --data-dir DIR --name NAME [options]
+  etcdlike snapshot salvage DIR --data-dir DIR --name NAME [options]
+  etcdlike snapshot delete LOCATION [options]
+
+LOCATION is where the snapshot file is kept: s3://BUCKET/KEY or a path. FOLDER is s3://BUCKET[/PREFIX] or a directory.
+Credentials for S3 are found as by the AWS tools, for example in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
+
+  upload     takes a snapshot from a member, preferably a follower, and writes it to LOCATION. It never replaces a file
+             there. With --scratch-dir it then verifies the file. It writes a manifest beside the file.
+  list       prints the snapshots below FOLDER, oldest first, with what their manifests say.
+  verify     fetches the file, restores it in --scratch-dir, and compares its checksum and content.
+  fetch      copies the file to --out.
+  bootstrap  restores the file into --data-dir. It does nothing when that directory already holds data.
+  salvage    makes --data-dir from DIR, the data directory of a stopped member, when the cluster has lost its quorum.
+             It does not change DIR, and does nothing when --data-dir already holds data.
+  delete     removes the file and its manifest.
+
+Each command but list prints its result as one line of JSON.
+
+Options:
+  --s3-endpoint URL          URL of the S3 server (default: that of AWS)
+  --s3-region REGION         region of the bucket (default "us-east-1")
+  --s3-path-style            put the bucket's name into the path of the URL instead of the host name
+  --endpoints URL,...        client URLs of the cluster's members
+  --trusted-ca-file, --cert-file, --key-file FILE   TLS files for https endpoints
+  --user NAME[:PASSWORD], --password PASSWORD   a user with the role root, for clusters with authentication
+                             (default: ETCDCTL_USER and ETCDCTL_PASSWORD from the environment)
+  --scratch-dir DIR          directory for temporary files: the snapshot file and a store restored from it
+  --sha256 HEX               SHA-256 that the snapshot file must have
+  --revision N, --hash N     revision and HashKV hash that the restored store must have
+  --latest                   LOCATION of verify, fetch or bootstrap is a FOLDER: take its newest verified snapshot
+  --before TIME              with --latest, the newest one taken before this time, such as 2026-03-10T02:00:00Z
+  --cluster NAME             the cluster's name, which upload records and --latest looks for (or ETCDLIKE_CLUSTER)
+  --record                   verify writes its result into the manifest (or ETCDLIKE_RECORD=true)
+  --reuse-before TIME        upload to NAME-UUID.db takes no snapshot if a file with the same NAME is older than TIME,
+                             and reports that file instead (or ETCDLIKE_REUSE_BEFORE)
+  --root-password-file FILE  bootstrap and salvage give the user root this password (or ETCDLIKE_ROOT_PASSWORD)
+  --out FILE                 path of the copy that fetch makes
+  --data-dir DIR, --name NAME, --initial-cluster NAME=URL, --initial-cluster-token TOKEN,
+  --initial-advertise-peer-urls URL, --bump-revision N   as for "etcdlike snapshot restore"
+  --initial-cluster-state new|existing   with existing, bootstrap and salvage do nothing (default "new")
+  --result-file FILE         file that also gets the result (default: /dev/termination-log if it exists)
+`;
+
+const text = { kind: "string", default: "" } as const;
+const flags: OfflineFlags = {
+  "s3-endpoint": text,
+  "s3-region": { kind: "string", default: "us-east-1" },
+  "s3-path-style": { kind: "boolean", default: "false" },
+  endpoints: text,
+  "trusted-ca-file": text,
+  "cert-file": text,
+  "key-file": text,
+  user: text,
+  password: text,
+  "scratch-dir": text,
+  sha256: text,
+  revision: text,
+  hash: text,
+  latest: { kind: "boolean", default: "false" },
+  before: text,
+  cluster: text,
+  record: { kind: "boolean", default: "" },
+  "reuse-before": text,
+  "root-password-file": text,
+  "write-out": { kind: "string", default: "table", short: "w" },
+  out: text,
+  "data-dir": text,
+  name: text,
+  "initial-cluster": text,
+  "initial-cluster-token": { kind: "string", default: "etcd-cluster" },
+  "initial-cluster-state": { kind: "string", default: "new" },
+  "initial-advertise-peer-urls": text,
+  "bump-revision": { kind: "uint", default: "0" },
+  "result-file": text,
+};
+
+/** The operator uses these instead of flags, because the agent of an older image ignores them. */
+const variables: Readonly<Record<string, string>> = {
+  user: "ETCDCTL_USER",
+  password: "ETCDCTL_PASSWORD",
+  cluster: "ETCDLIKE_CLUSTER",
+  record: "ETCDLIKE_RECORD",
+  "reuse-before": "ETCDLIKE_REUSE_BEFORE",
+};
+
+export interface Inputs extends OfflineArguments {
+  /** Returns the new password of root, if any. Throws when its file cannot be read. */
+  rootPassword(): string | undefined;
+}
+
+/** Reads the arguments after the command's word; variables stand in for absent flags. Throws OfflineUsageError. */
+export function readInputs(argv: readonly string[], environment: Environment): Inputs {
+  const given = readOfflineArguments(argv, flags);
+  const text = (name: string): string => given.text(name) || environment[variables[name] ?? ""] || "";
+  return {
+    ...given,
+    text,
+    isSet: (name) => given.isSet(name) || text(name) === "true",
+    rootPassword: () =>
+      readPasswordFile(given.text("root-password-file")) ??
+      (environment["ETCDLIKE_ROOT_PASSWORD"] || undefined),
+  };
+}
+
+export function locationOf(given: OfflineArguments): ArtifactLocation {
+  return parseLocation(onlyArgument(given, "LOCATION"), serverOf(given));
+}
+
+export function folderOf(given: OfflineArguments): ArtifactLocation {
+  return parseFolder(onlyArgument(given, "FOLDER"), serverOf(given));
+}
+
+function serverOf(given: OfflineArguments): S3Server {
+  return {
+    endpoint: given.text("s3-endpoint") || undefined,
+    region: given.text("s3-region"),
+    isPathStyle: given.isSet("s3-path-style"),
+  };
+}
+
+/** Returns Unix time in milliseconds. A time without a zone is rejected as ambiguous. */
+export function timeOf(given: OfflineArguments, name: string): number | undefined {
+  const value = given.text(name);
+  if (value === "") return undefined;
+  const isComplete = /^\d{4}-\d\d-\d\d[T ]\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:\d\d)$/i.test(value);
+  const ms = isComplete ? Date.parse(value.toUpperCase().replace(" ", "T")) : Number.NaN;
+  if (Number.isFinite(ms)) return ms;
+  throw new OfflineUsageError(
+    `--${name} must be a time with a zone, such as 2026-03-10T02:00:00Z, not "${value}"`,
+  );
+}
+
+export function onlyArgument(given: OfflineArguments, what: string): string {
+  const [argument, ...more] = given.positionals;
+  if (argument === undefined || more.length > 0)
+    throw new OfflineUsageError(`expected exactly one ${what}, got ${given.positionals.length}`);
+  return argument;
+}
+
+export function endpointsOf(given: OfflineArguments): readonly string[] {
+  return required(given, "endpoints").split(",").filter(Boolean);
+}
+
+export function accessOf(given: OfflineArguments): MemberAccess {
+  return { tls: tlsOf(given), login: loginOf(given) };
+}
+
+/** Reads the login as etcdctl does: a password of its own leaves colons to the name. */
+export function loginOf(given: OfflineArguments): Login | undefined {
+  const user = given.text("user");
+  if (user === "") return undefined;
+  const password = given.text("password");
+  if (password !== "") return { name: user, password };
+  const colon = user.indexOf(":");
+  if (colon < 0) throw new OfflineUsageError("--user needs a password: NAME:PASSWORD, or --password");
+  return { name: user.slice(0, colon), password: user.slice(colon + 1) };
+}
+
+function tlsOf(given: OfflineArguments): MemberTls | undefined {
+  const caFile = given.text("trusted-ca-file");
+  if (caFile === "") return undefined;
+  return {
+    caFile,
+    certFile: given.text("cert-file") || undefined,
+    keyFile: given.text("key-file") || undefined,
+  };
+}
+
+export function required(given: OfflineArguments, name: string): string {
+  const value = given.text(name);
+  if (value === "") throw new OfflineUsageError(`--${name} is required`);
+  return value;
+}
+
+export function count(given: OfflineArguments, name: string): number | undefined {
+  const value = given.text(name);
+  if (value === "") return undefined;
+  if (!/^\d{1,15}$/.test(value))
+    throw new OfflineUsageError(`--${name} must be a number of at most 15 digits, not "${value}"`);
+  return Number(value);
+}
