@@ -16,16 +16,17 @@ test("health says which check fails, and metrics carry what the sources give", a
       { namespace: "default", name: "one", plane: "Peer", expiresAtSeconds: 1_800_000_000 },
     ],
     readyClusters: () => clusters,
+    namespaces: () => [{ namespace: "n", isAccessible: false }],
   });
   metrics.request("GET", 200);
-  const { server, port } = await startHttpServer({
+  const { close, port } = await startHttpServer({
     port: 0,
     host: "127.0.0.1",
     registry: metrics.registry,
     live: [{ name: "watches", problem: () => undefined }],
     ready: [{ name: "caches", problem: () => problem }],
   });
-  t.after(() => server.close());
+  t.after(close);
   const get = async (path: string) => {
     const response = await fetch(`http://127.0.0.1:${port}${path}`);
     return [response.status, await response.text()] as const;
@@ -47,5 +48,8 @@ test("health says which check fails, and metrics carry what the sources give", a
     /etcdlike_operator_certificate_expiry_timestamp_seconds\{namespace="default",cluster="one",plane="Peer"\} 1800000000\n/,
   );
   assert.doesNotMatch(text, /gone/);
+  assert.match(text, /etcdlike_operator_namespace_accessible\{namespace="n"\} 0\n/);
   assert.equal((await get("/other"))[0], 404);
+  const post = await fetch(`http://127.0.0.1:${port}/metrics`, { method: "POST", body: "x" });
+  assert.deepEqual([post.status, post.headers.get("allow")], [405, "GET"]);
 });

@@ -1,5 +1,6 @@
 // Serves /livez, /readyz and /metrics.
-import { createServer, type Server } from "node:http";
+import type { AddressInfo } from "node:net";
+import Fastify, { type FastifyReply } from "fastify";
 import type { Registry } from "prom-client";
 
 export interface Check {
@@ -16,44 +17,45 @@ export interface HttpServerOptions {
   readonly ready: readonly Check[];
 }
 
-/** Starts to listen. Resolves with the server and the port that it got. */
-export function startHttpServer(
-  options: HttpServerOptions,
-): Promise<{ readonly server: Server; readonly port: number }> {
-  const server = createServer({ requestTimeout: 10_000 }, (request, response) => {
-    const path = (request.url ?? "").split("?")[0];
-    if (request.method !== "GET") {
-      response.writeHead(405, { allow: "GET" }).end();
-    } else if (path === "/metrics") {
-      options.registry.metrics().then(
-        (text) => response.writeHead(200, { "content-type": options.registry.contentType }).end(text),
-        (error: unknown) => response.writeHead(500).end(String(error)),
-      );
-    } else if (path === "/livez" || path === "/readyz") {
-      const checks = path === "/livez" ? options.live : options.ready;
-      const lines = checks.map(({ name, problem }) => ({ name, problem: problem() }));
-      const isWell = lines.every((line) => line.problem === undefined);
-      response
-        .writeHead(isWell ? 200 : 503, { "content-type": "text/plain" })
-        .end(
-          lines
-            .map(
-              (line) => `[${line.problem === undefined ? "+" : "-"}]${line.name} ${line.problem ?? "ok"}\n`,
-            )
-            .join(""),
-        );
-    } else {
-      response.writeHead(404).end();
-    }
+export interface HttpServer {
+  /** The port that it got. */
+  readonly port: number;
+  /** Also ends the connections that are open. */
+  close(): Promise<void>;
+}
+
+/** Starts to listen. Rejects when the address cannot be bound. */
+export async function startHttpServer({
+  port,
+  host,
+  registry,
+  live,
+  ready,
+}: HttpServerOptions): Promise<HttpServer> {
+  const app = Fastify({ requestTimeout: 10_000, forceCloseConnections: true });
+  // This comes before a body is read.
+  app.addHook("onRequest", async ({ method }, reply) => {
+    if (method !== "GET") return reply.code(405).header("allow", "GET").send();
+    return undefined;
   });
-  return new Promise((resolve, reject) => {
-    server.on("error", reject);
-    server.listen(options.port, options.host, () => {
-      const address = server.address();
-      resolve({
-        server,
-        port: typeof address === "object" && address !== null ? address.port : options.port,
-      });
-    });
-  });
+  app.get("/metrics", async (_request, reply) =>
+    reply.type(registry.contentType).send(await registry.metrics()),
+  );
+  app.get("/livez", (_request, reply) => report(reply, live));
+  app.get("/readyz", (_request, reply) => report(reply, ready));
+  app.setNotFoundHandler((_request, reply) => reply.code(404).send());
+  await app.listen({ port, host });
+  return { port: (app.server.address() as AddressInfo).port, close: () => app.close() };
+}
+
+function report(reply: FastifyReply, checks: readonly Check[]): FastifyReply {
+  const results = checks.map(({ name, problem }) => ({ name, problem: problem() }));
+  const lines = results.map(
+    ({ name, problem }) => `[${problem === undefined ? "+" : "-"}]${name} ${problem ?? "ok"}\n`,
+  );
+  const isWell = results.every(({ problem }) => problem === undefined);
+  return reply
+    .code(isWell ? 200 : 503)
+    .type("text/plain")
+    .send(lines.join(""));
 }
