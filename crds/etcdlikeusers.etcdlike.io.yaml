@@ -3,8 +3,10 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   name: etcdlikeusers.etcdlike.io
+  labels:
+    servicebinding.io/provisioned-service: "true"
   annotations:
-    etcdlike.io/schema-revision: "12"
+    etcdlike.io/schema-revision: "13"
 spec:
   group: etcdlike.io
   scope: Namespaced
@@ -120,6 +122,16 @@ spec:
                   type: string
                   description: The Secret with the password.
                   maxLength: 253
+                binding:
+                  type: object
+                  description: The Secret with everything that an application needs to connect.
+                  properties:
+                    name:
+                      type: string
+                      description: Name of the Secret.
+                      maxLength: 253
+                  required:
+                    - name
                 conditions:
                   type: array
                   description: Observations about the resource, one of each type.

@@ -71,7 +71,11 @@ export class AccountCopies<W extends Followed> {
         if (obstacle !== undefined) {
           this.#obstacle = obstacle;
           const effect = "clusters are looked after, and users and roles inside them stay as they are";
-          log.warn("EtcdLikeUser and EtcdLikeRole are out of reach", { problem: obstacle, effect });
+          log.warn("EtcdLikeUser and EtcdLikeRole are out of reach", {
+            paths: this.#options.paths,
+            problem: obstacle,
+            effect,
+          });
           stopped.abort();
           await following;
           this.#watched = [];

@@ -1,4 +1,4 @@
-// The whole operator against an API server that has the definitions of the first release alone.
+// The whole operator against an API server that has the CRDs of the first release alone, and forbids one namespace.
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { createServer, type IncomingMessage } from "node:http";
@@ -15,6 +15,7 @@ import { settingsOf } from "./settings.ts";
 
 const definitions = ["clusters", "members", "snapshots", "snapshotschedules", "restores", "defrags"];
 const unknown = /\/etcdlike(users|roles)(\/|$)/;
+const forbidden = /\/namespaces\/gone\//;
 
 async function answerOf(api: MemoryApi, request: IncomingMessage): Promise<unknown> {
   const url = new URL(request.url ?? "", "http://server");
@@ -25,6 +26,8 @@ async function answerOf(api: MemoryApi, request: IncomingMessage): Promise<unkno
   if (name !== undefined || unknown.test(url.pathname)) {
     throw new ApiError({ status: 404, reason: "NotFound", message: `${url.pathname} is not there` });
   }
+  if (forbidden.test(url.pathname))
+    throw new ApiError({ status: 403, reason: "Forbidden", message: url.pathname });
   const body = await text(request);
   return api.request({
     method: (request.method ?? "") as ApiRequest["method"],
@@ -65,7 +68,7 @@ async function portOf(server: ReturnType<typeof createServer>): Promise<number> 
   return (server.address() as AddressInfo).port;
 }
 
-test("without definitions of users and roles the operator is ready, works, and says so once", async () => {
+test("without CRDs of users and roles, and with a forbidden namespace, the operator is ready, works, and says so once", async () => {
   const api = new MemoryApi();
   await api.request({
     method: "POST",
@@ -85,7 +88,7 @@ test("without definitions of users and roles the operator is ready, works, and s
   const note = (message: string) => void said.push(message);
   const log: Logger = { info: note, warn: note, error: note };
   const stop = new AbortController();
-  const settings = settingsOf(["--namespaces=default", `--listen=127.0.0.1:${port}`]);
+  const settings = settingsOf(["--namespaces=default,gone", `--listen=127.0.0.1:${port}`]);
   const running = runOperator(settings, config, log, stop.signal);
   try {
     await until("it is ready", async () => {
@@ -93,6 +96,11 @@ test("without definitions of users and roles the operator is ready, works, and s
       return answer?.status === 200;
     });
     await until("it makes the first object of the cluster", () => api.all("services").length > 0);
+    await until("it reports the namespace", () =>
+      said.some((message) => message.includes("missing or forbidden")),
+    );
+    const metrics = await (await fetch(`http://127.0.0.1:${port}/metrics`)).text();
+    assert.match(metrics, /accessible\{namespace="default"\} 1\n.*accessible\{namespace="gone"\} 0\n/);
   } finally {
     stop.abort();
     assert.equal(await running, "stopped");
@@ -100,5 +108,9 @@ test("without definitions of users and roles the operator is ready, works, and s
     server.closeAllConnections();
   }
   const about = said.filter((message) => message.includes("EtcdLikeUser"));
-  assert.deepEqual(about, ["EtcdLikeUser and EtcdLikeRole are out of reach"]);
+  assert.deepEqual(
+    about,
+    Array(2).fill("EtcdLikeUser and EtcdLikeRole are out of reach"),
+    "once for each namespace",
+  );
 });

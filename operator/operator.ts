@@ -3,6 +3,7 @@ import { randomBytes, randomUUID } from "node:crypto";
 import { hostname } from "node:os";
 import { AccountCopies } from "./account-copies.ts";
 import { labels } from "./api/group.ts";
+import { memberOf } from "./clusters/decide/action.ts";
 import { accountKinds, CrdRevision, problemOfDefinitions } from "./clusters/definitions.ts";
 import { Memory } from "./clusters/memory.ts";
 import { type PassPorts, pass } from "./clusters/pass.ts";
@@ -37,6 +38,7 @@ import { createMetrics } from "./runtime/metrics.ts";
 import { Reflector } from "./runtime/reflector.ts";
 import { registerSnapshotMetrics } from "./runtime/snapshot-metrics.ts";
 import { WorkQueue } from "./runtime/work-queue.ts";
+import { type Place, Scope, unfollowedRetryMs, type Watched } from "./scope.ts";
 import type { OperatorSettings } from "./settings.ts";
 import { SnapshotController } from "./snapshots/controller.ts";
 
@@ -44,12 +46,6 @@ import { SnapshotController } from "./snapshots/controller.ts";
 const silenceMaxMs = 300_000;
 const answerMaxMs = 60_000;
 const definitionPauseMs = 5_000;
-
-interface Watched {
-  readonly resource: Resource;
-  readonly name: string;
-  readonly reflector: Reflector<KubeObject>;
-}
 
 /** Runs until the signal is aborted ("stopped") or leadership is lost ("lost"). */
 export async function runOperator(
@@ -60,22 +56,22 @@ export async function runOperator(
 ): Promise<"stopped" | "lost"> {
   const clock = realClock;
   const queue = new WorkQueue({ clock, random: Math.random });
-  const watched: Watched[] = [];
   const metrics = createMetrics({
     queueDepth: () => queue.depth,
     queueAdds: () => queue.adds,
     queueRetries: () => queue.retries,
     isLeader: () => election.mayAct,
     watchSilenceSeconds: () =>
-      Object.fromEntries(followed().map(({ name, reflector }) => [name, reflector.silenceMs / 1000])),
-    readyClusters: () => readyClusters(watched),
-    certificates: () => certificatesOf(watched),
+      Object.fromEntries(scope.all.map(({ name, reflector }) => [name, reflector.silenceMs / 1000])),
+    namespaces: () => scope.namespaces,
+    readyClusters: () => readyClusters(scope.accessible),
+    certificates: () => certificatesOf(scope.accessible),
   });
-  registerClusterMetrics(metrics.registry, () => clustersOf(watched).map(clusterFigures));
+  registerClusterMetrics(metrics.registry, () => clustersOf(scope.accessible).map(clusterFigures));
   registerSnapshotMetrics(
     metrics.registry,
-    () => objectsOf<Schedule>(watched, kinds.schedule).map(scheduleFigures),
-    () => objectsOf<Snapshot>(watched, kinds.snapshot).map(snapshotFigures),
+    () => objectsOf<Schedule>(scope.accessible, kinds.schedule).map(scheduleFigures),
+    () => objectsOf<Snapshot>(scope.accessible, kinds.snapshot).map(snapshotFigures),
   );
   let answeredAtMs = clock.nowMs();
   const client = createTransport(access, {
@@ -95,48 +91,40 @@ export async function runOperator(
     identity,
     onBack: () => {
       log.info("the API server is back");
-      for (const { reflector } of followed()) reflector.retryNow();
+      for (const { reflector } of scope.all) reflector.retryNow();
       queue.retryNow();
       snapshots.retryNow();
     },
   });
-  const places = settings.namespaces.length === 0 ? [undefined] : settings.namespaces;
-  const copiesFor = (resources: readonly Resource[]) =>
-    places.flatMap((namespace) =>
-      resources.map((resource) => watchedOf({ client, queue, log, namespace, resource })),
-    );
-  watched.push(...copiesFor([kinds.cluster, ...ownedKinds, kinds.defrag]));
-  const accounts = new AccountCopies({
-    client,
-    clock,
-    log,
-    paths: places.flatMap((namespace) => accountKinds.map((kind) => resourcePath(kind, { namespace }))),
-    follow: () => copiesFor(accountKinds),
-  });
-  const followed = () => [...watched, ...accounts.watched];
-  const missing = () => {
-    const names = [missingCopies(watched), accounts.missing].filter((one) => one !== undefined);
-    return names.length === 0 ? undefined : `not read yet: ${names.join(", ")}`;
-  };
-
-  const snapshots = new SnapshotController({
+  const snapshots: SnapshotController = new SnapshotController({
     client,
     namespaces: settings.namespaces,
     clock,
     random: Math.random,
     log,
-    clusters: () =>
-      watched
-        .filter(({ resource }) => resource.kind === kinds.cluster.kind)
-        .flatMap(({ reflector }) => [...reflector.all()]),
+    clusters: () => objectsOf<KubeObject>(scope.accessible, kinds.cluster),
+    isFollowed: (namespace) => scope.isFollowed(namespace),
   });
-  watched.push(...snapshots.watched);
+  const placeOf = (namespace: string | undefined): Place => {
+    const copiesFor = (resources: readonly Resource[]) =>
+      resources.map((resource) => watchedOf({ client, queue, log, namespace, resource }));
+    const ofSnapshots = snapshots.watched.filter((one) => one.namespace === namespace);
+    const paths = accountKinds.map((kind) => resourcePath(kind, { namespace }));
+    return {
+      namespace,
+      watched: [...copiesFor([kinds.cluster, ...ownedKinds, kinds.defrag]), ...ofSnapshots],
+      accounts: new AccountCopies({ client, clock, log, paths, follow: () => copiesFor(accountKinds) }),
+    };
+  };
+  const scope: Scope = new Scope(
+    (settings.namespaces.length === 0 ? [undefined] : settings.namespaces).map(placeOf),
+  );
 
   const ended = new AbortController();
   const end = () => ended.abort();
   signal.addEventListener("abort", end, { once: true });
   if (signal.aborted) end();
-  const { server } = await startHttpServer({
+  const server = await startHttpServer({
     host: settings.listenHost,
     port: settings.listenPort,
     registry: metrics.registry,
@@ -144,14 +132,13 @@ export async function runOperator(
     live: [
       {
         name: "watches",
-        problem: () => (clock.nowMs() - answeredAtMs > answerMaxMs ? undefined : silentWatch(followed())),
+        problem: () =>
+          clock.nowMs() - answeredAtMs > answerMaxMs ? undefined : silentWatch(scope.accessible),
       },
     ],
-    ready: [{ name: "copies", problem: missing }],
+    ready: [{ name: "copies", problem: () => scope.problem }],
   });
-  const reflecting = [...watched.map(({ reflector }) => reflector), accounts].map((one) =>
-    one.run(ended.signal),
-  );
+  const reflecting = scope.run({ clock, log }, ended.signal);
   const members = new GrpcMembers();
   let outcome: "stopped" | "lost" = "stopped";
   try {
@@ -162,7 +149,7 @@ export async function runOperator(
         outcome = how;
         end();
       });
-      while (!ended.signal.aborted && missing() !== undefined) await pause(clock, 50, ended.signal);
+      while (!ended.signal.aborted && scope.problem !== undefined) await pause(clock, 50, ended.signal);
       const fenced = fencedClient(client, election, clock);
       const recorder = new EventRecorder({
         client: fenced,
@@ -173,6 +160,7 @@ export async function runOperator(
       });
       const memberSettings = {
         operator: `${settings.leaseNamespace}/${settings.leaseName}`,
+        namespaces: settings.namespaces,
         memberImageRepository: settings.memberImageRepository,
         allowedImageRepositories: settings.allowedImageRepositories,
         isIpv6: settings.isIpv6,
@@ -192,13 +180,15 @@ export async function runOperator(
         holder: identity,
         settings: memberSettings,
         memory: new Memory(),
-        readCached: (namespace, name) => readCopies(copiesOf(followed()), namespace, name, accounts.obstacle),
+        readCached: (namespace, name) =>
+          readCopies(copiesOf(scope.accessible), namespace, name, scope.accountsObstacleOf(namespace)),
         readFresh: (namespace, name) => readFresh(client, namespace, name),
         readRemains: (namespace, name) => readRemains(client, namespace, name),
         tell: (cluster, event) => void recorder.tell(kinds.cluster, cluster, event),
-        onAction: (kind, result) => {
+        onAction: ({ metadata: { namespace, name: cluster } }, action, result) => {
+          const { kind, why } = action;
           metrics.action(kind, result);
-          log.info("action", { kind, result });
+          log.info("action", { namespace, cluster, member: memberOf(action), kind, why, result });
         },
       };
       const takingSnapshots = snapshots.run(
@@ -216,9 +206,16 @@ export async function runOperator(
           clock,
           log,
           onPass: metrics.pass,
-          pass: (key) => {
+          fieldsOf: (key) => {
+            const [namespace, cluster] = key.split("/");
+            return { namespace, cluster };
+          },
+          pass: async (key) => {
             const [namespace = "", name = ""] = key.split("/");
-            return pass(ports, namespace, name);
+            if (scope.isFollowed(namespace)) return pass(ports, namespace, name);
+            // A binding Secret may name a namespace outside of the scope.
+            const isInScope = settings.namespaces.length === 0 || settings.namespaces.includes(namespace);
+            return isInScope ? unfollowedRetryMs : undefined;
           },
         },
         ended.signal,
@@ -227,11 +224,10 @@ export async function runOperator(
     }
   } finally {
     end();
-    await Promise.all(reflecting);
+    await reflecting;
     await election.release();
     members.close();
-    server.close();
-    server.closeAllConnections();
+    await server.close();
   }
   return outcome;
 }
@@ -259,6 +255,7 @@ function watchedOf(of: {
   });
   return {
     resource,
+    namespace,
     name: `${resource.plural}${namespace === undefined ? "" : ` in ${namespace}`}`,
     reflector,
   };
@@ -266,11 +263,6 @@ function watchedOf(of: {
 
 function copiesOf(watched: readonly Watched[]) {
   return watched.map(({ resource, reflector }) => ({ resource, all: () => reflector.all() }));
-}
-
-function missingCopies(watched: readonly Watched[]): string | undefined {
-  const missing = watched.filter(({ reflector }) => !reflector.hasSynced).map(({ name }) => name);
-  return missing.length === 0 ? undefined : missing.join(", ");
 }
 
 function silentWatch(watched: readonly Watched[]): string | undefined {

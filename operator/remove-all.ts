@@ -79,8 +79,9 @@ async function findAll(
         const { items } = (await client.request({ method: "GET", path })) as { items: KubeObject[] };
         found.push(...items.map((object) => ({ resource, object })));
       } catch (error) {
-        // Its definition is gone, and its objects with it.
-        if (!isStatus(error, 404)) throw error;
+        // Its CRD is gone, and its objects with it. So is a namespace of the scope, whose role has gone with it.
+        const isGone = isStatus(error, 404) || (namespace !== undefined && isStatus(error, 403));
+        if (!isGone) throw error;
       }
     }
   }

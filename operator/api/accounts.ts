@@ -1,6 +1,7 @@
 // EtcdLikeUser and EtcdLikeRole: users and roles inside a cluster, each an object of its own, so that teams declare
 // theirs without a right to change the cluster.
 import { secretRef } from "./auth-spec.ts";
+import { bindingStatus } from "./binding.ts";
 import { conditions } from "./conditions.ts";
 import { boolean, type Infer, integer, list, object, oneOf, optional, string } from "./schema.ts";
 
@@ -129,6 +130,7 @@ export const userStatus = object(
     observedGeneration,
     ...place,
     secretName: optional(string({ description: "The Secret with the password.", maxLength: 253 })),
+    binding: optional(bindingStatus),
     conditions: optional(conditions),
   },
   { description: "The user as it is." },

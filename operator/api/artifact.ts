@@ -1,5 +1,5 @@
 // Declares where snapshots are stored, in the form that several custom resources share.
-import { boolean, type Infer, integer, object, optional, type Rule, string } from "./schema.ts";
+import { boolean, dateTime, type Infer, integer, object, optional, type Rule, string } from "./schema.ts";
 
 const name = (description: string) => string({ description, minLength: 1, maxLength: 253 });
 const oneIdentity: readonly Rule[] = [
@@ -62,29 +62,52 @@ const subPath = (description: string) =>
     pattern: "^[A-Za-z0-9_-][A-Za-z0-9._-]*(/[A-Za-z0-9_-][A-Za-z0-9._-]*)*$",
   });
 
+const folder = {
+  s3: optional(
+    object(
+      { ...s3Server, prefix: optional(subPath("What the keys begin with.")) },
+      { description: "A store that speaks S3.", rules: oneIdentity },
+    ),
+  ),
+  pvc: optional(
+    object(
+      {
+        claimName: name("Name of a PersistentVolumeClaim of the same namespace."),
+        subPath: optional(subPath("Folder in the volume.")),
+      },
+      { description: "A volume." },
+    ),
+  ),
+};
+
 /** A place for snapshots. Each snapshot gets a name of its own there. */
-export const destination = object(
-  {
-    s3: optional(
-      object(
-        { ...s3Server, prefix: optional(subPath("What the keys begin with.")) },
-        { description: "A store that speaks S3.", rules: oneIdentity },
-      ),
-    ),
-    pvc: optional(
-      object(
-        {
-          claimName: name("Name of a PersistentVolumeClaim of the same namespace."),
-          subPath: optional(subPath("Folder in the volume.")),
-        },
-        { description: "A volume." },
-      ),
-    ),
-  },
-  { description: "Where the snapshot is put.", rules: exactlyOne },
-);
+export const destination = object(folder, { description: "Where the snapshot is put.", rules: exactlyOne });
 
 export type Destination = Infer<typeof destination>;
+
+const choice = {
+  cluster: optional(
+    string({
+      description:
+        "The cluster that the snapshots were taken of, as NAME or NAMESPACE/NAME. The default is the name of the cluster that is restored.",
+      maxLength: 107,
+      pattern: "^([a-z0-9][-a-z0-9]*/)?[a-z][-a-z0-9]*$",
+    }),
+  ),
+  before: optional(dateTime("Only snapshots that were taken before this time count.")),
+};
+
+/** The newest verified snapshot in a destination, which the agent finds by the manifests there. */
+export const latestSource = object(
+  { ...folder, ...choice },
+  {
+    description:
+      "The newest verified snapshot in this destination, written as in the schedule that took it. Needs members of 0.2.0 or newer.",
+    rules: exactlyOne,
+  },
+);
+
+export type LatestSource = Infer<typeof latestSource>;
 
 /** One file that exists already. */
 export const artifactSource = object(
@@ -136,6 +159,9 @@ export const bumpRevision = integer({
 export const restoreOrigin = object(
   {
     source: optional(artifactSource),
+    latest: optional(
+      object(choice, { description: "The source is a folder, whose newest verified snapshot is restored." }),
+    ),
     survivor: optional(
       object(
         { volumeName: name("Name of its PersistentVolumeClaim.") },

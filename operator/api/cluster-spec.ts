@@ -1,8 +1,9 @@
 // The spec of EtcdLikeCluster: what a user declares.
 
-import { artifactSource, bumpRevision } from "./artifact.ts";
+import { artifactSource, bumpRevision, latestSource } from "./artifact.ts";
 import { authSpec } from "./auth-spec.ts";
 import { thresholds } from "./defrag.ts";
+import { optionsSpec } from "./options-spec.ts";
 import {
   boolean,
   type Infer,
@@ -70,7 +71,11 @@ const storage = object(
       description: "Size of every member's volume. It grows where the storage class allows it.",
       default: "8Gi",
     }),
-    storageClassName: optional(smallText("Storage class of the volumes; the default class when absent.")),
+    storageClassName: optional(
+      smallText(
+        "Storage class of the volumes; the default class when absent. Naming another replaces the members one at a time.",
+      ),
+    ),
     accessMode: oneOf(["ReadWriteOnce", "ReadWriteOncePod"], {
       description:
         "Access mode of volumes made from now on. ReadWriteOncePod lets no two Pods open one, and needs a CSI driver that has it.",
@@ -230,70 +235,6 @@ const access = object(
 
 export type Reach = Infer<typeof access>;
 
-const options = object(
-  {
-    quotaBackendBytes: optional(
-      integer({
-        description:
-          "--quota-backend-bytes; made from storage.size when absent. It has to fit there beside the log and a copy.",
-        minimum: 1,
-        format: "int64",
-      }),
-    ),
-    maxRequestBytes: optional(
-      integer({ description: "--max-request-bytes", minimum: 1, maximum: 64 * 1024 * 1024 }),
-    ),
-    snapshotCount: optional(integer({ description: "--snapshot-count", minimum: 100, maximum: 10_000_000 })),
-    heartbeatIntervalMs: optional(
-      integer({ description: "--heartbeat-interval", minimum: 10, maximum: 10_000 }),
-    ),
-    electionTimeoutMs: optional(integer({ description: "--election-timeout", minimum: 50, maximum: 50_000 })),
-    autoCompaction: optional(
-      object(
-        {
-          mode: oneOf(["periodic", "revision"], {
-            description: "--auto-compaction-mode",
-            default: "periodic",
-          }),
-          retention: string({
-            description: "--auto-compaction-retention: a duration such as 1h, or a number of revisions.",
-            minLength: 1,
-            maxLength: 32,
-            pattern: "^([0-9]+|([0-9]+(\\.[0-9]+)?(ms|s|m|h))+)$",
-          }),
-        },
-        {
-          description: "Compaction by the members themselves.",
-          rules: [
-            {
-              rule: "self.mode != 'revision' || self.retention.matches('^[0-9]+$')",
-              message: "with mode revision, retention is a number of revisions",
-            },
-          ],
-        },
-      ),
-    ),
-  },
-  {
-    description: "Settings of the members; each is the flag of etcd that its description names.",
-    default: {},
-    rules: [
-      {
-        rule: "!has(self.heartbeatIntervalMs) || !has(self.electionTimeoutMs) || self.electionTimeoutMs >= 5 * self.heartbeatIntervalMs",
-        message: "electionTimeoutMs is at least five times heartbeatIntervalMs",
-      },
-      {
-        rule: "!has(self.electionTimeoutMs) || has(self.heartbeatIntervalMs) || self.electionTimeoutMs >= 500",
-        message: "electionTimeoutMs is at least 500 while heartbeatIntervalMs is its default of 100",
-      },
-      {
-        rule: "!has(self.heartbeatIntervalMs) || has(self.electionTimeoutMs) || self.heartbeatIntervalMs <= 200",
-        message: "heartbeatIntervalMs is at most 200 while electionTimeoutMs is its default of 1000",
-      },
-    ],
-  },
-);
-
 const updateStrategy = object(
   {
     type: oneOf(["RollingMember", "OnDelete"], {
@@ -387,13 +328,18 @@ const bootstrap = object(
     ),
     restoreFrom: optional(
       object(
-        { snapshotRef: optional(snapshotRef), source: optional(artifactSource), bumpRevision },
+        {
+          snapshotRef: optional(snapshotRef),
+          source: optional(artifactSource),
+          latest: optional(latestSource),
+          bumpRevision,
+        },
         {
           description: "A snapshot that the first member begins with; of etcdlike or of etcd.",
           rules: [
             {
-              rule: "has(self.snapshotRef) != has(self.source)",
-              message: "exactly one of snapshotRef and source is given",
+              rule: "[has(self.snapshotRef), has(self.source), has(self.latest)].filter(given, given).size() == 1",
+              message: "exactly one of snapshotRef, source and latest is given",
             },
           ],
         },
@@ -409,6 +355,30 @@ const bootstrap = object(
       },
     ],
   },
+);
+
+const delivery = object(
+  {
+    namespace: string({
+      description: "The namespace that gets the copy.",
+      maxLength: 63,
+      pattern: "^[a-z0-9]([-a-z0-9]*[a-z0-9])?$",
+    }),
+    user: optional(
+      string({
+        description:
+          "Name of the EtcdLikeUser whose binding is copied. Without it the cluster's is, which has root's password.",
+        minLength: 1,
+        maxLength: 170,
+      }),
+    ),
+  },
+  { description: "One copy of a binding Secret, named NAMESPACE.NAME after the original." },
+);
+
+const binding = object(
+  { deliverTo: list(delivery, { description: "Copies in other namespaces.", maxItems: 32, default: [] }) },
+  { description: "The Secrets with everything that an application needs to connect." },
 );
 
 export const clusterSpec = object(
@@ -445,13 +415,24 @@ export const clusterSpec = object(
     ),
     access: optional(access),
     auth: optional(authSpec),
+    binding: optional(binding),
     tls: tlsSpec,
-    options,
+    options: optionsSpec,
     updateStrategy,
     healing,
     maintenance,
     monitoring,
     bootstrap: optional(bootstrap),
+    restartedAt: optional(
+      smallText("Any text, usually a time. A change of it restarts the members in a rolling update."),
+    ),
+    fencedMembers: optional(
+      list(smallText("Name of a member."), {
+        description:
+          "Members that are stopped and keep their volumes. They still count as voters, and are not replaced.",
+        maxItems: replicasMax,
+      }),
+    ),
     paused: boolean({
       description: "The operator only reports, and changes nothing.",
       default: false,

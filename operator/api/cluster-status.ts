@@ -1,10 +1,14 @@
 // The status of EtcdLikeCluster: the state that was observed, and the record of the one operation that is under way.
+import { bindingStatus } from "./binding.ts";
 import { conditions } from "./conditions.ts";
 import { boolean, dateTime, type Infer, integer, list, object, oneOf, optional, string } from "./schema.ts";
 import { certificatesStatus } from "./tls-status.ts";
 
 /** More users or more roles of one cluster are not made. */
 export const accountsMax = 1_000;
+
+/** So many restores of one cluster are remembered. */
+export const restoredMax = 1_000;
 
 export const operationReasonMax = 256;
 
@@ -20,7 +24,7 @@ const memberStatus = object(
     id: optional(id("Member id in hexadecimal.")),
     nodeName: optional(name("Node its Pod is on.")),
     role: optional(oneOf(["Leader", "Follower", "Learner"], { description: "Its part in the cluster." })),
-    health: oneOf(["Healthy", "Starting", "Unreachable", "Lagging", "Failed", "Stopped"], {
+    health: oneOf(["Healthy", "Starting", "Unreachable", "Lagging", "Failed", "Stopped", "Fenced"], {
       description:
         "Healthy answers linearizable reads; Lagging only local ones; Failed ended with a reason that a restart does not cure.",
     }),
@@ -47,9 +51,12 @@ export type MemberStatus = Infer<typeof memberStatus>;
 
 const operation = object(
   {
-    type: oneOf(["Bootstrap", "Add", "Replace", "Remove", "Update", "Defragment", "Adopt", "Restore"], {
-      description: "What is being done.",
-    }),
+    type: oneOf(
+      ["Bootstrap", "Add", "Replace", "Remove", "Update", "Defragment", "Adopt", "Restore", "Fence"],
+      {
+        description: "What is being done.",
+      },
+    ),
     member: name("The member it is done to."),
     replacement: optional(name("The new member, when one takes another's place.")),
     runUid: optional(name("The uid of the EtcdLikeRestore.")),
@@ -172,6 +179,42 @@ export const clusterStatus = object(
           refusal: optional(string({ description: "Why nothing was restored.", maxLength: 4096 })),
         },
         { description: "The last restore in place, done or refused." },
+      ),
+    ),
+    restored: optional(
+      list(string({ description: "Hash of the name and source of an EtcdLikeRestore.", maxLength: 16 }), {
+        description: "The restores that were carried out. None of them runs again.",
+        maxItems: restoredMax,
+      }),
+    ),
+    restoredFrom: optional(
+      string({ description: "The file that spec.bootstrap.restoreFrom.latest chose.", maxLength: 2048 }),
+    ),
+    lastBackup: optional(
+      object(
+        {
+          name: name("Name of the EtcdLikeSnapshot."),
+          takenAt: dateTime("When it was started."),
+          uri: string({ description: "Where the file is.", maxLength: 2048 }),
+          revision: large("The revision that it holds."),
+        },
+        { description: "The newest verified snapshot of this cluster." },
+      ),
+    ),
+    binding: optional(bindingStatus),
+    plaintextMembers: optional(
+      list(name("Name of a member."), {
+        description: "Members that do not serve TLS yet, although spec.tls.client asks for it.",
+        maxItems: 20,
+      }),
+    ),
+    compaction: optional(
+      object(
+        {
+          revision: large("The compacted revision; 0 if there is none."),
+          since: dateTime("When it was first seen."),
+        },
+        { description: "The last compaction, on clusters without spec.options.autoCompaction." },
       ),
     ),
     retryAfter: optional(dateTime("No further member is added before; set when one did not join in time.")),

@@ -33,6 +33,8 @@ interface Definition {
   readonly status: Schema<unknown>;
   readonly rules?: readonly Rule[];
   readonly hasScale?: boolean;
+  /** Its status.binding names a Secret, as the Service Binding specification asks of a provisioned service. */
+  readonly hasBinding?: boolean;
   readonly columns: readonly Column[];
 }
 
@@ -40,6 +42,10 @@ const age: Column = { name: "Age", type: "date", jsonPath: ".metadata.creationTi
 const condition = (type: string) => `.status.conditions[?(@.type=="${type}")].status`;
 
 const isUnformed = "(has(oldSelf.status) && !has(oldSelf.status.clusterId))";
+/** A mistake in turning TLS on can be corrected until the first member has been updated. */
+const hasNoClientTls =
+  "(oldSelf.spec.tls.client.mode == 'None' || (has(oldSelf.status) && has(oldSelf.status.plaintextMembers) && " +
+  "size(oldSelf.status.plaintextMembers) == oldSelf.status.replicas))";
 const partOf = (version: string, index: number) => `int(${version}.split('.')[${index}])`;
 const isNextMinor = (than: string) => `${partOf("self.spec.version", 1)} - ${partOf(than, 1)} in [0, 1]`;
 
@@ -87,12 +93,15 @@ const definitions: readonly Definition[] = [
         fieldPath: ".spec.version",
       },
       {
+        rule: `${hasNoClientTls} || self.spec.tls.client.mode != 'None'`,
+        message: "tls.client.mode cannot change to None once members serve TLS",
+      },
+      {
         rule:
-          `${isUnformed} || ` +
-          "(has(self.spec.storage.storageClassName) == has(oldSelf.spec.storage.storageClassName) && " +
-          "(!has(self.spec.storage.storageClassName) || " +
-          "self.spec.storage.storageClassName == oldSelf.spec.storage.storageClassName))",
-        message: "storageClassName cannot change once the cluster exists",
+          `${hasNoClientTls} || (self.spec.tls.client.source == oldSelf.spec.tls.client.source && ` +
+          "has(self.spec.tls.client.secretName) == has(oldSelf.spec.tls.client.secretName) && " +
+          "(!has(self.spec.tls.client.secretName) || self.spec.tls.client.secretName == oldSelf.spec.tls.client.secretName))",
+        message: "source and secretName of tls.client cannot change once members serve TLS",
       },
       {
         rule:
@@ -104,6 +113,7 @@ const definitions: readonly Definition[] = [
       },
     ],
     hasScale: true,
+    hasBinding: true,
     columns: [
       { name: "Ready", type: "string", jsonPath: condition("Ready") },
       { name: "Members", type: "integer", jsonPath: ".status.readyReplicas", description: "Healthy members" },
@@ -122,6 +132,7 @@ const definitions: readonly Definition[] = [
       { name: "Operation", type: "string", jsonPath: ".status.operation.type", priority: 1 },
       // New columns come last, so that scripts find the others where they were.
       { name: "Release", type: "string", jsonPath: ".status.currentRelease" },
+      { name: "Last Backup", type: "date", jsonPath: ".status.lastBackup.takenAt", priority: 1 },
     ],
   },
   {
@@ -206,6 +217,7 @@ const definitions: readonly Definition[] = [
     description: "A user of an EtcdLikeCluster, with a password from a Secret.",
     spec: userSpec,
     status: userStatus,
+    hasBinding: true,
     rules: [
       {
         rule: `size(self.metadata.name) <= ${userNameMax}`,
@@ -252,6 +264,9 @@ export function customResourceDefinitions(): readonly CustomResourceDefinition[]
       kind: "CustomResourceDefinition",
       metadata: {
         name: `${plural}.${group}`,
+        ...(definition.hasBinding === true
+          ? { labels: { "servicebinding.io/provisioned-service": "true" } }
+          : {}),
         annotations: { [schemaRevisionAnnotation]: String(schemaRevision) },
       },
       spec: {

@@ -5,7 +5,7 @@ export const version = "v1alpha1";
 export const apiVersion = `${group}/${version}`;
 
 /** This number goes up with every change of a schema. */
-export const schemaRevision = 12;
+export const schemaRevision = 13;
 /**
  * The revision of the first release. The operator refuses to act while the API server has definitions of a lower one.
  * They would prune fields that the operator depends on, such as its record of the operation in flight. It goes on
@@ -65,6 +65,14 @@ export const annotations = {
   requestedBytes: `${group}/requested-bytes`,
   /** On volume claims: size, time and text of a refused growth, as JSON. */
   resizeRefusal: `${group}/resize-refusal`,
+  /** On PVCs: the part of the cluster's status that must survive a backup of the objects, as JSON. */
+  record: `${group}/record`,
+  /** On snapshots and restores: what tells a copy from a backup apart from a new object, as JSON. */
+  origin: `${group}/origin`,
+  /** On Pods: spec.restartedAt of the cluster. */
+  restartedAt: `${group}/restarted-at`,
+  /** On binding Secrets in other namespaces: the namespace of their cluster. */
+  deliveredFrom: `${group}/delivered-from`,
   quarantineReason: `${group}/quarantine-reason`,
   /** On a snapshot: a new value asks for another verification. */
   verify: `${group}/verify`,

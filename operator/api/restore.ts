@@ -1,7 +1,7 @@
 // EtcdLikeRestore: replaces the content of an existing cluster by that of a snapshot, or by what one of its members has
 // left. The old members are removed and their volumes are kept. New members begin as another cluster under the same
 // name.
-import { artifactSource, bumpRevision } from "./artifact.ts";
+import { artifactSource, bumpRevision, latestSource } from "./artifact.ts";
 import { conditions } from "./conditions.ts";
 import { dateTime, type Infer, integer, list, object, oneOf, optional, string } from "./schema.ts";
 import { clusterRef, deadline, snapshotRef } from "./snapshot.ts";
@@ -20,6 +20,7 @@ export const restoreSpec = object(
     }),
     snapshotRef: optional(snapshotRef),
     source: optional(artifactSource),
+    latest: optional(latestSource),
     survivor: optional(
       object(
         {
@@ -65,8 +66,8 @@ export const restoreSpec = object(
         fieldPath: ".consent",
       },
       {
-        rule: "[has(self.snapshotRef), has(self.source), has(self.survivor)].filter(given, given).size() == 1",
-        message: "exactly one of snapshotRef, source and survivor is given",
+        rule: "[has(self.snapshotRef), has(self.source), has(self.latest), has(self.survivor)].filter(given, given).size() == 1",
+        message: "exactly one of snapshotRef, source, latest and survivor is given",
       },
     ],
   },
@@ -83,6 +84,15 @@ export const restoreStatus = object(
     ),
     revision: optional(
       integer({ description: "Revision that the snapshot holds.", minimum: 0, format: "int64" }),
+    ),
+    chosen: optional(
+      object(
+        {
+          name: string({ description: "Path of the file below the cluster's folder.", maxLength: 1024 }),
+          sha256: string({ description: "SHA-256 of the file, in hexadecimal.", maxLength: 64 }),
+        },
+        { description: "With latest: the snapshot that was chosen and verified." },
+      ),
     ),
     members: optional(
       list(

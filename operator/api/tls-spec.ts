@@ -1,5 +1,5 @@
 // The part spec.tls of EtcdLikeCluster. What cannot be changed member by member is fixed when the cluster is created.
-import { integer, list, object, oneOf, optional, string } from "./schema.ts";
+import { boolean, integer, list, object, oneOf, optional, string } from "./schema.ts";
 
 const daySeconds = 24 * 3_600;
 
@@ -63,6 +63,12 @@ const client = object(
     }),
     source,
     secretName,
+    allowPlaintext: optional(
+      boolean({
+        description:
+          "Members also accept clients without TLS, on the same port. Set it while you move the clients of a running cluster to TLS.",
+      }),
+    ),
     hosts: optional(
       list(
         string({
@@ -87,16 +93,6 @@ const client = object(
         rule: "!has(self.hosts) || (self.mode != 'None' && self.source == 'Auto')",
         message:
           "hosts go into certificates that the operator makes: with mode Server or Mutual and source Auto",
-      },
-      {
-        rule: "(self.mode == 'None') == (oldSelf.mode == 'None')",
-        message: "tls.client.mode cannot change from or to None once the cluster exists",
-      },
-      {
-        rule:
-          "self.source == oldSelf.source && has(self.secretName) == has(oldSelf.secretName) && " +
-          "(!has(self.secretName) || self.secretName == oldSelf.secretName)",
-        message: "source and secretName of tls.client cannot change once the cluster exists",
       },
     ],
   },

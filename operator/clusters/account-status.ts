@@ -8,6 +8,7 @@ import type { Clock } from "../lib/clock.ts";
 import { plainLine } from "../lib/plain-text.ts";
 import { secondTime } from "../lib/time.ts";
 import { placeOf } from "../model/accounts.ts";
+import { userBindingNameOf } from "../model/bindings.ts";
 import type { Role, User } from "../model/objects.ts";
 import type { AccountReport } from "./decide/accounts.ts";
 
@@ -71,6 +72,7 @@ function statusOf(report: AccountReport, nowMs: number): AccountStatus {
     observedGeneration,
     ...(isMarked ? { clusterId, name } : {}),
     ...(secretName === undefined ? {} : { secretName }),
+    ...(kind === "User" && isMarked ? { binding: { name: userBindingNameOf(object.metadata) } } : {}),
     conditions: [ready],
   };
 }

@@ -12,6 +12,7 @@ import {
 import type { KubeClient } from "../kube/client.ts";
 import { appliedKinds, kinds, type Resource, resourcePath } from "../kube/objects.ts";
 import { must, never } from "../lib/assert.ts";
+import { canonical } from "../lib/canonical.ts";
 import { type Endpoint, MemberError, type Members } from "../member/port.ts";
 import { type AuthChange, passwordKeyOf, rootUser } from "../model/accounts.ts";
 import type { Observation, Orphan } from "../model/observation.ts";
@@ -20,6 +21,7 @@ import { volumeClaimOf, volumeOwnersOf } from "../render/volume.ts";
 import { defragment, defragObject, writeDefrag } from "./act-defragment.ts";
 import { applyObject, createObject } from "./act-objects.ts";
 import { createPod, tryPod } from "./act-pods.ts";
+import { deleteBinding, writeBinding } from "./bindings.ts";
 import { type Action, isAboutCertificates } from "./decide/action.ts";
 import { endpointOf } from "./endpoint.ts";
 import { type IssuePorts, issue } from "./issue.ts";
@@ -93,6 +95,10 @@ export async function perform(ports: ActPorts, observation: Observation, action:
           ownerReferences: volumeOwnersOf(observation.cluster),
         },
       });
+    case "RecordOnVolume": {
+      const body = { metadata: { annotations: { [annotations.record]: canonical(action.record) } } };
+      return ifThere(patch(client, at(kinds.volumeClaim, action.name), body));
+    }
     case "QuarantineVolume":
       // Without an owner it outlives the cluster; its name and labels say whose it was.
       return ifThere(
@@ -171,6 +177,10 @@ export async function perform(ports: ActPorts, observation: Observation, action:
           },
         }),
       );
+    case "WriteBinding":
+      return writeBinding(client, observation, action.place);
+    case "DeleteBinding":
+      return deleteBinding(client, action.place, action.uid);
     case "ChangeAccounts":
       await changeAccounts(ports.members, observation, action.changes);
       return done;
@@ -181,11 +191,11 @@ export async function perform(ports: ActPorts, observation: Observation, action:
 
 /** With the uid the API server refuses an object that has taken the place of the one that was seen. */
 async function own(client: KubeClient, { cluster }: Observation, object: Orphan): Promise<Outcome> {
-  const { name, uid } = object;
+  const { name, uid, owner = ownerOf(cluster) } = object;
   const { namespace } = cluster.metadata;
   return ifThere(
     patch(client, resourcePath(resourceOf(object), { namespace, name }), {
-      metadata: { uid, ownerReferences: [ownerOf(cluster)] },
+      metadata: { uid, ownerReferences: [owner] },
     }),
   );
 }

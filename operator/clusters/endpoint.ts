@@ -15,7 +15,9 @@ export function endpointOf(
     address: `${host}:${clientPort}`,
     metricsAddress: `${host}:${metricsPort}`,
     run: `${pod?.uid}/${pod?.restarts}`,
-    ...(access === undefined ? {} : { tls: { ...access, serverName: hostOf(cluster, name) } }),
+    ...(access === undefined || pod?.isPlaintext === true
+      ? {}
+      : { tls: { ...access, serverName: hostOf(cluster, name) } }),
     ...(logins.length === 0 ? {} : { logins }),
   };
 }

@@ -1,14 +1,14 @@
 // Makes what a decision about certificates demands. The key of an authority is read here and goes nowhere else.
-import { annotations, apiVersion, labels, resources } from "../api/group.ts";
+import { annotations, labels } from "../api/group.ts";
 import { fieldManager, isStatus, type KubeClient, patchTypes } from "../kube/client.ts";
 import { kinds, type OwnerReference, resourcePath } from "../kube/objects.ts";
 import { nameTaken } from "../kube/refusal.ts";
 import { must, never } from "../lib/assert.ts";
 import { secondTime } from "../lib/time.ts";
-import { noteOf } from "../model/certificates.ts";
+import { namesNoteOf } from "../model/certificates.ts";
 import type { Plane } from "../model/names.ts";
 import type { Observation } from "../model/observation.ts";
-import { ownerOf, secretLabelsOf } from "../model/owner.ts";
+import { ownerIn, ownerOf, secretLabelsOf } from "../model/owner.ts";
 import { authoritySecretNameOf } from "../model/tls-names.ts";
 import type { Pair, Pki } from "../pki/port.ts";
 import type { CertificateAction } from "./decide/action.ts";
@@ -122,16 +122,15 @@ async function issueCertificate(
     "ca.crt": textOf(authority, "ca.crt"),
   };
   const notes = {
-    [annotations.certificateHosts]: noteOf(hosts.join()),
+    [annotations.certificateHosts]: namesNoteOf(action),
     ...notesOf(observation, request),
   };
   if (resourceVersion !== undefined) {
     return patch(ports, observation, { name, resourceVersion }, data, notes);
   }
-  const owner = member === undefined ? ownerOf(observation.cluster) : memberOwner(observation, member);
   return create(ports, observation, {
     name,
-    owner,
+    owner: ownerOfLeaf(observation, action),
     notes,
     data,
     ...(member === undefined ? {} : { member }),
@@ -243,8 +242,15 @@ function encoded(data: Readonly<Record<string, string | undefined>>): Record<str
   );
 }
 
-function memberOwner({ members }: Observation, name: string): OwnerReference {
-  const member = members.find((one) => one.metadata.name === name);
-  const uid = must(member?.metadata.uid, "a certificate is made for a member that exists", { name });
-  return { apiVersion, kind: resources.member.kind, name, uid, controller: true };
+function ownerOfLeaf(
+  { cluster, members, users }: Observation,
+  { member, user }: CertificateAction & { kind: "IssueCertificate" },
+): OwnerReference {
+  const name = member ?? user;
+  if (name === undefined) return ownerOf(cluster);
+  const owner = (member === undefined ? users : members).find((one) => one.metadata.name === name);
+  return ownerIn(
+    member === undefined ? "user" : "member",
+    must(owner, "the owner of a certificate exists", { name }),
+  );
 }

@@ -21,7 +21,7 @@ test("a size and a class that no volume comes of can be changed until the cluste
   const run = new Run({
     spec: { storage: { size: "100Ti", storageClassName: "fast", reclaimPolicy: "Delete" } },
   });
-  run.world.missingImages.add("etcdlike:0.1.0");
+  run.world.missingImages.add("etcdlike:0.2.0");
   await run.until(() => progressing(run)?.reason === "ImagePullBackOff", 30);
   run.set({ storage: { size: "1Gi", storageClassName: null } });
   run.world.missingImages.clear();
@@ -49,7 +49,7 @@ test("a member that joins with a claim that is too large gets another one once t
 });
 
 test("a member that joins with a wrong image gets the right one, and members that run are not touched for it", async () => {
-  const run = new Run({ spec: {} });
+  const run = new Run({ spec: { version: "0.1.0" } });
   await run.until(() => run.isReady());
   run.world.missingImages.add("etcdlike:0.2.0");
   run.set({ version: "0.2.0" });
@@ -69,8 +69,8 @@ test("forming a cluster and making members warns of nothing, and a refusal once"
   run.set({ replicas: 5 });
   await run.until(() => run.isReady() && run.world.entries.length === 5);
   assert.deepEqual(run.warnings, []);
-  run.world.missingImages.add("etcdlike:0.2.0");
-  run.set({ version: "0.2.0" });
+  run.world.missingImages.add("etcdlike:0.2.1");
+  run.set({ version: "0.2.1" });
   await run.until(() => progressing(run)?.reason === "ImagePullBackOff", 60);
   await run.passFor(30);
   assert.equal(new Set(run.warnings).size, run.warnings.length);

@@ -8,11 +8,13 @@ import { lastWarningOf } from "../kube/warnings.ts";
 import { must } from "../lib/assert.ts";
 import type { Clock } from "../lib/clock.ts";
 import { type Answer, type Endpoint, MemberError, type Members } from "../member/port.ts";
+import { bindingType } from "../model/bindings.ts";
 import type { UnmetNeed } from "../model/needs.ts";
 import type { Cluster, Member } from "../model/objects.ts";
-import type { Observation, Probe, Roster, Settings, VolumeFact } from "../model/observation.ts";
+import type { Observation, PodFact, Probe, Roster, Settings, VolumeFact } from "../model/observation.ts";
 import { hasTls, operatorSecretNameOf } from "../model/tls-names.ts";
 import { needsOf } from "../render/artifact.ts";
+import { bindingsOf } from "./bindings.ts";
 import type { CrdRevision } from "./definitions.ts";
 import { endpointOf } from "./endpoint.ts";
 import type { Memory } from "./memory.ts";
@@ -53,9 +55,8 @@ export async function observe(ports: ObservePorts, state: ClusterState): Promise
   ];
   for (const { metadata } of state.secrets) ports.secrets.forget(cluster.metadata.namespace, metadata.name);
   const authorities = await unlabelledAuthorities(ports.secrets, state, cluster);
-  const made = [...state.secrets, ...authorities]
-    .filter(isOf(cluster, members))
-    .filter(({ type }) => type !== loginType);
+  const owned = [...state.secrets, ...authorities].filter(isOf([cluster, ...members, ...state.users]));
+  const made = owned.filter(({ type }) => type !== loginType && type !== bindingType);
   const unlabelledSecrets = authorities.map(({ metadata }) => metadata.name);
   const given = await givenSecrets(ports, cluster);
   const secrets = [...made, ...given];
@@ -76,15 +77,7 @@ export async function observe(ports: ObservePorts, state: ClusterState): Promise
   const reachable = pods.filter(
     (pod) => pod.address !== undefined && !isOver(pod.phase) && names.has(pod.name),
   );
-  const answers = await Promise.all(
-    reachable.map(async (pod) => {
-      if (access === undefined && hasTls(cluster, "client")) return [pod.name, noAccess(cluster)] as const;
-      return [
-        pod.name,
-        await ports.members.ask(endpointOf({ cluster, pods, access, logins }, pod.name)),
-      ] as const;
-    }),
-  );
+  const answers = await askAll(ports.members, { cluster, pods, access, logins }, reachable);
   const probes: Record<string, Probe> = Object.fromEntries(
     answers.map(([name, answer]) => [name, answer.probe]),
   );
@@ -97,6 +90,7 @@ export async function observe(ports: ObservePorts, state: ClusterState): Promise
     ...(await volumesOf(ports, state, cluster.metadata.namespace)),
     ...(await unlabelledVolumes(ports.client, state, members)),
   ];
+  const facts = [...made.map(secretFactOf), ...given.map((secret) => givenSecretFactOf(secret, cluster))];
   const observation: Observation = {
     nowMs: ports.clock.wallMs(),
     holder: ports.holder,
@@ -119,7 +113,11 @@ export async function observe(ports: ObservePorts, state: ClusterState): Promise
     objects: Object.fromEntries(
       state.others.map((object) => [`${object.kind}/${object.metadata.name}`, objectFactOf(object, cluster)]),
     ),
-    secrets: [...made.map(secretFactOf), ...given.map((secret) => givenSecretFactOf(secret, cluster))],
+    secrets: facts,
+    bindings: bindingsOf(
+      [...owned.filter(({ type }) => type === bindingType), ...(state.deliveries ?? [])],
+      secrets.filter((_, i) => facts[i]?.problem === undefined),
+    ),
     access,
     logins,
     users,
@@ -145,6 +143,35 @@ export async function observe(ports: ObservePorts, state: ClusterState): Promise
     ...(unmetNeed === undefined ? {} : { unmetNeed }),
     objects: { ...observation.objects, ...(await unlabelledObjects(ports.client, observation)) },
   };
+}
+
+/** Asks all members at once. A learner needs a token and issues none, so it is asked again with one from a voter. */
+async function askAll(
+  members: Members,
+  reach: Pick<Observation, "cluster" | "pods" | "access" | "logins">,
+  pods: readonly PodFact[],
+): Promise<readonly (readonly [string, Answer])[]> {
+  const { cluster, access } = reach;
+  const answers = await Promise.all(
+    pods.map(async ({ name, isPlaintext }) => {
+      const isLockedOut = access === undefined && hasTls(cluster, "client") && isPlaintext !== true;
+      return [name, isLockedOut ? noAccess(cluster) : await members.ask(endpointOf(reach, name))] as const;
+    }),
+  );
+  const [voter] =
+    answers.find(
+      ([, { roster }]) => roster !== undefined && roster.clusterId === cluster.status?.clusterId,
+    ) ?? [];
+  if (voter === undefined) return answers;
+  return Promise.all(
+    answers.map(async ([name, answer]) => {
+      if (answer.probe.isAnswered || answer.probe.needsVoter !== true) return [name, answer] as const;
+      return [
+        name,
+        await members.ask({ ...endpointOf(reach, name), loginAt: endpointOf(reach, voter) }),
+      ] as const;
+    }),
+  );
 }
 
 async function volumesOf(
@@ -190,8 +217,8 @@ function isMemberPod({ metadata }: KubeObject): boolean {
 }
 
 /** Secrets of an earlier cluster of the name are about to go with it. */
-function isOf(cluster: Cluster, members: readonly Member[]): (secret: Secret) => boolean {
-  const owners = new Set([cluster.metadata.uid, ...members.map(({ metadata }) => metadata.uid)]);
+function isOf(objects: readonly KubeObject[]): (secret: Secret) => boolean {
+  const owners = new Set(objects.map(({ metadata }) => metadata.uid));
   return ({ metadata }) => metadata.ownerReferences?.some(({ uid }) => owners.has(uid)) === true;
 }
 

@@ -1,11 +1,14 @@
 // When a cluster is deleted with `--cascade=orphan`, the API server takes the owner off its members, Services, policies
-// and Secrets, and members go on serving. A cluster that is declared again under the name has them back.
+// and Secrets, and members go on serving. A cluster that is declared again under the name has them back. Objects that
+// come back from a backup have no owner either, Pods and the Secrets of users included.
 import { clusterLabels } from "../api/group.ts";
 import { type KubeObject, kinds } from "../kube/objects.ts";
-import { operatorPlaceOf, rootSecretNameOf } from "../model/accounts.ts";
-import type { Cluster } from "../model/objects.ts";
+import { operatorPlaceOf, ownSecretNamesOf, placeOf, rootSecretNameOf } from "../model/accounts.ts";
+import { userBindingNameOf } from "../model/bindings.ts";
+import type { Cluster, User } from "../model/objects.ts";
 import type { Orphan, VolumeFact } from "../model/observation.ts";
-import { isMadeSecretName } from "../model/tls-names.ts";
+import { ownerIn } from "../model/owner.ts";
+import { isMadeSecretName, userSecretNameOf } from "../model/tls-names.ts";
 import { leavesData } from "../model/volumes.ts";
 import { objectNamesOf } from "../render/objects.ts";
 import { givenSecretNamesOf } from "./secrets.ts";
@@ -16,17 +19,49 @@ export function orphansOf(
   state: ClusterState,
   volumes: readonly VolumeFact[],
 ): readonly Orphan[] {
-  const found = [
+  const found: readonly Found[] = [
     ...state.members.map((object) => ({ kind: kinds.member.kind, object })),
     ...rulesAndServicesOf(cluster, state).map((object) => ({ kind: object.kind ?? "", object })),
     ...secretsOf(cluster, state, volumes).map((object) => ({ kind: kinds.secret.kind, object })),
+    ...podsOf(cluster, state),
+    ...userSecretsOf(cluster, state),
   ];
   return found
     .filter(({ object: { metadata } }) => {
       const { ownerReferences: owners = [], deletionTimestamp } = metadata;
       return owners.length === 0 && deletionTimestamp === undefined;
     })
-    .map(({ kind, object: { metadata } }) => ({ kind, name: metadata.name, uid: metadata.uid ?? "" }));
+    .map(({ object: { metadata }, ...rest }) => ({ ...rest, name: metadata.name, uid: metadata.uid ?? "" }));
+}
+
+interface Found extends Pick<Orphan, "kind" | "owner"> {
+  readonly object: KubeObject;
+}
+
+function podsOf({ metadata: { uid } }: Cluster, { pods, members }: ClusterState): readonly Found[] {
+  return pods.filter(isMade).flatMap((object) => {
+    const member = members.find(({ metadata }) => metadata.name === object.metadata.name);
+    const isOurs = member?.metadata.ownerReferences?.some((owner) => owner.uid === uid) === true;
+    return isOurs ? [{ kind: kinds.pod.kind, object, owner: ownerIn("member", member) }] : [];
+  });
+}
+
+function userSecretsOf(cluster: Cluster, { secrets, users }: ClusterState): readonly Found[] {
+  const ownerless = secrets.filter((one) => isMade(one) && (one.metadata.ownerReferences ?? []).length === 0);
+  const others = ownerless.filter(({ metadata }) => !ownSecretNamesOf(cluster).includes(metadata.name));
+  return others.flatMap((object) => {
+    const user = users.find((one) => madeSecretNamesOf(one).includes(object.metadata.name));
+    return user === undefined ? [] : [{ kind: kinds.secret.kind, object, owner: ownerIn("user", user) }];
+  });
+}
+
+function madeSecretNamesOf(user: User): readonly string[] {
+  const place = placeOf(user);
+  return [
+    userBindingNameOf(user.metadata),
+    userSecretNameOf(user),
+    ...(place?.isMade === true ? [place.secret] : []),
+  ];
 }
 
 function rulesAndServicesOf(cluster: Cluster, { others }: ClusterState): readonly KubeObject[] {

@@ -13,6 +13,7 @@ import type { Cluster, Defrag, Member } from "../model/objects.ts";
 import type { Observation } from "../model/observation.ts";
 import { reportsWithoutCluster, writeAccountStatuses } from "./account-status.ts";
 import { type ActPorts, perform } from "./act.ts";
+import { deleteBinding } from "./bindings.ts";
 import { type Action, isAboutCertificates, isGrave, subjectOf } from "./decide/action.ts";
 import { decide } from "./decide/decide.ts";
 import type { Decision, Step } from "./decide/decision.ts";
@@ -33,7 +34,7 @@ export interface PassPorts extends ObservePorts, ActPorts {
     cluster: Cluster,
     event: { type: "Normal" | "Warning"; reason: string; message: string },
   ) => void;
-  readonly onAction: (kind: Action["kind"], result: "success" | "error") => void;
+  readonly onAction: (cluster: Cluster, action: Action, result: "success" | "error") => void;
 }
 
 const refusedMs = 1_000;
@@ -47,6 +48,13 @@ export async function pass(ports: PassPorts, namespace: string, name: string): P
     const remains = await ports.readRemains(namespace, name);
     if (!isGone(remains)) return 0;
     await releaseMembers(ports, remains.members);
+    for (const { metadata } of cached.deliveries ?? []) {
+      await deleteBinding(
+        ports.client,
+        { namespace: metadata.namespace ?? "", name: metadata.name },
+        metadata.uid ?? "",
+      );
+    }
     await tellRuns(ports, remains.defrags);
     await writeAccountStatuses(ports, reportsWithoutCluster(name, remains));
     return undefined;
@@ -59,7 +67,7 @@ export async function pass(ports: PassPorts, namespace: string, name: string): P
   if (needsFreshReading(decision)) {
     const fresh = await ports.readFresh(namespace, name);
     if (isGone(fresh)) return 0;
-    observation = await observe(ports, fresh);
+    observation = await observe(ports, { ...fresh, deliveries: cached.deliveries ?? [] });
     decision = decide(observation);
   }
   const cluster = await writeStatus(ports, observation, decision.status);
@@ -68,13 +76,15 @@ export async function pass(ports: PassPorts, namespace: string, name: string): P
   await writeAccountStatuses(ports, decision.accounts);
   announce(ports, observation.cluster, decision);
   if (decision.action === undefined) return decision.requeueAfterMs;
-  return act(ports, { ...observation, cluster }, decision.action);
+  // A binding is rendered from what its decision saw: the new status may already lack a password.
+  const isBinding = decision.action.kind === "WriteBinding";
+  return act(ports, isBinding ? observation : { ...observation, cluster }, decision.action);
 }
 
 async function act(ports: PassPorts, observation: Observation, action: Action): Promise<number> {
   try {
     const outcome = await perform(ports, observation, action);
-    ports.onAction(action.kind, "success");
+    ports.onAction(observation.cluster, action, "success");
     ports.memory.refuse(observation.cluster, subjectOf(action), undefined);
     if (action.kind === "ChangeAccounts") {
       const { accounts: _, ...status } = observation.cluster.status ?? {};
@@ -99,7 +109,7 @@ async function act(ports: PassPorts, observation: Observation, action: Action): 
     }
     return refusedMs;
   } catch (error) {
-    ports.onAction(action.kind, "error");
+    ports.onAction(observation.cluster, action, "error");
     const refusal = tellRefusal(ports, observation, action, error);
     if (isAboutCertificates(action) && refusal !== "Known") {
       const message = `${action.why}: ${describeError(error)}`;
@@ -282,7 +292,7 @@ function announce(ports: PassPorts, cluster: Cluster, { status, step }: Decision
     } else if (type === "AuthReady") {
       const isFine = now === "True" || reason === "Changing";
       ports.tell(cluster, { type: isFine ? "Normal" : "Warning", reason: `Auth${reason}`, message });
-    } else if (type === "Degraded" && now === "True") {
+    } else if ((type === "Degraded" && now === "True") || (type === "HistoryCompacted" && now === "False")) {
       ports.tell(cluster, { type: "Warning", reason, message });
     }
   }

@@ -1,7 +1,7 @@
 // Secrets with passwords: those of a cluster's own users, read by name, and made where they are missing.
-import { apiVersion, group, instanceLabel, labels, operatorUser, resources } from "../api/group.ts";
+import { group, instanceLabel, labels, operatorUser, resources } from "../api/group.ts";
 import { fieldManager, isStatus, type KubeClient } from "../kube/client.ts";
-import { kinds, type OwnerReference, resourcePath } from "../kube/objects.ts";
+import { kinds, resourcePath } from "../kube/objects.ts";
 import {
   hasOperatorUser,
   operatorPlaceOf,
@@ -15,7 +15,7 @@ import {
 import { loginKeys } from "../model/names.ts";
 import type { Cluster, User } from "../model/objects.ts";
 import type { Login } from "../model/observation.ts";
-import { ownerOf, secretLabelsOf } from "../model/owner.ts";
+import { ownerIn, ownerOf, secretLabelsOf } from "../model/owner.ts";
 import { done, type Outcome } from "./requests.ts";
 import { type Secret, textOf } from "./secrets.ts";
 
@@ -104,13 +104,7 @@ export async function makeSecret(
 ): Promise<Outcome> {
   const { metadata, spec } = cluster;
   const { namespace } = metadata;
-  const ownerReference: OwnerReference =
-    owner === undefined
-      ? ownerOf(cluster)
-      : {
-          ...{ apiVersion, kind: resources.user.kind, name: owner.metadata.name },
-          ...{ uid: owner.metadata.uid ?? "", controller: true },
-        };
+  const ownerReference = owner === undefined ? ownerOf(cluster) : ownerIn("user", owner);
   // Volumes that outlive their cluster are opened with root's password. By the label Argo CD would delete it.
   const isKept = user === rootUser && spec.storage.reclaimPolicy !== "Delete";
   const marks = secretLabelsOf(cluster);

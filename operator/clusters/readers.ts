@@ -1,8 +1,9 @@
 // The objects of one cluster: from copies that reflectors keep, or by lists of now.
-import { labels } from "../api/group.ts";
+import { annotations, labels } from "../api/group.ts";
 import { isStatus, type KubeClient } from "../kube/client.ts";
 import { appliedKinds, type KubeObject, kinds, type Resource, resourcePath } from "../kube/objects.ts";
 import { describeError } from "../lib/log.ts";
+import { bindingType } from "../model/bindings.ts";
 import type { Cluster, Defrag, Member, Role, User } from "../model/objects.ts";
 import type { Restore, Snapshot } from "../model/snapshot-objects.ts";
 import { accountKinds, accountsObstacleOf, isRefusedOrMissing } from "./definitions.ts";
@@ -46,7 +47,13 @@ export function clusterKeyOf(resource: Resource, object: KubeObject): string | u
         : resource.kind === kinds.member.kind
           ? (object as unknown as Member).spec.clusterName
           : metadata.labels?.[labels.cluster];
-  return name === undefined ? undefined : `${metadata.namespace ?? ""}/${name}`;
+  const namespace = (resource.kind === kinds.secret.kind && deliveredFromOf(object)) || metadata.namespace;
+  return name === undefined ? undefined : `${namespace ?? ""}/${name}`;
+}
+
+/** Anybody can annotate a Secret like this, so nothing is ever read from one that is. */
+function deliveredFromOf({ metadata }: KubeObject): string | undefined {
+  return metadata.annotations?.[annotations.deliveredFrom];
 }
 
 export function isReferring(resource: Resource): boolean {
@@ -161,6 +168,7 @@ function stateOf(
 ): ClusterState {
   // Objects in lists do not carry their kind.
   const withKind = (resource: Resource) => of(resource).map((object) => ({ ...object, kind: resource.kind }));
+  const secrets = of(kinds.secret) as Secret[];
   return {
     cluster: cluster as unknown as Cluster | undefined,
     members: of(kinds.member) as unknown as Member[],
@@ -173,7 +181,8 @@ function stateOf(
     ),
     pods: of(kinds.pod) as Pod[],
     volumes: of(kinds.volumeClaim) as VolumeClaim[],
-    secrets: of(kinds.secret) as Secret[],
+    secrets: secrets.filter((one) => deliveredFromOf(one) === undefined),
+    deliveries: secrets.filter((one) => deliveredFromOf(one) !== undefined && one.type === bindingType),
     others: appliedKinds.flatMap(withKind),
   };
 }

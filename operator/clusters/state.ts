@@ -14,6 +14,8 @@ import {
   unschedulableText,
 } from "../model/pod-problems.ts";
 import { agentResultOf, type Restore, type Snapshot } from "../model/snapshot-objects.ts";
+import { parseVolumeRecord } from "../model/volume-record.ts";
+import { learnersVariable } from "../render/member-env.ts";
 import { memberContainer, restoreContainer } from "../render/pod.ts";
 import type { Secret } from "./secrets.ts";
 
@@ -34,12 +36,21 @@ export interface ClusterState {
   readonly volumes: readonly VolumeClaim[];
   /** Those that carry the cluster's label. */
   readonly secrets: readonly Secret[];
+  /** Copies of its binding Secrets in other namespaces. Only the cached copies know them. */
+  readonly deliveries?: readonly Secret[];
   /** Services, disruption budgets and network policies. */
   readonly others: readonly KubeObject[];
 }
 
 export interface Pod extends KubeObject {
-  readonly spec?: { readonly nodeName?: string };
+  readonly spec?: {
+    readonly nodeName?: string;
+    readonly containers?: readonly {
+      readonly name: string;
+      readonly args?: readonly string[];
+      readonly env?: readonly { readonly name: string; readonly value?: string }[];
+    }[];
+  };
   readonly status?: {
     readonly phase?: string;
     readonly podIP?: string;
@@ -50,7 +61,10 @@ export interface Pod extends KubeObject {
 }
 
 export interface VolumeClaim extends KubeObject {
-  readonly spec?: { readonly resources?: { readonly requests?: { readonly storage?: string | number } } };
+  readonly spec?: {
+    readonly storageClassName?: string;
+    readonly resources?: { readonly requests?: { readonly storage?: string | number } };
+  };
   readonly status?: {
     readonly phase?: string;
     readonly capacity?: { readonly storage?: string | number };
@@ -74,6 +88,9 @@ export function podFactOf(pod: Pod): PodFact {
   const exit = exitOf(container);
   const since = metadata.deletionTimestamp;
   const unschedulable = unschedulableText(status?.conditions);
+  const { args = [], env = [] } = pod.spec?.containers?.find(({ name }) => name === memberContainer) ?? {};
+  const learnersMax = Number(env.find(({ name }) => name === learnersVariable)?.value);
+  const restored = agentResultOf(restore?.state?.terminated?.message ?? "");
   return {
     name: metadata.name,
     uid: metadata.uid ?? "",
@@ -94,6 +111,9 @@ export function podFactOf(pod: Pod): PodFact {
     ...(exit === undefined ? {} : { exit }),
     restarts: container?.restartCount ?? 0,
     ...pick("restoreError", restoreErrorOf(restore)),
+    ...pick("restoredFrom", restored?.chosen?.uri.slice(0, 2_048)),
+    ...(args.some((arg) => arg.startsWith("--advertise-client-urls=http://")) ? { isPlaintext: true } : {}),
+    ...(learnersMax >= 2 ? { takesTwoLearners: true } : {}),
   };
 }
 
@@ -144,6 +164,8 @@ export function volumeFactOf({ metadata, spec, status }: VolumeClaim): VolumeFac
     ...(slot === undefined ? {} : { slot: Number(slot) }),
     requestedBytes: Number(notes[annotations.requestedBytes] ?? requestedBytes),
     ...pick("bound", bound),
+    ...pick("storageClassName", spec?.storageClassName),
+    ...pick("record", parseVolumeRecord(notes[annotations.record])),
     ...pick("resizeRefusal", resizeRefusalOf(notes[annotations.resizeRefusal])),
   };
 }

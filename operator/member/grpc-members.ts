@@ -46,6 +46,7 @@ import { realClock } from "../lib/real-clock.ts";
 import type { AuthChange, AuthState } from "../model/accounts.ts";
 import type { Probe, Roster } from "../model/observation.ts";
 import { AuthCalls } from "./grpc-auth.ts";
+import { HistoryCache } from "./history.ts";
 import { KvHashes } from "./kv-hashes.ts";
 import { askLastLog } from "./last-log.ts";
 import { LongCalls } from "./long-calls.ts";
@@ -59,7 +60,7 @@ import {
   type Members,
 } from "./port.ts";
 import { ReleaseCache } from "./release.ts";
-import { firstAccepted, isRefusedLogin, isSignedOut, Session } from "./session.ts";
+import { firstAccepted, isRefusedLogin, isSignedOut, Session, type SignedIn } from "./session.ts";
 
 const askTimeoutMs = 5_000;
 const changeTimeoutMs = 10_000;
@@ -87,6 +88,7 @@ interface Connection {
   /** It is there when the operator has a login for the member. */
   readonly session: Session | undefined;
   readonly release: ReleaseCache;
+  readonly history: HistoryCache;
 }
 
 export class GrpcMembers implements Members {
@@ -106,6 +108,9 @@ export class GrpcMembers implements Members {
         at.metricsAddress === undefined
           ? undefined
           : await this.#connection(at).release.read(at.metricsAddress, at.run ?? "");
+      const leads = roster !== undefined && status.leader === status.header?.memberId;
+      const history =
+        leads && at.metricsAddress ? await this.#connection(at).history.read(at.metricsAddress) : undefined;
       const probe: Probe = {
         isAnswered: true,
         clusterId: hex(status.header?.clusterId ?? 0n),
@@ -120,13 +125,14 @@ export class GrpcMembers implements Members {
         dbSizeBytes: Number(status.dbSize),
         dbInUseBytes: Number(status.dbSizeInUse),
         dbQuotaBytes: Number(status.dbSizeQuota),
+        ...(history === undefined ? {} : { history }),
       };
       return { probe, ...(roster === undefined ? {} : { roster }) };
     } catch (error) {
       const isLoginRefused = isRefusedLogin(error) || isSignedOut(error);
-      return {
-        probe: { isAnswered: false, error: reasonOf(error), ...(isLoginRefused && { isLoginRefused }) },
-      };
+      const needsVoter = error instanceof MemberError && error.isRefusedByLearner;
+      const hints = { ...(isLoginRefused && { isLoginRefused }), ...(needsVoter && { needsVoter }) };
+      return { probe: { isAnswered: false, error: reasonOf(error), ...hints } };
     }
   }
 
@@ -227,7 +233,15 @@ export class GrpcMembers implements Members {
   ): Promise<MessageShape<O>> {
     const { client, session } = this.#connection(at);
     const ask = (metadata?: Metadata) => unary(client, at, method, message, { timeoutMs, metadata });
-    return session === undefined ? ask() : session.call(ask);
+    return session === undefined ? ask() : session.call(ask, () => this.#authenticate(at.loginAt ?? at));
+  }
+
+  #authenticate(at: Endpoint): Promise<SignedIn> {
+    const { client } = this.#connection(at);
+    return firstAccepted(at.logins ?? [], async (login) => {
+      const { token } = await unary(client, at, methods.authenticate, login, { timeoutMs: askTimeoutMs });
+      return token;
+    });
   }
 
   #connection(at: Endpoint): Connection {
@@ -248,7 +262,12 @@ export class GrpcMembers implements Members {
       "grpc.initial_reconnect_backoff_ms": 500,
       "grpc.max_reconnect_backoff_ms": 3_000,
     }) as unknown as Client;
-    const connection = { client, session: sessionOf(client, at), release: new ReleaseCache(realClock) };
+    const connection = {
+      client,
+      session: at.logins === undefined || at.logins.length === 0 ? undefined : new Session(),
+      release: new ReleaseCache(realClock),
+      history: new HistoryCache(realClock),
+    };
     this.#connections.set(key, connection);
     for (const [oldest, unused] of this.#connections) {
       if (this.#connections.size <= connectionsMax) break;
@@ -283,17 +302,6 @@ function unary<I extends DescMessage, O extends DescMessage>(
       },
     );
   });
-}
-
-function sessionOf(client: Client, at: Endpoint): Session | undefined {
-  const { logins } = at;
-  if (logins === undefined || logins.length === 0) return undefined;
-  return new Session(() =>
-    firstAccepted(logins, async (login) => {
-      const { token } = await unary(client, at, methods.authenticate, login, { timeoutMs: askTimeoutMs });
-      return token;
-    }),
-  );
 }
 
 function credentialsOf({ tls }: Endpoint): ChannelCredentials {

@@ -1,7 +1,7 @@
 // Asks a member where its log ends. etcd's Status only says which entries the member knows to be committed, and the
 // member may have acknowledged more to a leader. So our members report the end of the log among their metrics.
 import type { Probe } from "../model/observation.ts";
-import { fetchMetrics } from "./metrics-page.ts";
+import { fetchMetrics, figureOf } from "./metrics-page.ts";
 
 const prefix = "etcdlike_raft_last_log_";
 
@@ -14,12 +14,7 @@ export async function askLastLog(address: string): Promise<LastLog> {
   const text = await fetchMetrics(address);
   if (text === undefined) return unknown;
   const [term, index] = [figureOf(text, `${prefix}term`), figureOf(text, `${prefix}index`)];
-  if (term !== undefined && index !== undefined) return { lastLog: { term, index } };
+  if (term !== undefined && index !== undefined && term >= 0 && index >= 0)
+    return { lastLog: { term, index } };
   return text.includes(prefix) ? unknown : {};
-}
-
-function figureOf(metrics: string, name: string): number | undefined {
-  const digits = new RegExp(`^${name} ([0-9]+)$`, "m").exec(metrics)?.[1];
-  const value = Number(digits);
-  return Number.isSafeInteger(value) ? value : undefined;
 }

@@ -21,3 +21,10 @@ export async function fetchMetrics(address: string): Promise<string | undefined>
     return undefined;
   }
 }
+
+/** Returns the value of a metric without labels; undefined unless it is a whole number. */
+export function figureOf(metrics: string, name: string): number | undefined {
+  const digits = new RegExp(`^${name} (-?[0-9]+)$`, "m").exec(metrics)?.[1];
+  const value = Number(digits);
+  return Number.isSafeInteger(value) ? value : undefined;
+}

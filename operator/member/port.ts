@@ -25,6 +25,8 @@ export interface Endpoint {
   };
   /** The users to sign in as while authentication is enabled: the first that the member accepts counts. */
   readonly logins?: readonly Login[];
+  /** The voter to authenticate at, if this member is a learner. A token is valid on every member. */
+  readonly loginAt?: Endpoint;
 }
 
 export type Defragmentation =
@@ -65,6 +67,11 @@ export class MemberError extends Error {
     super(`${what}: ${text} (code ${code})`);
     this.code = code;
     this.text = text;
+  }
+
+  /** True when the member is a learner, which serves hardly any request. */
+  get isRefusedByLearner(): boolean {
+    return this.text.includes("rpc not supported for learner");
   }
 
   /** True when a learner cannot be promoted because it has not caught up yet. */

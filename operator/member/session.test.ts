@@ -10,18 +10,19 @@ const tokenOf = (metadata: Metadata) => metadata.get("token").map(String).join()
 /** A member that accepts one token, or everybody while there is none. */
 function memberOf(token: string | undefined) {
   const member = { token, logins: 0, isWithoutQuorum: false };
-  const session = new Session(async () => {
+  const session = new Session();
+  const authenticate = async () => {
     member.logins++;
     if (member.isWithoutQuorum) throw refusal("request timed out");
     if (member.token === undefined) throw refusal("authentication is not enabled");
     return { user: "root", token: member.token };
-  });
+  };
   const ask = (): Promise<string> =>
     session.call(async (metadata) => {
       const shown = tokenOf(metadata);
       if (member.token === undefined || shown === member.token) return shown;
       throw refusal(shown === "" ? "user name is empty" : "invalid auth token");
-    });
+    }, authenticate);
   return { member, ask };
 }
 

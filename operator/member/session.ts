@@ -18,14 +18,8 @@ export interface SignedIn {
 }
 
 export class Session {
-  readonly #authenticate: () => Promise<SignedIn>;
   #kept: Metadata | undefined;
   #user: string | undefined;
-
-  /** `authenticate` rejects with a MemberError. */
-  constructor(authenticate: () => Promise<SignedIn>) {
-    this.#authenticate = authenticate;
-  }
 
   /** The user whose token is kept; undefined while none is needed. */
   get user(): string | undefined {
@@ -38,8 +32,11 @@ export class Session {
     this.#user = undefined;
   }
 
-  /** Calls `ask` with a token. When the member does not accept the token, it signs in again and calls `ask` once more. */
-  async call<T>(ask: (metadata: Metadata) => Promise<T>): Promise<T> {
+  /**
+   * Calls `ask` with a token. When the member does not accept the token, it signs in again and calls `ask` once more.
+   * `authenticate` rejects with a MemberError.
+   */
+  async call<T>(ask: (metadata: Metadata) => Promise<T>, authenticate: () => Promise<SignedIn>): Promise<T> {
     if (this.#kept !== undefined) {
       try {
         return await ask(this.#kept);
@@ -49,7 +46,7 @@ export class Session {
     }
     this.signOut();
     try {
-      this.#kept = await this.#signIn();
+      this.#kept = await this.#signIn(authenticate);
     } catch (refusal) {
       // Without a quorum nobody can sign in, but a client certificate may be enough for what is asked.
       return ask(new Metadata()).catch((error: unknown) => {
@@ -60,10 +57,10 @@ export class Session {
   }
 
   /** Resolves to no token while authentication is not enabled. */
-  async #signIn(): Promise<Metadata> {
+  async #signIn(authenticate: () => Promise<SignedIn>): Promise<Metadata> {
     const metadata = new Metadata();
     try {
-      const { user, token } = await this.#authenticate();
+      const { user, token } = await authenticate();
       metadata.set("token", token);
       this.#user = user;
     } catch (error) {

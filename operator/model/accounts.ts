@@ -113,3 +113,11 @@ export function loginPlaceOf(cluster: Cluster): PasswordPlace | undefined {
   if (hasOperatorUser(cluster)) return operatorPlaceOf(cluster);
   return cluster.spec.auth?.credentialsSecretRef === undefined ? undefined : rootPlaceOf(cluster);
 }
+
+/** Returns the users that the operator has created in the cluster's current data for these very objects. */
+export function appliedUsersOf({ status }: Cluster, users: readonly User[]): readonly User[] {
+  const { accounts, clusterId } = status ?? {};
+  if (accounts === undefined || accounts.clusterId !== clusterId) return [];
+  const objects = new Map(accounts.users.map(({ name, object }) => [name, object]));
+  return users.filter((user) => objects.get(userNameOf(user)) === user.metadata.uid);
+}

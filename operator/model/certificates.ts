@@ -42,6 +42,15 @@ export type AuthorityPhase = "Steady" | "Introducing" | "Retiring";
 
 export const authorityPhases: readonly AuthorityPhase[] = ["Steady", "Introducing", "Retiring"];
 
+/** Returns the note that changes when a certificate is to get other names. Only a user's common name can change. */
+export function namesNoteOf(leaf: {
+  readonly hosts: readonly string[];
+  readonly commonName: string;
+  readonly user?: string;
+}): string {
+  return noteOf(leaf.user === undefined ? leaf.hosts.join() : leaf.commonName);
+}
+
 /** Short, and different for different texts. */
 export function noteOf(text: string): string {
   return fnv1a(text).toString(16).padStart(8, "0") + fnv1a(`${text}\n`).toString(16).padStart(8, "0");

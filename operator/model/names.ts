@@ -29,8 +29,8 @@ export function peerUrlOf(cluster: Cluster, member: string): string {
   return `${schemeOf(cluster, "peer")}://${hostOf(cluster, member)}:${peerPort}`;
 }
 
-export function clientUrlOf(cluster: Cluster, member: string): string {
-  return `${schemeOf(cluster, "client")}://${hostOf(cluster, member)}:${clientPort}`;
+export function clientUrlOf(cluster: Cluster, member: string, scheme = schemeOf(cluster, "client")): string {
+  return `${scheme}://${hostOf(cluster, member)}:${clientPort}`;
 }
 
 /** The two sides of a member: what other members connect to, and what clients do. */

@@ -1,13 +1,16 @@
 // Everything a decision is made from, read once into plain data.
 import type { ProblemReason } from "../api/reasons.ts";
 import type { Json } from "../api/schema.ts";
+import type { OwnerReference } from "../kube/objects.ts";
 import type { Refusal } from "../kube/refusal.ts";
 import type { AuthState, PasswordFact } from "./accounts.ts";
+import type { Bindings } from "./bindings.ts";
 import type { SecretFact } from "./certificates.ts";
 import type { ExitReason } from "./exits.ts";
 import type { UnmetNeed } from "./needs.ts";
 import type { Cluster, Defrag, Member, Role, User } from "./objects.ts";
 import type { Restore, Snapshot } from "./snapshot-objects.ts";
+import type { VolumeRecord } from "./volume-record.ts";
 
 export interface Observation {
   /** Wall clock. */
@@ -56,6 +59,8 @@ export interface Observation {
   readonly authError?: string;
   /** The hash of each member's keys, by its name. Asked for while the alarm CORRUPT stands. */
   readonly hashes?: ReadonlyMap<string, string>;
+  /** The binding Secrets that exist, and the certificates that go into them. */
+  readonly bindings?: Bindings;
   readonly settings: Settings;
   /** The schema revision of the installed CRDs; undefined when it could not be read. */
   readonly crdRevision?: number | undefined;
@@ -69,6 +74,8 @@ export interface Orphan {
   readonly kind: string;
   readonly name: string;
   readonly uid: string;
+  /** The member or user that it belongs to; without it, the cluster itself. */
+  readonly owner?: OwnerReference;
 }
 
 export interface RefusedAction extends Refusal {
@@ -91,6 +98,8 @@ export interface MemberAccess {
 export interface Settings {
   /** NAMESPACE/NAME of its Lease, which all replicas of one installation share. */
   readonly operator: string;
+  /** The namespaces that it watches; all when absent or empty. */
+  readonly namespaces?: readonly string[];
   /** Image of members whose cluster names none. */
   readonly memberImageRepository: string;
   /** Pods get their first address from IPv6. */
@@ -145,6 +154,12 @@ export interface PodFact {
   readonly restarts: number;
   /** Why the snapshot could not be restored, in the agent's words; until it could. */
   readonly restoreError?: string;
+  /** The file that the agent chose as the latest, once it has restored it. */
+  readonly restoredFrom?: string;
+  /** Its member serves clients without TLS only, whatever the spec says now. */
+  readonly isPlaintext?: true;
+  /** Its member accepts a second learner. */
+  readonly takesTwoLearners?: true;
 }
 
 /** A problem that Kubernetes reports about a Pod or a claim. */
@@ -181,6 +196,9 @@ export interface VolumeFact {
   readonly slot?: number;
   /** The size that the claim was created with, whatever webhooks made of it; it cannot change before it is bound. */
   readonly requestedBytes?: number;
+  readonly storageClassName?: string;
+  /** The annotation etcdlike.io/record, if it is valid. */
+  readonly record?: VolumeRecord;
   /** Why it is not bound. */
   readonly problem?: Problem;
   /** Once it is bound. */
@@ -223,13 +241,25 @@ export type Probe =
       readonly dbInUseBytes: number;
       /** 0 without one. */
       readonly dbQuotaBytes: number;
+      /** Read from the leader's metrics, at most a minute ago. */
+      readonly history?: History;
     }
   | {
       readonly isAnswered: false;
       readonly error: string;
       /** It serves those who sign in, and accepts no login of the operator. */
       readonly isLoginRefused?: boolean;
+      /** It is a learner, which needs a token and issues none: ask it again with `Endpoint.loginAt`. */
+      readonly needsVoter?: true;
     };
+
+/** How much history a store holds. */
+export interface History {
+  readonly revision: number;
+  /** 0 before the first compaction. */
+  readonly compactRevision: number;
+  readonly keyCount: number;
+}
 
 /** The position of an entry in the Raft log. */
 export interface LogPosition {

@@ -1,13 +1,21 @@
 import { apiVersion, clusterLabels, labels, resources } from "../api/group.ts";
 import type { MemberSpec } from "../api/member.ts";
 import type { OwnerReference } from "../kube/objects.ts";
-import type { Cluster } from "./objects.ts";
+import type { Cluster, Member, User } from "./objects.ts";
 
 /** On objects that go with the cluster. */
 export function ownerOf({
   metadata: { name, uid },
 }: Cluster): OwnerReference & { readonly controller: true } {
   return { apiVersion, kind: resources.cluster.kind, name, uid, controller: true };
+}
+
+/** On objects that go with a member or a user. */
+export function ownerIn(
+  kind: "member" | "user",
+  { metadata: { name, uid = "" } }: Member | User,
+): OwnerReference {
+  return { apiVersion, kind: resources[kind].kind, name, uid, controller: true };
 }
 
 /** Returns the labels of an EtcdLikeMember. */

@@ -2,8 +2,9 @@
 import type { Reach } from "../api/cluster-spec.ts";
 import type { Json } from "../api/schema.ts";
 import type { Observation } from "./observation.ts";
+import { recordsOf } from "./volume-record.ts";
 
-type Observed = Pick<Observation, "cluster" | "members" | "objects">;
+type Observed = Pick<Observation, "cluster" | "members" | "objects" | "volumes">;
 
 /**
  * Clusters made by operators that knew no limit stay open until their spec says something else: their clients may be
@@ -17,8 +18,10 @@ export function reachOf(observed: Observed): Reach {
   return { from: isOlder || spec.services.client.type !== "ClusterIP" ? "Anywhere" : "OwnNamespace" };
 }
 
-/** Whether a cluster of this name left members behind that everybody could connect to. */
-export function isTakenOverOpen({ members, objects }: Observed): boolean {
+/** Whether a cluster of this name left members or volumes behind that everybody could connect to. */
+export function isTakenOverOpen({ members, objects, volumes }: Observed): boolean {
+  const [record] = recordsOf(volumes);
+  if (record !== undefined) return record.isOpen;
   if (!members.some(({ spec }) => spec.clusterId !== undefined)) return false;
   return Object.entries(objects).some(
     ([key, { owner, content }]) =>

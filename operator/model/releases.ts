@@ -13,3 +13,8 @@ export function compareVersions(a: string, b: string): number {
   const differences = partsOf(a).map((part, i) => part - (right[i] ?? 0));
   return differences.find((difference) => difference !== 0) ?? 0;
 }
+
+/** Whether members and agents of this spec.version have what 0.2.0 added, such as manifests and two learners. */
+export function isAtLeast020(version: string): boolean {
+  return compareVersions(version, "0.2.0") >= 0;
+}

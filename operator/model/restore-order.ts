@@ -1,7 +1,13 @@
 // Restores of one cluster are carried out in the order in which they were made. One that was held up is passed over, and its
 // turn does not come again: it would take back what was written since a newer one.
 import type { Cluster } from "./objects.ts";
+import { isCopiedRestore, restoreIdOf } from "./origin.ts";
 import type { Restore } from "./snapshot-objects.ts";
+
+/** Whether the restore is an object that came back, from a backup or from Git. Such a restore never runs. */
+export function isRepetition(restore: Restore, { status }: Pick<Cluster, "status">): boolean {
+  return isCopiedRestore(restore) || status?.restored?.includes(restoreIdOf(restore)) === true;
+}
 
 export function isOvertaken(
   { metadata }: Pick<Restore, "metadata">,

@@ -25,6 +25,12 @@ export interface Restore {
   readonly status?: RestoreStatus;
 }
 
+/** When the snapshot was started, in Unix time. An object that came back from a backup is younger than its snapshot. */
+export function takenMsOf({ metadata, status }: Snapshot): number {
+  const createdMs = Date.parse(metadata.creationTimestamp ?? "");
+  return status?.startedAt === undefined ? createdMs : Math.min(createdMs, Date.parse(status.startedAt));
+}
+
 /** The work of a Job on an artifact. */
 export type Task = "Take" | "Verify" | "Delete";
 
@@ -52,10 +58,27 @@ export interface JobFact {
   readonly result: AgentResult | undefined;
 }
 
+/**
+ * Whether a Job of this object can be deleted once its result is in the status. The Pod of a finished Job keeps its volumes
+ * from being deleted. A Job that failed stays for a while, for its log.
+ */
+export function isSpent(job: JobFact, { metadata }: Snapshot | Restore): boolean {
+  return (
+    job.ownerUid === metadata.uid &&
+    !job.isTerminating &&
+    (job.outcome === "Complete" || job.isHeldUp === true)
+  );
+}
+
 /** The agent's last words. What is not what it should be counts as not said. */
 export interface AgentResult {
   readonly error?: string;
   readonly artifact?: { readonly sizeBytes: number; readonly sha256: string };
+  /** The path of the file below its folder, when the agent chose it as the latest. */
+  readonly chosen?: { readonly name: string; readonly uri: string };
+  /** The earlier file that an upload found instead of taking a snapshot. */
+  readonly reused?: { readonly name: string; readonly takenAt: string };
+  readonly warning?: string;
   readonly endpoint?: string;
   readonly clusterId?: string;
   /** The end of the log on a volume; all are 0 where no member has ever started. */
@@ -67,6 +90,7 @@ export interface AgentResult {
         readonly hash: number;
         readonly totalKeys: number;
         readonly storageVersion: string;
+        readonly sha256?: string;
       }
     | { readonly isSound: false; readonly reason: string; readonly message: string };
 }
@@ -87,13 +111,20 @@ export function agentResultOf(message: string): AgentResult | undefined {
 type Fields = Readonly<Record<string, unknown>>;
 
 function checkedResult(given: Fields): AgentResult {
-  const { error, artifact, endpoint, clusterId, verification } = given;
+  const { error, artifact, endpoint, clusterId, verification, warning } = given;
+  const { name, uri } = (artifact ?? {}) as Fields;
+  const { name: reused, takenAt } = (given["reused"] ?? {}) as Fields;
   const log = checkedLog(given["log"]);
   const digest = checkedDigest(artifact);
   const verdict = checkedVerdict(verification);
   return {
     ...(typeof error === "string" ? { error } : {}),
     ...(digest === undefined ? {} : { artifact: digest }),
+    ...(typeof name === "string" && typeof uri === "string" ? { chosen: { name, uri } } : {}),
+    ...(typeof reused === "string" && typeof takenAt === "string"
+      ? { reused: { name: reused, takenAt } }
+      : {}),
+    ...(typeof warning === "string" ? { warning } : {}),
     ...(typeof endpoint === "string" ? { endpoint } : {}),
     ...(typeof clusterId === "string" ? { clusterId } : {}),
     ...(log === undefined ? {} : { log }),
@@ -123,8 +154,10 @@ function checkedVerdict(given: unknown): AgentResult["verification"] {
   const numbers = [revision, hash, totalKeys];
   if (isSound !== true || !numbers.every((one) => Number.isSafeInteger(one))) return undefined;
   const [checkedRevision = 0, checkedHash = 0, checkedKeys = 0] = numbers as number[];
+  const sha256 = checkedDigest(given)?.sha256;
   return {
     isSound,
+    ...(sha256 === undefined ? {} : { sha256 }),
     revision: checkedRevision,
     hash: checkedHash,
     totalKeys: checkedKeys,

@@ -1,6 +1,6 @@
 // Names of the Secrets that hold certificates. All have tls.crt, tls.key and ca.crt, as cert-manager writes them.
 import { clientServiceName, hostOf, isMemberName, type Plane, peerServiceName, schemeOf } from "./names.ts";
-import type { Cluster } from "./objects.ts";
+import type { Cluster, User } from "./objects.ts";
 
 export const planes = ["peer", "client"] as const satisfies readonly Plane[];
 
@@ -13,10 +13,15 @@ export function isAuto(cluster: Cluster, plane: Plane): boolean {
   return hasTls(cluster, plane) && cluster.spec.tls[plane].source === "Auto";
 }
 
+/** Whether the operator issues the certificates that clients have to present. */
+export function issuesClientCertificates(cluster: Cluster): boolean {
+  return isAuto(cluster, "client") && cluster.spec.tls.client.mode === "Mutual";
+}
+
 /** Whether the operator gives this name to a Secret that it makes for the cluster or one of its members. */
 export function isMadeSecretName(cluster: Cluster, name: string): boolean {
   const { name: of } = cluster.metadata;
-  if ([`${of}-operator-tls`, `${of}-client-tls`].includes(name)) return true;
+  if ([`${of}-operator-tls`, `${of}-client-tls`, `${of}-binding`].includes(name)) return true;
   return planes.some((plane) => {
     const member = name.endsWith(`-${plane}-tls`) ? name.slice(0, -`-${plane}-tls`.length) : "";
     return name === authoritySecretNameOf(cluster, plane) || isMemberName(cluster, member);
@@ -41,6 +46,11 @@ export function operatorSecretNameOf(cluster: Cluster): string {
 /** Names the Secret that clients mount. */
 export function clientSecretNameOf(cluster: Cluster): string {
   return cluster.spec.tls.client.secretName ?? `${cluster.metadata.name}-client-tls`;
+}
+
+/** Names the Secret with the certificate of a user that authenticates with one. */
+export function userSecretNameOf({ metadata }: User): string {
+  return `${metadata.name}-user-tls`;
 }
 
 /** In every peer certificate, so that a certificate authority shared with others lets nobody else in. */

@@ -1,6 +1,6 @@
 // The Job that works on an artifact: one Pod under the restricted security standard, with no rights in the cluster. The
 // operator itself moves none of the bytes.
-import type { ArtifactSource } from "../api/artifact.ts";
+import type { ArtifactSource, RestoreOrigin } from "../api/artifact.ts";
 import { annotations, apiVersion, labels } from "../api/group.ts";
 import type { Json } from "../api/schema.ts";
 import { fnv1a } from "../lib/fnv1a.ts";
@@ -8,7 +8,7 @@ import type { Cluster } from "../model/objects.ts";
 import type { Settings } from "../model/observation.ts";
 import type { Snapshot, StoredMeta, Task } from "../model/snapshot-objects.ts";
 import { agentResourcesOf } from "./agent-resources.ts";
-import { accessTo } from "./artifact.ts";
+import { accessTo, latestArgsOf } from "./artifact.ts";
 import { imageOf } from "./image.ts";
 import { loginEnvOf } from "./login.ts";
 import { restrictedContainer, restrictedPodOf } from "./restricted.ts";
@@ -21,6 +21,12 @@ export interface AgentJob {
   /** The snapshot or the restore that it works for, and goes with. */
   readonly owner: { readonly kind: string; readonly metadata: StoredMeta };
   readonly source: ArtifactSource;
+  /** The source is a folder, in which the agent chooses. */
+  readonly latest?: RestoreOrigin["latest"];
+  /** NAMESPACE/NAME of the cluster, for the manifest. With it, a verification writes its result there. */
+  readonly recordsAs?: string;
+  /** A file of the snapshot's name from before this time is reported instead of taking a snapshot. */
+  readonly reuseBefore?: string | undefined;
   /** The facts about its content that were recorded when it was written. */
   readonly known: { readonly revision?: number; readonly hash?: number };
   readonly activeDeadlineSeconds: number;
@@ -40,7 +46,7 @@ const scratchFolder = "/scratch";
 const tlsFolder = "/etc/etcdlike/client-tls";
 const tlsItems = ["tls.crt", "tls.key", "ca.crt"].map((key) => ({ key, path: key }));
 const retriesMax = 3;
-/** The operator reads the result within moments. */
+/** The operator deletes a Job that succeeded once it has the result. One that failed stays this long, for its log. */
 const keptSeconds = 3_600;
 
 /** Known beforehand, so that a Job whose creation was not confirmed is not made twice. */
@@ -107,7 +113,7 @@ export function jobAround(
 
 function podSpecOf(job: AgentJob, cluster: Cluster | undefined): JsonObject {
   const { task, source, settings, tlsSecret } = job;
-  const access = accessTo(source, { isReadOnly: task === "Verify" });
+  const access = accessTo(source, { isReadOnly: task === "Verify" && job.recordsAs === undefined });
   // Only one that asks members needs a certificate.
   const isTls = tlsSecret !== undefined && task === "Take";
   return {
@@ -121,6 +127,7 @@ function podSpecOf(job: AgentJob, cluster: Cluster | undefined): JsonObject {
           { name: "AWS_EC2_METADATA_DISABLED", value: "true" },
           ...access.env,
           ...(task === "Take" ? loginEnvOf(cluster) : []),
+          ...manifestEnvOf(job),
         ],
         volumeMounts: [
           { name: "scratch", mountPath: scratchFolder },
@@ -137,6 +144,16 @@ function podSpecOf(job: AgentJob, cluster: Cluster | undefined): JsonObject {
       ...(isTls ? [{ name: "client-tls", secret: { secretName: tlsSecret, items: tlsItems } }] : []),
     ],
   };
+}
+
+/** These are variables and not flags, so that the agent of an older image ignores them. */
+function manifestEnvOf({ task, recordsAs, reuseBefore }: AgentJob): readonly JsonObject[] {
+  if (recordsAs === undefined || task === "Delete") return [];
+  return [
+    { name: "ETCDLIKE_CLUSTER", value: recordsAs },
+    ...(task === "Verify" ? [{ name: "ETCDLIKE_RECORD", value: "true" }] : []),
+    ...(task === "Take" && reuseBefore ? [{ name: "ETCDLIKE_REUSE_BEFORE", value: reuseBefore }] : []),
+  ];
 }
 
 /** Returns the fields that Pods of all Jobs share: where they may run, and as whom. */
@@ -177,7 +194,7 @@ function argsOf(job: AgentJob, location: readonly string[]): readonly string[] {
         ["revision", known.revision],
         ["hash", known.hash],
       ].flatMap(([flag, value]) => (value === undefined ? [] : [`--${flag}=${value}`]));
-      return ["verify", ...location, scratch, ...flags];
+      return ["verify", ...location, scratch, ...flags, ...latestArgsOf(job.latest)];
     }
     case "Delete":
       return ["delete", ...location];

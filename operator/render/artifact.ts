@@ -1,5 +1,5 @@
 // How a Pod reaches an artifact: what the agent is told, and the Secrets and volumes behind it.
-import type { ArtifactSource, Destination } from "../api/artifact.ts";
+import type { ArtifactSource, Destination, RestoreOrigin } from "../api/artifact.ts";
 import { labels } from "../api/group.ts";
 import type { Json } from "../api/schema.ts";
 import type { Needs } from "../model/needs.ts";
@@ -22,9 +22,33 @@ export interface Access {
 const volumeFolder = "/artifacts";
 const caFolder = "/etc/etcdlike/s3-ca";
 
-/** The snapshot's own name in its destination; no other object ever has it. */
-function pathOf({ metadata, spec }: Snapshot): string {
-  return `${spec.clusterRef.name}/${metadata.name}-${metadata.uid}.db`;
+/** The snapshot's path in its destination. It has the object's uid, or that of the earlier object whose file it found. */
+function pathOf({ metadata, spec, status }: Snapshot): string {
+  const stem = `${spec.clusterRef.name}/${metadata.name}-`;
+  const uid = status?.artifact?.uri
+    .split(`/${stem}`)
+    .at(-1)
+    ?.match(/^([a-z0-9-]{1,64})\.db$/)?.[1];
+  return `${stem}${uid ?? metadata.uid}.db`;
+}
+
+/** Returns the file or folder at `path` below a destination. */
+export function sourceIn({ s3, pvc }: Destination, path: string): ArtifactSource {
+  const below = (folder: string | undefined) => (folder === undefined ? path : `${folder}/${path}`);
+  if (s3 === undefined) return { pvc: { claimName: pvc?.claimName ?? "", path: below(pvc?.subPath) } };
+  const { prefix, ...server } = s3;
+  return { s3: { ...server, key: below(prefix) } };
+}
+
+/** Returns the agent's flags that choose the newest verified snapshot of a folder. */
+export function latestArgsOf(latest: RestoreOrigin["latest"]): readonly string[] {
+  if (latest === undefined) return [];
+  const { cluster, before } = latest;
+  return [
+    "--latest",
+    ...(cluster ? [`--cluster=${cluster}`] : []),
+    ...(before ? [`--before=${before}`] : []),
+  ];
 }
 
 export function uriOf(snapshot: Snapshot): string {
@@ -34,16 +58,11 @@ export function uriOf(snapshot: Snapshot): string {
 
 /** The file that a snapshot is kept as. */
 export function sourceOf(snapshot: Snapshot): ArtifactSource {
-  const { s3, pvc }: Destination = snapshot.spec.destination;
   const sha256 = snapshot.status?.artifact?.sha256;
-  const known = sha256 === undefined ? {} : { sha256 };
-  const below = (folder: string | undefined) =>
-    folder === undefined ? pathOf(snapshot) : `${folder}/${pathOf(snapshot)}`;
-  if (s3 !== undefined) {
-    const { prefix, ...server } = s3;
-    return { s3: { ...server, key: below(prefix) }, ...known };
-  }
-  return { pvc: { claimName: pvc?.claimName ?? "", path: below(pvc?.subPath) }, ...known };
+  return {
+    ...sourceIn(snapshot.spec.destination, pathOf(snapshot)),
+    ...(sha256 === undefined ? {} : { sha256 }),
+  };
 }
 
 const credentialKeys = ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"] as const;

@@ -1,6 +1,6 @@
 // Gives a Pod the login of the cluster, in the variables that the agent reads.
 import type { Json } from "../api/schema.ts";
-import { loginPlaceOf, type PasswordFact, passwordKeyOf } from "../model/accounts.ts";
+import { loginPlaceOf, type PasswordFact, passwordKeyOf, rootPlaceOf } from "../model/accounts.ts";
 import { loginKeys } from "../model/names.ts";
 import type { Cluster } from "../model/objects.ts";
 
@@ -19,4 +19,17 @@ export function loginEnvOf(
     { name: "ETCDCTL_USER", valueFrom: keyOf(loginKeys.name) },
     { name: "ETCDCTL_PASSWORD", valueFrom: keyOf(loginKeys.password) },
   ];
+}
+
+/** Lets a restore give root the password of this cluster's Secret, whatever password the snapshot has. */
+export function rootPasswordEnvOf(
+  cluster: Cluster,
+  passwords: ReadonlyMap<string, PasswordFact>,
+): readonly JsonObject[] {
+  const place = rootPlaceOf(cluster);
+  const fact = passwords.get(passwordKeyOf(place));
+  if (cluster.spec.auth?.enabled !== true || fact === undefined || fact.problem !== undefined) return [];
+  // The init container also runs when the Pod starts again, and the Secret may be lost by then.
+  const secretKeyRef = { name: place.secret, key: loginKeys.password, optional: true };
+  return [{ name: "ETCDLIKE_ROOT_PASSWORD", valueFrom: { secretKeyRef } }];
 }

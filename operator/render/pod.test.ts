@@ -60,9 +60,10 @@ test("the hash changes with what an update brings in, and with nothing else", ()
 
 test("a member is told to end when its peers are of another cluster, and to take learners while one is lost", () => {
   const [{ env }] = specOf({}).containers;
-  assert.deepEqual(env.slice(-2), [
+  assert.deepEqual(env.slice(-3), [
     { name: "ETCD_EXIT_ON_CLUSTER_MISMATCH", value: "true" },
     { name: "ETCD_STRICT_LEARNER_CHECK", value: "false" },
+    { name: "ETCD_MAX_LEARNERS", value: "2" },
   ]);
 });
 

@@ -19,9 +19,10 @@ import {
 import type { Member } from "../model/objects.ts";
 import type { Observation } from "../model/observation.ts";
 import { agentResourcesOf } from "./agent-resources.ts";
-import { type Access, accessTo } from "./artifact.ts";
+import { type Access, accessTo, latestArgsOf } from "./artifact.ts";
 import { imageOf } from "./image.ts";
-import { loginEnvOf } from "./login.ts";
+import { loginEnvOf, rootPasswordEnvOf } from "./login.ts";
+import { declaredVariablesOf, defaultVariablesOf, withVariables } from "./member-env.ts";
 import { problemOfTemplate, withTemplate } from "./pod-template.ts";
 import { restrictedContainer, restrictedPodOf } from "./restricted.ts";
 import { spreadOf, withPlacement } from "./spread.ts";
@@ -73,27 +74,17 @@ export function podOf(
       ],
     },
     spec: withRestore(
-      withNamedKeys(withOperatorsSettings(withPlacement(podSpecOf(observation, member), cluster, name))),
+      withNamedKeys(
+        withVariables(
+          withPlacement(podSpecOf(observation, member), cluster, name),
+          defaultVariablesOf(cluster),
+        ),
+      ),
       observation,
       member,
       initialClusterState,
     ),
   };
-}
-
-/**
- * A member that meets another cluster ends and says so, instead of waiting; and a lost member is replaced by a learner
- * first, also where the others have no voter to spare. This is not part of the hash: members that run need no restart
- * for it. These are variables, and no flags, because an older image starts in spite of one that it does not know.
- */
-function withOperatorsSettings(spec: JsonObject): JsonObject {
-  const [container, ...others] = spec["containers"] as readonly [JsonObject];
-  const env = [
-    ...(container["env"] as readonly Json[]),
-    { name: "ETCD_EXIT_ON_CLUSTER_MISMATCH", value: "true" },
-    { name: "ETCD_STRICT_LEARNER_CHECK", value: "false" },
-  ];
-  return { ...spec, containers: [{ ...container, env }, ...others] };
 }
 
 /** Mounts only the named keys of Secrets with certificates. This is not part of the hash: running members need no restart. */
@@ -134,6 +125,7 @@ function withRestore(
       { name: "AWS_EC2_METADATA_DISABLED", value: "true" },
       ...access.env,
       ...(restoreFrom.survivor === undefined ? [] : loginEnvOf(cluster, passwords)),
+      ...rootPasswordEnvOf(cluster, passwords),
     ],
     resources: agentResourcesOf(cluster),
     securityContext: restrictedContainer,
@@ -145,17 +137,29 @@ function withRestore(
   };
   const volumes = [...(spec["volumes"] as readonly JsonObject[]), ...access.volumes];
   const others = (spec["initContainers"] ?? []) as readonly JsonObject[];
-  return { ...spec, ...access.identity, initContainers: [container, ...others], volumes };
+  const tolerations = withShortPatience((spec["tolerations"] ?? []) as readonly JsonObject[]);
+  return { ...spec, ...access.identity, initContainers: [container, ...others], volumes, tolerations };
+}
+
+/**
+ * The operator learns that a node is lost when Kubernetes evicts its Pods, by default after five minutes. The cluster is
+ * down meanwhile, so a restore's first member is evicted sooner.
+ */
+function withShortPatience(tolerations: readonly JsonObject[]): readonly JsonObject[] {
+  const added = ["node.kubernetes.io/unreachable", "node.kubernetes.io/not-ready"]
+    .filter((key) => !tolerations.some((one) => (one["key"] ?? key) === key))
+    .map((key) => ({ key, operator: "Exists", effect: "NoExecute", tolerationSeconds: 30 }));
+  return [...tolerations, ...added];
 }
 
 const survivorFolder = "/survivor";
 
 /** The command and what it needs. */
-function accessToOrigin({ source, survivor }: RestoreOrigin): Access {
+function accessToOrigin({ source, latest, survivor }: RestoreOrigin): Access {
   if (source !== undefined) {
     const access = accessTo(source, { isReadOnly: true });
     const known = source.sha256 === undefined ? [] : [`--sha256=${source.sha256}`];
-    return { ...access, args: ["bootstrap", ...access.args, ...known] };
+    return { ...access, args: ["bootstrap", ...access.args, ...known, ...latestArgsOf(latest)] };
   }
   const { volumeName } = must(survivor, "data begins with a snapshot or a member of before");
   return {
@@ -187,11 +191,13 @@ export function templateHashOf(observation: Observation, name: string): string {
 }
 
 /** Returns the marks that spec puts on Pods: the template's own, and those by which metrics are found. */
-function marksOf({ spec: { template, monitoring } }: Observation["cluster"]): {
+function marksOf({ spec: { template, monitoring, restartedAt } }: Observation["cluster"]): {
   readonly labels: Readonly<Record<string, string>>;
   readonly annotations: Readonly<Record<string, string>>;
 } {
-  const { labels: own = {}, annotations: notes = {} } = template;
+  const { labels: own = {} } = template;
+  const restart = restartedAt === undefined ? {} : { [annotations.restartedAt]: restartedAt };
+  const notes = { ...template.annotations, ...restart };
   if (monitoring.scrape === "PodMonitor") return { labels: own, annotations: notes };
   const scrape = {
     "prometheus.io/scrape": "true",
@@ -223,7 +229,9 @@ export function podLabels(cluster: string, member: string): Record<string, strin
 }
 
 function podSpecOf(observation: Observation, member: Member): JsonObject {
-  return withTemplate(plainSpecOf(observation, member), observation.cluster);
+  const { cluster } = observation;
+  const declared = withVariables(plainSpecOf(observation, member), declaredVariablesOf(cluster));
+  return withTemplate(declared, cluster);
 }
 
 /** Why the member's Pod cannot be made as spec.template says. */
@@ -321,11 +329,13 @@ function argsOf(
   const name = member.metadata.name;
   const { options } = cluster.spec;
   const quotaBytes = options.quotaBackendBytes ?? cluster.status?.quotaBackendBytes;
+  const schemes = new Set([schemeOf(cluster, "client")]);
+  if (cluster.spec.tls.client.allowPlaintext === true) schemes.add("http");
   const given: readonly (readonly [string, string | number | undefined])[] = [
     ["name", name],
     // A folder of its own below the mount point, which belongs to the storage.
     ["data-dir", `${dataFolder}/data`],
-    ["listen-client-urls", `${schemeOf(cluster, "client")}://${any}:${clientPort}`],
+    ["listen-client-urls", [...schemes].map((scheme) => `${scheme}://${any}:${clientPort}`).join()],
     ["advertise-client-urls", clientUrlOf(cluster, name)],
     ["listen-peer-urls", `${schemeOf(cluster, "peer")}://${any}:${peerPort}`],
     ["initial-advertise-peer-urls", peerUrlOf(cluster, name)],

@@ -1,7 +1,7 @@
 // Runs workers that take keys from a queue. When a pass throws, its key comes back later, and the worker goes on.
 import { isStatus } from "../kube/client.ts";
 import type { Clock } from "../lib/clock.ts";
-import { describeError, type Logger } from "../lib/log.ts";
+import { describeError, type LogFields, type Logger } from "../lib/log.ts";
 import type { WorkQueue } from "./work-queue.ts";
 
 export interface ControllerOptions {
@@ -14,6 +14,8 @@ export interface ControllerOptions {
    * change.
    */
   readonly pass: (key: string, signal: AbortSignal) => Promise<number | undefined>;
+  /** Returns the fields by which log lines name the object of a key. */
+  readonly fieldsOf?: (key: string) => LogFields;
   readonly onPass?: (result: "success" | "requeue_after" | "error", durationMs: number) => void;
 }
 
@@ -26,7 +28,7 @@ export async function runController(options: ControllerOptions, signal: AbortSig
   signal.removeEventListener("abort", close);
 }
 
-async function work({ queue, clock, log, pass, onPass }: ControllerOptions, signal: AbortSignal) {
+async function work({ queue, clock, log, pass, fieldsOf, onPass }: ControllerOptions, signal: AbortSignal) {
   for (let key = await queue.take(); key !== undefined; key = await queue.take()) {
     const startedMs = clock.nowMs();
     try {
@@ -40,7 +42,7 @@ async function work({ queue, clock, log, pass, onPass }: ControllerOptions, sign
         const delayMs = queue.addAfterFailure(key);
         // A conflict means that the cache was behind, which is routine.
         const level = isStatus(error, 409) ? "info" : "warn";
-        log[level]("a pass failed", { key, error: describeError(error), delayMs });
+        log[level]("a pass failed", { key, ...fieldsOf?.(key), error: describeError(error), delayMs });
       }
     } finally {
       queue.done(key);

@@ -56,7 +56,14 @@ export class EventRecorder {
       const isCounted = known !== undefined && (await this.#count(about, known));
       if (!isCounted) this.#remember(key, await this.#create(resource, about, event));
     } catch (error) {
-      log.warn("failed to write an event", { reason: event.reason, error: describeError(error) });
+      const { namespace, name } = about.metadata;
+      log.warn("failed to write an event", {
+        kind: resource.kind,
+        namespace,
+        name,
+        reason: event.reason,
+        error: describeError(error),
+      });
     }
   }
 

@@ -16,6 +16,8 @@ export interface MetricSources {
   readonly isLeader: () => boolean;
   /** Returns for every watched kind how many seconds ago the API server last sent anything. */
   readonly watchSilenceSeconds: () => Readonly<Record<string, number>>;
+  /** Returns the namespaces of --namespaces, and whether the operator may read each. */
+  readonly namespaces: () => readonly { readonly namespace: string; readonly isAccessible: boolean }[];
   /** Returns all clusters, and whether the condition Ready of each is True. */
   readonly readyClusters: () => readonly {
     readonly namespace: string;
@@ -66,6 +68,16 @@ export function createMetrics(sources: MetricSources): OperatorMetrics {
     collect() {
       for (const [kind, seconds] of Object.entries(sources.watchSilenceSeconds()))
         this.set({ kind }, seconds);
+    },
+  });
+  new Gauge({
+    name: "etcdlike_operator_namespace_accessible",
+    help: "0 while a namespace of the operator's scope is missing or forbidden, so that its clusters are not managed.",
+    labelNames: ["namespace"],
+    registers,
+    collect() {
+      for (const { namespace, isAccessible } of sources.namespaces())
+        this.set({ namespace }, Number(isAccessible));
     },
   });
   new Gauge({

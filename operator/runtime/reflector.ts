@@ -38,6 +38,7 @@ export class Reflector<T extends KubeObject> {
   #listedAtMs = Number.NEGATIVE_INFINITY;
   #lastContactMs: number;
   #lists = 0;
+  #refusal: string | undefined;
   #wake = () => {};
 
   constructor(options: ReflectorOptions<T>) {
@@ -48,6 +49,11 @@ export class Reflector<T extends KubeObject> {
   /** True once all objects were listed completely. */
   get hasSynced(): boolean {
     return this.#hasSynced;
+  }
+
+  /** The API server's message while it forbids the list or the watch. The copy may be out of date then. */
+  get refusal(): string | undefined {
+    return this.#refusal;
   }
 
   /** Number of complete lists. */
@@ -92,15 +98,19 @@ export class Reflector<T extends KubeObject> {
         if (clock.nowMs() - startedMs < shortWatchMs) await pause(clock, shortWatchMs, signal);
       } catch (error) {
         if (signal.aborted) return;
-        // The server has forgotten the point to resume from. Nothing went wrong, but a new list is needed.
-        if (isStatus(error, 410)) this.#resourceVersion = undefined;
+        // The server has forgotten the point to resume from. Nothing went wrong, but a new list is needed. After a
+        // refusal, a list shows when access is back.
+        if (isStatus(error, 410, 403)) this.#resourceVersion = undefined;
+        const isStillForbidden = isStatus(error, 403) && this.#refusal !== undefined;
+        if (isStatus(error, 403)) this.#refusal = error.message;
         // A server that is starting gives these answers for some seconds. It can be reached again, so the pause is
         // short, however long the server was away.
         const isThere = isStatus(error, 410, 429);
         failures = isThere || clock.nowMs() - startedMs >= healthyAfterMs ? 1 : failures + 1;
         const delayMs = Math.max(backoffMs(failures, { ...backoff, random }), retryAfterMs(error));
         const level = isStatus(error, 410) ? "info" : "warn";
-        log[level]("a watch failed and is retried", { path, error: describeError(error), failures, delayMs });
+        const fields = { path, error: describeError(error), failures, delayMs };
+        if (!isStillForbidden) log[level]("a watch failed and is retried", fields);
         const woken = new AbortController();
         this.#wake = () => woken.abort();
         await pause(clock, delayMs, AbortSignal.any([signal, woken.signal]));
@@ -142,6 +152,7 @@ export class Reflector<T extends KubeObject> {
       if (before?.metadata.resourceVersion !== now.metadata.resourceVersion) this.#put(key, before, now);
     }
     this.#hasSynced = true;
+    this.#refusal = undefined;
   }
 
   async #watch(signal: AbortSignal): Promise<void> {

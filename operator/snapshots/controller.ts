@@ -9,6 +9,7 @@ import type { Logger } from "../lib/log.ts";
 import { runController } from "../runtime/controller.ts";
 import { Reflector } from "../runtime/reflector.ts";
 import { WorkQueue } from "../runtime/work-queue.ts";
+import { unfollowedRetryMs, type Watched } from "../scope.ts";
 import { restorePass, type SnapshotPorts, schedulePass, snapshotPass } from "./pass.ts";
 
 const workers = 2;
@@ -22,12 +23,8 @@ export interface SnapshotControllerOptions {
   readonly log: Logger;
   /** Returns the clusters. Others keep a copy of them already. */
   readonly clusters: () => Iterable<KubeObject>;
-}
-
-export interface WatchedKind {
-  readonly resource: Resource;
-  readonly name: string;
-  readonly reflector: Reflector<KubeObject>;
+  /** Whether the copies of a namespace are complete. Objects in other namespaces wait. */
+  readonly isFollowed: (namespace: string) => boolean;
 }
 
 const passes: Readonly<Record<string, typeof snapshotPass>> = {
@@ -39,7 +36,7 @@ const passes: Readonly<Record<string, typeof snapshotPass>> = {
 export class SnapshotController {
   readonly #options: SnapshotControllerOptions;
   readonly #queue: WorkQueue;
-  readonly watched: readonly WatchedKind[];
+  readonly watched: readonly Watched[];
 
   constructor(options: SnapshotControllerOptions) {
     const { clock, random, namespaces } = options;
@@ -59,7 +56,7 @@ export class SnapshotController {
 
   /** Runs until the signal is aborted. The copies must be complete before. */
   async run(ports: Omit<SnapshotPorts, "copies" | "clock">, signal: AbortSignal): Promise<void> {
-    const { clock, log, clusters } = this.#options;
+    const { clock, log, clusters, isFollowed } = this.#options;
     const all = (kind: Resource) => () =>
       this.watched
         .filter(({ resource }) => resource.kind === kind.kind)
@@ -79,8 +76,13 @@ export class SnapshotController {
         workers,
         clock,
         log,
-        pass: (key) => {
+        fieldsOf: (key) => {
+          const [kind, namespace, name] = key.split("/");
+          return { kind, namespace, name };
+        },
+        pass: async (key) => {
           const [kind = "", namespace = "", name = ""] = key.split("/");
+          if (!isFollowed(namespace)) return unfollowedRetryMs;
           const pass = must(passes[kind], "a key begins with a kind that is worked on", { key });
           return pass(given, namespace, name);
         },
@@ -89,7 +91,7 @@ export class SnapshotController {
     );
   }
 
-  #watch(resource: Resource, namespace: string | undefined): WatchedKind {
+  #watch(resource: Resource, namespace: string | undefined): Watched {
     const { client, clock, random, log } = this.#options;
     const isWorker = resource.kind === kinds.job.kind || resource.kind === kinds.pod.kind;
     const reflector = new Reflector<KubeObject>({
@@ -105,7 +107,12 @@ export class SnapshotController {
       },
     });
     const where = namespace === undefined ? "" : ` in ${namespace}`;
-    return { resource, name: `${resource.plural}${isWorker ? " of snapshots" : ""}${where}`, reflector };
+    return {
+      resource,
+      namespace,
+      name: `${resource.plural}${isWorker ? " of snapshots" : ""}${where}`,
+      reflector,
+    };
   }
 }
 

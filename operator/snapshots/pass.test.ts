@@ -169,3 +169,28 @@ for (const [name, play] of [
     }
   });
 }
+
+test("a snapshot that comes back from a backup takes none, finds its file, and is verified again", async () => {
+  const world = new SnapshotWorld({ cluster });
+  const { api } = world;
+  await world.create(snapshots, "one", { spec });
+  await world.until(() => verified(world, "one") === "True" && world.names("jobs").length === 0);
+  const { artifact, revision, startedAt } = world.status(snapshots, "one");
+  for (const isDamaged of [false, true]) {
+    const { name, annotations: notes } = api.get(snapshots, "one")?.metadata ?? {};
+    api.objects.delete(`${snapshots}/one`);
+    for (const file of world.artifacts.values()) file.isDamaged = isDamaged;
+    await world.create(snapshots, "one", { metadata: { name, annotations: notes }, spec });
+    await world.until(
+      () => verified(world, "one") === (isDamaged ? "False" : "True") && world.names("jobs").length === 0,
+    );
+    const status = world.status(snapshots, "one");
+    assert.deepEqual(
+      [status["artifact"], status["revision"], status["startedAt"]],
+      [artifact, revision, startedAt],
+    );
+    assert.equal(world.artifacts.size, 1);
+  }
+  api.edit(snapshots, "one", { metadata: { deletionTimestamp: "2026-03-10T04:00:00Z" } });
+  await world.until(() => world.artifacts.size === 0);
+});

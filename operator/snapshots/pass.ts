@@ -6,13 +6,14 @@ import { group, labels, snapshotFinalizer } from "../api/group.ts";
 import { fieldManager, isStatus, type KubeClient, patchTypes } from "../kube/client.ts";
 import { findUnmetNeed, type Needs } from "../kube/needs.ts";
 import { type KubeObject, kinds, type Resource, resourcePath } from "../kube/objects.ts";
-import { nameTaken, refusalOf, refusalOfPod } from "../kube/refusal.ts";
+import { refusalOf, refusalOfPod } from "../kube/refusal.ts";
 import { lastWarningOf } from "../kube/warnings.ts";
 import { canonical } from "../lib/canonical.ts";
 import type { Clock } from "../lib/clock.ts";
 import { loginPlaceOf } from "../model/accounts.ts";
 import type { Cluster } from "../model/objects.ts";
 import type { Settings } from "../model/observation.ts";
+import { restoreOriginToWrite, snapshotOriginToWrite } from "../model/origin.ts";
 import type { JobFact, Restore, Schedule, Snapshot } from "../model/snapshot-objects.ts";
 import { clientSecretNameOf, hasTls } from "../model/tls-names.ts";
 import { agentJobOf, jobNameOf, restoreJobNameOf } from "../render/agent-job.ts";
@@ -30,12 +31,14 @@ import { decideSchedule, type ScheduleAction, type ScheduleObservation } from ".
 import {
   decideSnapshot,
   type Obstacle,
+  reuseBeforeOf,
   type SnapshotAction,
   type SnapshotDecision,
   type SnapshotObservation,
   statusOfRefusal,
 } from "./decide/decide-snapshot.ts";
 import { type Copies, clusterOf, findIn, jobsOf, snapshotsOf } from "./read.ts";
+import { create, createJob, remove, unless, withOrigin } from "./requests.ts";
 import { findSilentVolumes } from "./silent-volumes.ts";
 
 export interface SnapshotPorts {
@@ -57,10 +60,11 @@ export async function snapshotPass(
   namespace: string,
   name: string,
 ): Promise<number | undefined> {
-  const snapshot = findIn<Snapshot>(ports.copies.snapshots(), { namespace, name });
-  if (snapshot === undefined) return undefined;
-  const cluster = clusterOf(ports.copies, snapshot);
+  const found = findIn<Snapshot>(ports.copies.snapshots(), { namespace, name });
+  if (found === undefined) return undefined;
+  const cluster = clusterOf(ports.copies, found);
   if (isAnothers(ports, cluster)) return otherOperatorMs;
+  const snapshot = await withOrigin(ports.client, kinds.snapshot, found, snapshotOriginToWrite(found));
   const observation: SnapshotObservation = {
     nowMs: ports.clock.wallMs(),
     snapshot,
@@ -191,9 +195,10 @@ async function leaveBehind(ports: SnapshotPorts, observation: SnapshotObservatio
 
 async function actOnSnapshot(
   { client, settings }: SnapshotPorts,
-  { snapshot, cluster }: SnapshotObservation,
+  observation: SnapshotObservation,
   action: SnapshotAction,
 ): Promise<void> {
+  const { snapshot, cluster } = observation;
   const { namespace, name, resourceVersion, finalizers = [] } = snapshot.metadata;
   switch (action.kind) {
     case "AddFinalizer":
@@ -224,6 +229,8 @@ async function actOnSnapshot(
         task,
         owner: { kind: kinds.snapshot.kind, metadata: snapshot.metadata },
         source: sourceOf(snapshot),
+        recordsAs: `${namespace}/${snapshot.spec.clusterRef.name}`,
+        reuseBefore: reuseBeforeOf(observation),
         known: {
           ...(revision === undefined ? {} : { revision }),
           ...(hash === undefined ? {} : { hash }),
@@ -305,10 +312,11 @@ export async function restorePass(
   name: string,
 ): Promise<number | undefined> {
   const { copies, client, settings } = ports;
-  const restore = findIn<Restore>(copies.restores(), { namespace, name });
-  if (restore === undefined) return undefined;
-  const cluster = findIn<Cluster>(copies.clusters(), { namespace, name: restore.spec.clusterRef.name });
+  const found = findIn<Restore>(copies.restores(), { namespace, name });
+  if (found === undefined) return undefined;
+  const cluster = findIn<Cluster>(copies.clusters(), { namespace, name: found.spec.clusterRef.name });
   if (isAnothers(ports, cluster)) return otherOperatorMs;
+  const restore = await withOrigin(client, kinds.restore, found, restoreOriginToWrite(found));
   const observation: RestoreObservation = {
     nowMs: ports.clock.wallMs(),
     restore,
@@ -340,6 +348,7 @@ export async function restorePass(
       task: "Verify",
       owner: { kind: kinds.restore.kind, metadata: restore.metadata },
       source: action.source,
+      latest: action.latest,
       known: {},
       activeDeadlineSeconds: restore.spec.activeDeadlineSeconds,
       ...{ cluster, endpoints: [], tlsSecret: undefined, settings },
@@ -413,63 +422,9 @@ function announce(
   for (const { type, status: now, reason, message } of status.conditions ?? []) {
     const before = object.status?.conditions?.find((one) => one.type === type);
     if (before?.status === now && before.reason === reason) continue;
-    if (now === "False" && (reason === "Running" || reason === "Restoring")) continue;
+    if (now !== "True" && (reason === "Running" || reason === "Restoring" || reason === "Verifying"))
+      continue;
     const eventType = now === "True" ? "Normal" : "Warning";
     ports.tell(resource, object, { type: eventType, reason: `${type}${reason}`, message });
-  }
-}
-
-/** Creates a Job for a snapshot or a restore. Rejects when something else has the name. */
-async function createJob(
-  client: KubeClient,
-  body: { readonly [key: string]: unknown },
-  { metadata: owner }: Snapshot | Restore,
-): Promise<void> {
-  const { namespace } = owner;
-  if (await create(client, kinds.job, namespace, body)) return;
-  const { name } = (body as unknown as KubeObject).metadata;
-  const { items } = (await client.request({
-    method: "GET",
-    path: resourcePath(kinds.job, { namespace }),
-    query: { fieldSelector: `metadata.name=${name}` },
-  })) as { readonly items: readonly KubeObject[] };
-  const isOurs = ({ metadata }: KubeObject) => metadata.ownerReferences?.some(({ uid }) => uid === owner.uid);
-  // An attempt whose answer was lost may have made it.
-  if (!items.every(isOurs)) throw nameTaken(kinds.job.kind, name, "object");
-}
-
-/** Returns false when the name is taken already. */
-async function create(
-  client: KubeClient,
-  resource: Resource,
-  namespace: string,
-  body: unknown,
-): Promise<boolean> {
-  const path = resourcePath(resource, { namespace });
-  try {
-    await client.request({ method: "POST", path, query: { fieldManager }, body });
-    return true;
-  } catch (error) {
-    if (isStatus(error, 409)) return false;
-    throw error;
-  }
-}
-
-async function remove(client: KubeClient, path: string, uid: string): Promise<void> {
-  const body = {
-    apiVersion: "v1",
-    kind: "DeleteOptions",
-    propagationPolicy: "Background",
-    preconditions: { uid },
-  };
-  await unless([404, 409], () => client.request({ method: "DELETE", path, body }));
-}
-
-/** Makes a request and ignores errors with these statuses. They mean that nothing is left to do here. */
-async function unless(statuses: readonly number[], request: () => Promise<unknown>): Promise<void> {
-  try {
-    await request();
-  } catch (error) {
-    if (!isStatus(error, ...statuses)) throw error;
   }
 }

@@ -240,7 +240,9 @@ async function usedByPasses(): Promise<Set<string>> {
   await run.until(() => run.isReady() && run.world.entries.length === 3);
   run.world.damage(run.world.podNames()[0] ?? "");
   await run.until(() => run.isReady() && run.world.entries.length === 3);
-  run.set({ auth: { enabled: true } });
+  run.set({ binding: { deliverTo: [{ namespace: "other" }] } });
+  await run.passes();
+  run.set({ auth: { enabled: true }, binding: null });
   for (const kind of ["user", "role"]) {
     await run.world.api.request({
       method: "POST",

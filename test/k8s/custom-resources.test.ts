@@ -198,11 +198,6 @@ const refusedLater: readonly { readonly what: string; readonly patch: object; re
     text: "size can grow, and never shrink",
   },
   {
-    what: "a storage class it did not have",
-    patch: { storage: { storageClassName: "fast" } },
-    text: "storageClassName cannot change once the cluster exists",
-  },
-  {
     what: "a minor version two steps up",
     patch: { version: "1.4.0" },
     text: "goes up by at most one, and never down",
@@ -226,12 +221,12 @@ const refusedLater: readonly { readonly what: string; readonly patch: object; re
   {
     what: "clear text for clients",
     patch: { tls: { client: { mode: "None" } } },
-    text: "tls.client.mode cannot change from or to None once the cluster exists",
+    text: "tls.client.mode cannot change to None once members serve TLS",
   },
   {
     what: "a Secret for certificates that the operator makes",
     patch: { tls: { client: { source: "Secret", secretName: "given" } } },
-    text: "source and secretName of tls.client cannot change once the cluster exists",
+    text: "source and secretName of tls.client cannot change once members serve TLS",
   },
 ];
 
@@ -291,6 +286,22 @@ test("a running cluster keeps what cannot change", async (t) => {
     assert.equal(outcome.code, 0, outcome.stderr);
     assert.equal((await get("fixed")).spec["replicas"], 5);
   });
+});
+
+test("a formed cluster can get another storage class, and client TLS, which can be corrected until a member serves it", async () => {
+  assert.equal((await apply(kubectl, cluster("later"))).code, 0);
+  const patch = (body: object, ...more: readonly string[]) =>
+    kubectl("patch", "elc", "later", "--type=merge", "-p", JSON.stringify(body), ...more);
+  const setClient = (client: object) => patch({ spec: { tls: { client } } });
+  await patch(
+    { status: { clusterId: "c1", replicas: 3, plaintextMembers: ["a", "b", "c"] } },
+    "--subresource=status",
+  );
+  await patch({ spec: { storage: { storageClassName: "fast" } } });
+  await setClient({ mode: "Server", source: "Secret", secretName: "wrong" });
+  await setClient({ source: "Auto", secretName: null });
+  await patch({ status: { plaintextMembers: ["a", "b"] } }, "--subresource=status");
+  await assert.rejects(setClient({ mode: "None" }), /cannot change to None/);
 });
 
 test("kubectl scale goes through the scale subresource and its rules", async () => {

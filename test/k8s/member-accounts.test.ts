@@ -1,8 +1,10 @@
 // Users and roles of members, as the operator reads and changes them, on a real etcd and on ours.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { eventually } from "../../node/lib/testing/eventually.ts";
 import { GrpcMembers } from "../../operator/member/grpc-members.ts";
 import type { AuthChange } from "../../operator/model/accounts.ts";
+import { Cluster } from "../tools/cluster.ts";
 import { type MemberKind, start } from "../tools/member.ts";
 
 const orders = { access: "ReadWrite", key: "2f6f72646572732f", rangeEnd: "2f6f726465727330" } as const;
@@ -79,5 +81,33 @@ for (const kind of ["etcd", "etcdlike"] satisfies readonly MemberKind[]) {
     await change([{ kind: "Disable" }]);
     assert.deepEqual((await members.readAuth(at)).isEnabled, false);
     assert.ok((await members.ask({ address: member.endpoint })).probe.isAnswered);
+  });
+}
+
+for (const kind of ["etcd", "etcdlike"] satisfies readonly MemberKind[]) {
+  test(`a learner of ${kind} with authentication is asked with a token from a voter`, async (t) => {
+    const cluster = await Cluster.start({ kinds: [kind] });
+    const members = new GrpcMembers();
+    t.after(async () => {
+      members.close();
+      await cluster.stop();
+    });
+    const logins = [{ name: "root", password: "r" }];
+    const voter = { address: cluster.members[0]?.process?.endpoint ?? "", logins };
+    const learner = await cluster.reserve(kind);
+    await members.addLearner(voter, learner.peerUrl);
+    await cluster.run(learner, "existing");
+    await members.changeAuth(voter, { kind: "AddUser", user: "root", secret: "s" }, "r");
+    await members.changeAuth(voter, { kind: "GrantRole", user: "root", role: "root" });
+    await members.changeAuth(voter, { kind: "Enable" });
+    const at = { address: learner.process?.endpoint ?? "", logins };
+    await eventually("it needs a voter", async () => {
+      const { probe } = await members.ask(at);
+      return !probe.isAnswered && probe.needsVoter === true;
+    });
+    await eventually("it answers", async () => {
+      const { probe } = await members.ask({ ...at, loginAt: voter });
+      return probe.isAnswered && probe.isLearner;
+    });
   });
 }

@@ -100,8 +100,11 @@ seccompProfile:
   resources: [etcdlikesnapshots]
   verbs: [list, watch, create, patch, delete]
 - apiGroups: [etcdlike.io]
-  resources: [etcdlikesnapshotschedules, etcdlikerestores]
+  resources: [etcdlikesnapshotschedules]
   verbs: [list, watch]
+- apiGroups: [etcdlike.io]
+  resources: [etcdlikerestores]
+  verbs: [list, watch, patch]
 - apiGroups: [etcdlike.io]
   resources: [etcdlikesnapshots/status, etcdlikesnapshotschedules/status, etcdlikerestores/status]
   verbs: [update]
@@ -111,10 +114,11 @@ seccompProfile:
 - apiGroups: [""]
   resources: [pods, persistentvolumeclaims]
   verbs: [list, watch, create, patch, delete]
-# Certificates and passwords that the operator makes, and Secrets that clusters and users name.
+# Certificates and passwords that the operator makes, and Secrets that clusters and users name. It deletes only its
+# copies of binding Secrets.
 - apiGroups: [""]
   resources: [secrets]
-  verbs: [get, list, watch, create, patch]
+  verbs: [get, list, watch, create, patch, delete]
 - apiGroups: [""]
   resources: [services]
   verbs: [list, watch, create, patch]

@@ -18,6 +18,7 @@ import {
 } from "../../model/accounts.ts";
 import type { Role, User } from "../../model/objects.ts";
 import type { Observation } from "../../model/observation.ts";
+import { accountNoteOf, recordsOf } from "../../model/volume-record.ts";
 import { permissionsOf } from "./permissions.ts";
 import { compare } from "./view.ts";
 
@@ -91,6 +92,8 @@ class Planner {
   readonly #hadPassword: ReadonlyMap<string, string | undefined>;
   /** Users whose object was replaced by one of the other authentication, as they are on record. */
   readonly #former = new Map<string, RecordedUser>();
+  /** The notes of the users and roles that the volumes record as the operator's. */
+  readonly #noted: ReadonlySet<string>;
   readonly #changes: AuthChange[] = [];
   readonly #reports: AccountReport[] = [];
   #missing: PasswordPlace | undefined;
@@ -101,6 +104,7 @@ class Planner {
 
   constructor(observation: Observation) {
     this.#observation = observation;
+    this.#noted = new Set(recordsOf(observation.volumes).flatMap(({ accounts }) => accounts));
     const { accounts, clusterId = "" } = observation.cluster.status ?? {};
     const objects = new Map(
       observation.users.toSorted((a, b) => byAge(b, a)).map((user) => [userNameOf(user), user]),
@@ -172,7 +176,7 @@ class Planner {
     for (const role of this.#observation.roles.toSorted(byAge)) {
       const name = role.spec.name ?? role.metadata.name;
       const found = live.roles.get(name);
-      const isRecorded = this.#before.roles.includes(name) || this.#isMarked(role, name);
+      const isRecorded = this.#before.roles.includes(name) || this.#isMarked("Role", role, name);
       const isOurs = isRecorded || role.spec.adopt || found === undefined;
       if (this.#refusesName("Role", role, name, names, isOurs)) continue;
       this.#roles.add(name);
@@ -212,7 +216,7 @@ class Planner {
       const name = userNameOf(user);
       const found = live.users.get(name);
       const mayAdopt = user.spec.adopt && found?.includes(rootUser) !== true;
-      const isRecorded = recorded.includes(name) || this.#isMarked(user, name);
+      const isRecorded = recorded.includes(name) || this.#isMarked("User", user, name);
       const isOurs = isRecorded || mayAdopt || found === undefined;
       if (this.#refusesName("User", user, name, names, isOurs)) continue;
       const place = placeOf(user);
@@ -336,8 +340,9 @@ class Planner {
     }
   }
 
-  /** An operator of before keeps no record in the status of the cluster. */
-  #isMarked({ status }: User | Role, name: string): boolean {
+  /** The status of the cluster has no record after an older operator, or after a backup of the objects. */
+  #isMarked(kind: "User" | "Role", { status }: User | Role, name: string): boolean {
+    if (this.#noted.has(accountNoteOf(kind, name))) return true;
     return status?.clusterId === this.#before.clusterId && status.name === name;
   }
 

@@ -5,9 +5,11 @@ import type { DefragSpec, DefragStatus } from "../../api/defrag.ts";
 import type { MemberSpec } from "../../api/member.ts";
 import type { Json } from "../../api/schema.ts";
 import type { AuthChange, PasswordPlace } from "../../model/accounts.ts";
+import type { BindingPlace } from "../../model/bindings.ts";
 import type { AuthorityPhase } from "../../model/certificates.ts";
-import type { Plane } from "../../model/names.ts";
+import { type Plane, volumeNameOf } from "../../model/names.ts";
 import type { Orphan } from "../../model/observation.ts";
+import type { VolumeRecord } from "../../model/volume-record.ts";
 import { objectKey } from "../../render/objects.ts";
 
 export type Action = { readonly why: string } & (
@@ -41,6 +43,7 @@ export type Action = { readonly why: string } & (
   /** Makes a volume this cluster's, which goes with it only if spec says so. */
   | { readonly kind: "ClaimVolume"; readonly name: string }
   | { readonly kind: "LatchVolume"; readonly name: string; readonly clusterId: string }
+  | { readonly kind: "RecordOnVolume"; readonly name: string; readonly record: VolumeRecord }
   | { readonly kind: "QuarantineVolume"; readonly name: string; readonly reason: string }
   | { readonly kind: "DeleteVolume"; readonly name: string }
   | { readonly kind: "CreatePod"; readonly member: string; readonly initialClusterState: "new" | "existing" }
@@ -79,6 +82,9 @@ export type Action = { readonly why: string } & (
   | { readonly kind: "MakePassword"; readonly place: PasswordPlace }
   /** Lets the Secret outlive the cluster, as it was seen at `resourceVersion`. */
   | { readonly kind: "KeepPassword"; readonly name: string; readonly resourceVersion: string }
+  /** The entries are rendered when it is done, so that no action holds a password. */
+  | { readonly kind: "WriteBinding"; readonly place: BindingPlace }
+  | { readonly kind: "DeleteBinding"; readonly place: BindingPlace; readonly uid: string }
   /** `record`: of the users and roles that are the operator's once all of them are made. */
   | {
       readonly kind: "ChangeAccounts";
@@ -105,8 +111,9 @@ export type CertificateAction =
       readonly name: string;
       readonly commonName: string;
       readonly hosts: readonly string[];
-      /** It goes with this member; with the cluster without one. */
+      /** It goes with this member or this EtcdLikeUser; with the cluster without either. */
       readonly member?: string;
+      readonly user?: string;
       readonly request?: string;
       /** The version of the Secret whose certificate is replaced. */
       readonly resourceVersion?: string;
@@ -132,7 +139,13 @@ export function isAboutCertificates(action: Action): action is Action & Certific
 
 /** Says whether the action runs beside all others, without a visible effect. */
 export function isQuiet(action: Action): boolean {
-  const kinds: readonly Action["kind"][] = ["MakePassword", "ChangeAccounts"];
+  const kinds: readonly Action["kind"][] = [
+    "MakePassword",
+    "ChangeAccounts",
+    "RecordOnVolume",
+    "WriteBinding",
+    "DeleteBinding",
+  ];
   return isAboutCertificates(action) || kinds.includes(action.kind);
 }
 
@@ -159,6 +172,9 @@ export function subjectOf(action: Action): string {
       return `${action.kind} ${action.from}`;
     case "MakePassword":
       return `${action.kind} ${action.place.secret}`;
+    case "WriteBinding":
+    case "DeleteBinding":
+      return `${action.kind} ${action.place.namespace}/${action.place.name}`;
     case "DisarmCorrupt":
       return `${action.kind} ${action.id}`;
     case "DeletePods":
@@ -168,6 +184,30 @@ export function subjectOf(action: Action): string {
       return `${action.isReplaced === true ? "ReplacePod" : action.kind} ${action.name}`;
     default:
       return `${action.kind} ${action.name}`;
+  }
+}
+
+/** Returns the member that the action concerns, if there is one. */
+export function memberOf(action: Action): string | undefined {
+  switch (action.kind) {
+    case "CreateMember":
+    case "UpdateMember":
+    case "DeleteMember":
+    case "UpdatePod":
+    case "DeletePod":
+      return action.name;
+    case "ResizeVolume":
+    case "UnlabelVolume":
+    case "ClaimVolume":
+    case "LatchVolume":
+    case "RecordOnVolume":
+    case "QuarantineVolume":
+    case "DeleteVolume":
+      return action.name.slice(volumeNameOf("").length);
+    case "MoveLeader":
+      return action.from;
+    default:
+      return "member" in action ? action.member : undefined;
   }
 }
 

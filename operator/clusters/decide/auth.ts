@@ -2,6 +2,7 @@
 import type { ClusterVerdictOf } from "../../api/reasons.ts";
 import { passwordKeyOf, rootPlaceOf, rootUser } from "../../model/accounts.ts";
 import type { Observation } from "../../model/observation.ts";
+import { isAtLeast020 } from "../../model/releases.ts";
 import { accountsPlanOf } from "./accounts.ts";
 import { act, type Step, wait } from "./decision.ts";
 import { refusalOfStep } from "./refused.ts";
@@ -45,6 +46,22 @@ export function stepBeforeServing(view: View): Step | undefined {
     accountsPlanOf(view.observation).problem?.message ??
     "members do not tell their users";
   return wait(`the cluster serves nobody before authentication is enabled: ${why}`, "CredentialsMissing");
+}
+
+/** A restore gives root the password of this cluster's Secret, so the Secret has to exist before the first Pod. */
+export function stepToRootPassword({ observation: { cluster, passwords } }: View): Step | undefined {
+  if (cluster.spec.auth?.enabled !== true || !isAtLeast020(cluster.spec.version)) return undefined;
+  const place = rootPlaceOf(cluster);
+  const fact = passwords.get(passwordKeyOf(place));
+  if (fact === undefined && place.isMade) {
+    return act({ kind: "MakePassword", place, why: "the restore gives root a new password" });
+  }
+  const problem = fact === undefined ? "it is not there" : fact.problem;
+  if (problem === undefined) return undefined;
+  return wait(
+    `the restore needs root's new password from Secret ${place.secret}: ${problem}`,
+    "CredentialsMissing",
+  );
 }
 
 /** Why members answer, and tell the operator nothing. */

@@ -5,7 +5,8 @@ import { annotations } from "../../api/group.ts";
 import type { PlaneStatus } from "../../api/tls-status.ts";
 import { plainLine } from "../../lib/plain-text.ts";
 import { secondTime } from "../../lib/time.ts";
-import { noteOf, type SecretFact } from "../../model/certificates.ts";
+import { appliedUsersOf, userNameOf } from "../../model/accounts.ts";
+import { namesNoteOf, noteOf, type SecretFact } from "../../model/certificates.ts";
 import type { Plane } from "../../model/names.ts";
 import type { Cluster } from "../../model/objects.ts";
 import type { Observation } from "../../model/observation.ts";
@@ -14,10 +15,12 @@ import {
   clientSecretNameOf,
   hasTls,
   isAuto,
+  issuesClientCertificates,
   memberHostsOf,
   memberSecretNameOf,
   operatorSecretNameOf,
   planes,
+  userSecretNameOf,
 } from "../../model/tls-names.ts";
 import { act, type Step } from "./decision.ts";
 
@@ -33,8 +36,9 @@ const hourMs = 3_600_000;
 interface Leaf {
   readonly plane: Plane;
   readonly name: string;
-  /** The member that it belongs to and goes with; undefined for the cluster's. */
+  /** The member or the EtcdLikeUser that it belongs to and goes with; neither for the cluster's. */
   readonly member?: string;
+  readonly user?: string;
   readonly commonName: string;
   readonly hosts: readonly string[];
   readonly fact: SecretFact | undefined;
@@ -51,6 +55,15 @@ function leavesOf(observation: Observation, plane: Plane): readonly Leaf[] {
   const ofClients = [
     { name: operatorSecretNameOf(cluster), commonName: "etcdlike-operator", hosts: [] },
     { name: clientSecretNameOf(cluster), commonName: `${cluster.metadata.name}-client`, hosts: [] },
+    // Whoever declares a name that is somebody else's must not get a certificate for it.
+    ...(issuesClientCertificates(cluster) ? appliedUsersOf(cluster, observation.users) : [])
+      .filter(({ spec }) => spec.authentication === "Certificate")
+      .map((user) => ({
+        name: userSecretNameOf(user),
+        user: user.metadata.name,
+        commonName: userNameOf(user),
+        hosts: [],
+      })),
   ];
   return [...(plane === "client" ? ofClients : []), ...ofMembers].map((one) => ({
     ...one,
@@ -105,6 +118,7 @@ function* stepsToLeaves(
         commonName: leaf.commonName,
         hosts: leaf.hosts,
         ...(leaf.member === undefined ? {} : { member: leaf.member }),
+        ...(leaf.user === undefined ? {} : { user: leaf.user }),
         ...requestOf(observation.cluster, "rotateCertificates"),
         ...(fact === undefined ? {} : { resourceVersion: fact.resourceVersion }),
         why: `${name}: ${why}`,
@@ -120,10 +134,11 @@ function* stepsToLeaves(
 function reasonToIssue(
   { cluster, nowMs }: Observation,
   authority: SecretFact,
-  { fact, hosts }: Leaf,
+  leaf: Leaf,
 ): string | undefined {
+  const { fact } = leaf;
   if (fact?.certificate === undefined) return "there is no certificate";
-  if (fact.notes.hosts !== noteOf(hosts.join())) return "its names have changed";
+  if (fact.notes.hosts !== namesNoteOf(leaf)) return "its names have changed";
   if (isAskedFor(cluster, "rotateCertificates", fact)) return "a rotation was asked for";
   if (authority.certificate === undefined) return undefined;
   if (fact.signer !== authority.certificate.fingerprint) return "the certificate authority is another";

@@ -5,13 +5,7 @@
 import type { Operation } from "../../api/cluster-status.ts";
 import { instanceLabel, labels } from "../../api/group.ts";
 import { isWithin } from "../../lib/time.ts";
-import {
-  initialClusterOf,
-  memberNameOf,
-  memberOfPeerUrl,
-  schemeOf,
-  volumeNameOf,
-} from "../../model/names.ts";
+import { initialClusterOf, memberOfPeerUrl, schemeOf } from "../../model/names.ts";
 import type { Observation } from "../../model/observation.ts";
 import { withLastCreation } from "../../model/restore-order.ts";
 import { isUsable } from "../../model/volumes.ts";
@@ -19,23 +13,27 @@ import { templateHashOf } from "../../render/pod.ts";
 import { originOf } from "../../render/restore-source.ts";
 import { stepBeforeAdopting } from "./adopt.ts";
 import { lockOutOf, stepsToAccounts } from "./auth.ts";
+import { stepToBind, stepToOwnBinding } from "./bindings.ts";
 import { stepsToCertificates } from "./certificates.ts";
 import { stepAtCorruption, stepToDisarm } from "./corruption.ts";
 import { act, begin, type Decision, type Step, wait } from "./decision.ts";
 import { stepToDefragment } from "./defragment.ts";
+import { stepAtIgnoredFence, stepToFence } from "./fence.ts";
 import { stepToGrow } from "./grow.ts";
 import { reasonToReplace } from "./healing.ts";
+import { learnersOf, newName } from "./joining.ts";
 import { obstacleToPod, withNeeds } from "./needs.ts";
 import { selectsByOther, stepBeforePeerService, stepsToObjects } from "./objects.ts";
-import { retryAfterMs, stepOf } from "./operations.ts";
+import { stepOf } from "./operations.ts";
 import { stepsToOwn } from "./orphans.ts";
 import { stepBeforeLargerQuota, stepBeforeQuota } from "./quota.ts";
+import { stepsToRecord, withRestored } from "./record.ts";
 import { Postponed, refusalOfStep } from "./refused.ts";
 import { stepToLatchAgain, stepToRestore } from "./restore.ts";
+import { stepToChangeClass, stepToFree, stepToScale, stepToTidy, stepToWaitForRetry } from "./scaling.ts";
 import { statusOf } from "./status.ts";
 import {
-  compare,
-  isHealthyVoter,
+  lostQuorumText,
   type MemberView,
   mayRemove,
   mayRestart,
@@ -45,7 +43,8 @@ import {
 } from "./view.ts";
 
 export function decide(observed: Observation): Decision {
-  const observation = { ...observed, cluster: withLastCreation(observed.cluster, observed.restores) };
+  const cluster = withRestored(withLastCreation(observed.cluster, observed.restores), observed);
+  const observation = { ...observed, cluster };
   const view = viewOf(observation);
   const hashes = new Map<string, string>();
   const templateHash = (member: string) => {
@@ -59,7 +58,9 @@ export function decide(observed: Observation): Decision {
   const isFree = postponed.isFree(step) && !observation.cluster.spec.paused;
   const accounts = isFree ? postponed.firstOf(stepsToAccounts(view)) : undefined;
   const { tried, told } = postponed.turnOf(accounts ?? step);
-  return statusOf(view, tried, { told, templateHash });
+  const binding =
+    isFree && accounts === undefined ? stepToBind(view, { isResting: tried.kind === "Rest" }) : undefined;
+  return statusOf(view, binding ?? tried, { told, templateHash });
 }
 
 interface Rendered {
@@ -81,6 +82,8 @@ function* stepsBeside(view: View): Generator<Step | undefined> {
   yield stepToLabel(view);
   yield* stepsToObjects(view);
   yield* stepsToCertificates(view.observation);
+  yield* stepsToRecord(view);
+  yield stepToOwnBinding(view);
 }
 
 function mainStep(view: View, rendered: Rendered, postponed: Postponed): Step {
@@ -113,9 +116,11 @@ function mainStep(view: View, rendered: Rendered, postponed: Postponed): Step {
   if (operation !== undefined) return stepOf(view, operation, rendered);
   const lockOut = lockOutOf(observation);
   if (lockOut !== undefined) return wait(lockOut, "LoginRefused");
-  if (!view.hasQuorum) return wait("too few members answer to change anything", "QuorumLost");
+  if (!view.hasQuorum)
+    return wait(`too few members answer to change anything: ${lostQuorumText(view)}`, "QuorumLost");
   return (
     stepToMark(view) ??
+    stepToFence(view) ??
     stepToFree(view) ??
     stepToHeal(view) ??
     stepToTidy(view) ??
@@ -128,10 +133,12 @@ function* stepsOfHealthy(view: View, rendered: Rendered): Generator<Step | undef
   const corruption = stepAtCorruption(view);
   if (corruption === undefined) {
     yield stepToScale(view);
+    yield stepToChangeClass(view);
     yield stepToUpdate(view, rendered);
   }
   yield stepToDefragment(view);
   yield corruption;
+  yield stepAtIgnoredFence(view);
 }
 
 /** Members are known by peer URLs: under another scheme than spec's nothing the operator made would find another. */
@@ -200,7 +207,7 @@ function stepToHibernate(view: View): Step {
 function stepToPods(view: View, operation: Operation | undefined): Step | undefined {
   for (const one of view.members) {
     // Also one that is to go: until it has left the list, its vote counts.
-    if (one.member === undefined) continue;
+    if (one.member === undefined || one.isFenced) continue;
     // Without a quorum nobody knows who still counts, so everybody gets the Pod that may bring it back.
     if (view.hasQuorum && operation !== undefined && isCaredFor(operation, one.name)) continue;
     const { pod, volume } = one;
@@ -278,21 +285,6 @@ function stepToMark(view: View): Step | undefined {
   return undefined;
 }
 
-/** The one that members have; they take no other beside it. */
-function learnerOf({ members }: View): MemberView | undefined {
-  return members.find(({ entry }) => entry?.isLearner === true);
-}
-
-/** A learner that nobody wants any more is in the way of every other. */
-function stepToFree(view: View): Step | undefined {
-  const learner = learnerOf(view);
-  if (learner === undefined) return undefined;
-  const isOurs = learner.member !== undefined && learner.member.metadata.deletionTimestamp === undefined;
-  if (isOurs) return undefined;
-  const reason = "it is a learner without an EtcdLikeMember";
-  return begin(view.observation, { type: "Remove", member: learner.name, reason });
-}
-
 function stepToHeal(view: View): Step | undefined {
   const { observation } = view;
   const { cluster, nowMs } = observation;
@@ -322,7 +314,7 @@ function stepToHeal(view: View): Step | undefined {
       type: "Replace",
       member: one.name,
       // A learner may have been about to take this very place when the record of it was lost.
-      replacement: learnerOf(view)?.name ?? newName(view, one.member?.spec.slot ?? 0),
+      replacement: learnersOf(view)[0]?.name ?? newName(view, one.member?.spec.slot ?? 0),
       order: "LearnerFirst",
       reason,
     })
@@ -330,75 +322,6 @@ function stepToHeal(view: View): Step | undefined {
 }
 
 const hourMs = 3_600_000;
-
-/** Cleans up after an operation whose record was lost, or after somebody else. */
-function stepToTidy(view: View): Step | undefined {
-  const left = learnerOf(view) ?? view.members.find(({ entry }) => entry === undefined);
-  if (left === undefined) return undefined;
-  const { name: member, entry } = left;
-  // A joiner that was never added waits for its turn; one that was in the cluster has been removed.
-  const isRemoved =
-    entry === undefined && (left.member?.metadata.deletionTimestamp !== undefined || hasServed(left));
-  return begin(view.observation, {
-    ...(isRemoved
-      ? { type: "Remove", reason: "it is not in the member list any more" }
-      : { type: "Add", reason: "it was about to join" }),
-    member,
-  });
-}
-
-function hasServed(one: MemberView): boolean {
-  return one.pod !== undefined || one.member?.spec.initialCluster !== undefined;
-}
-
-function stepToScale(view: View): Step | undefined {
-  const { replicas } = view.observation.cluster.spec;
-  const count = view.members.length;
-  if (count < replicas) {
-    const ill = view.members.find((one) => !isHealthyVoter(one));
-    if (ill !== undefined) return wait(`no member is added while ${ill.name} is not healthy: ${ill.reason}`);
-    return (
-      stepToWaitForRetry(view) ??
-      begin(view.observation, {
-        type: "Add",
-        member: newName(view, freeSlotOf(view)),
-        reason: `replicas is ${replicas}, members are ${count}`,
-      })
-    );
-  }
-  if (count === replicas) return undefined;
-  const victim = view.members.toSorted(victimOrder(view))[0];
-  if (victim === undefined) return undefined;
-  if (!mayRemove(view, victim)) {
-    return wait(`${victim.name} cannot leave while the rest would have no quorum`, "NotSafe");
-  }
-  return begin(view.observation, {
-    type: "Remove",
-    member: victim.name,
-    reason: `replicas is ${replicas}, members are ${count}`,
-  });
-}
-
-function freeSlotOf(view: View): number {
-  const taken = new Set(view.members.map((one) => one.member?.spec.slot));
-  let slot = 0;
-  while (taken.has(slot)) slot++;
-  return slot;
-}
-
-/** Orders members for removal: unhealthy ones, those that share a node, the highest slot; the leader last of the healthy. */
-function victimOrder(view: View): (a: MemberView, b: MemberView) => number {
-  const onNode = (one: MemberView) =>
-    view.members.filter(
-      (other) => other.pod?.nodeName !== undefined && other.pod.nodeName === one.pod?.nodeName,
-    ).length;
-  return (a, b) =>
-    Number(a.health === "Healthy") - Number(b.health === "Healthy") ||
-    Number(a.isLeader) - Number(b.isLeader) ||
-    onNode(b) - onNode(a) ||
-    (b.member?.spec.slot ?? 0) - (a.member?.spec.slot ?? 0) ||
-    compare(a.name, b.name);
-}
 
 function stepToUpdate(view: View, { templateHash }: Rendered): Step | undefined {
   const { spec } = view.observation.cluster;
@@ -431,25 +354,4 @@ function stepToUpdate(view: View, { templateHash }: Rendered): Step | undefined 
   // An operation would be begun and given up again each time. Only one that leads needs it, to hand over before.
   const isTriedAlone = refusalOfStep(view, replaced) !== undefined && !mustHandOver(view, outdated);
   return isTriedAlone ? replaced : begin(view.observation, { type: "Update", member: name, reason });
-}
-
-function stepToWaitForRetry(view: View): Step | undefined {
-  const { cluster, nowMs } = view.observation;
-  const at = cluster.status?.retryAfter;
-  if (at === undefined || nowMs >= Date.parse(at) || Date.parse(at) - nowMs > retryAfterMs) return undefined;
-  return wait(`a member did not join in time; the next try is after ${at}`);
-}
-
-/** A name never given out before, nor in use by anything that is left of one. */
-function newName(view: View, slot: number): string {
-  const { cluster, members, heldNames, volumes, pods } = view.observation;
-  const used = new Set([
-    ...heldNames.map(volumeNameOf),
-    ...[...members.map((one) => one.metadata.name), ...view.members.map((one) => one.name)].map(volumeNameOf),
-    ...pods.map((one) => volumeNameOf(one.name)),
-    ...volumes.map((one) => one.name),
-  ]);
-  let incarnation = cluster.status?.incarnations ?? 0;
-  while (used.has(volumeNameOf(memberNameOf(cluster, slot, incarnation)))) incarnation++;
-  return memberNameOf(cluster, slot, incarnation);
 }

@@ -3,7 +3,7 @@
 import { must } from "../../lib/assert.ts";
 import { stepBeforeServing } from "./auth.ts";
 import { act, type Step, wait } from "./decision.ts";
-import type { MemberView, View } from "./view.ts";
+import { lostQuorumText, type MemberView, nameWithNode, type View } from "./view.ts";
 
 /** `isFormed`: the cluster's id is on record. Undefined when all is done. */
 export function stepToForm(
@@ -37,7 +37,7 @@ function stepToWaitFor(seed: MemberView): Step {
   const error = seed.pod?.restoreError;
   if (error !== undefined)
     return wait(`${seed.name} cannot begin with the snapshot: ${error}`, "RestoreRefused");
-  return wait(`${seed.name} has not formed the cluster yet: ${seed.reason}`);
+  return wait(`${nameWithNode(seed)} has not formed the cluster yet: ${seed.reason}`);
 }
 
 /** The cluster's id goes onto the member, its volume and its Pod, so that none of them can form another. */
@@ -53,5 +53,5 @@ function stepToLatch(view: View, seed: MemberView, clusterId: string): Step | un
   if (seed.pod !== undefined && seed.pod.initialClusterState !== "existing" && !seed.pod.isTerminating) {
     return act({ kind: "UpdatePod", name: seed.name, initialClusterState: "existing", why });
   }
-  return view.hasQuorum ? undefined : wait(`${seed.name} does not answer: ${seed.reason}`);
+  return view.hasQuorum ? undefined : wait(lostQuorumText(view));
 }

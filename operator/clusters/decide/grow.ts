@@ -6,7 +6,7 @@ import { amountOf } from "../../lib/quantity.ts";
 import type { VolumeFact } from "../../model/observation.ts";
 import { isUsable } from "../../model/volumes.ts";
 import { act, type Step } from "./decision.ts";
-import type { View } from "./view.ts";
+import type { MemberView, View } from "./view.ts";
 
 /** How long a refusal counts: somebody may have changed the class since. */
 const refusalMs = 600_000;
@@ -30,6 +30,16 @@ export function stepToGrow(view: View): Step | undefined {
     return act({ kind: "ResizeVolume", name: volume.name, size, why });
   }
   return undefined;
+}
+
+/**
+ * Whether the member has to be replaced for spec.storage.storageClassName. One that was created for this class never is,
+ * even if a webhook gave its PVC another.
+ */
+export function hasOtherClass({ observation }: View, { member, volume }: MemberView): boolean {
+  const wanted = observation.cluster.spec.storage.storageClassName;
+  if (wanted === undefined || member === undefined || volume === undefined) return false;
+  return member.spec.storage.storageClassName !== wanted && volume.storageClassName !== wanted;
 }
 
 /** Keeps the size that volumes were given on record, as they cannot shrink. One may have more than it was asked for. */
@@ -62,6 +72,11 @@ export function storageVerdict(view: View): ClusterVerdictOf<"StorageReady"> {
       reason: "NotBound",
       message: `${unbound.name} has no volume yet${unbound.problem === undefined ? "" : `: ${unbound.problem.message}`}`,
     };
+  }
+  const moving = view.members.find((one) => hasOtherClass(view, one));
+  if (moving !== undefined) {
+    const message = `${moving.name} is not on the storage class ${view.observation.cluster.spec.storage.storageClassName} yet`;
+    return { type, holds: false, reason: "ChangingClass", message };
   }
   const growing = volumes.find((volume) => small(volume) || (volume.bound?.capacityBytes ?? 0) < wantedBytes);
   if (growing?.bound !== undefined) {

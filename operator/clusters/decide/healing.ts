@@ -9,6 +9,7 @@ export function reasonToReplace(view: View, one: MemberView): string | undefined
   const { nowMs, cluster } = view.observation;
   if (one.member?.metadata.deletionTimestamp !== undefined) return "its EtcdLikeMember was deleted";
   if (one.member === undefined) return "it has no EtcdLikeMember";
+  if (one.isFenced) return undefined;
   if (isBeyondRestart(one)) return `it ended with ${one.exitReason}`;
   if (hasLostVolume(one)) return "its volume is lost";
   if (isOutvoted(view, one)) return "its data differ from those that a quorum agrees on";

@@ -2,9 +2,17 @@
 
 import type { MemberSpec } from "../../api/member.ts";
 import { amountOf } from "../../lib/quantity.ts";
-import { clusterTokenOf, initialClusterOf, peerUrlOf, volumeNameOf } from "../../model/names.ts";
+import {
+  clusterTokenOf,
+  initialClusterOf,
+  memberNameOf,
+  peerUrlOf,
+  volumeNameOf,
+} from "../../model/names.ts";
 import type { Observation } from "../../model/observation.ts";
+import { isAtLeast020 } from "../../model/releases.ts";
 import { act, type Step, wait } from "./decision.ts";
+import { releaseOf } from "./versions.ts";
 import type { MemberView, View } from "./view.ts";
 
 /** Steps until the learner answers; undefined once it does. */
@@ -18,7 +26,7 @@ export function stepToLearner(view: View, name: string, slot: number, why: strin
   if (roster === undefined) return wait("adding a member needs a quorum", "QuorumLost");
   const peerUrl = peerUrlOf(cluster, name);
   if (joiner.entry === undefined) {
-    const other = roster.members.find((entry) => entry.isLearner);
+    const other = view.learners[needsTwoLearners(view) ? 1 : 0];
     if (other !== undefined) return wait(`another learner is in the member list: ${other.peerUrl}`);
     return act({ kind: "AddLearner", member: name, peerUrl, why });
   }
@@ -57,6 +65,21 @@ export function stepToLearner(view: View, name: string, slot: number, why: strin
     return wait(`${name} does not answer yet: ${joiner.reason}`, reason);
   }
   return undefined;
+}
+
+/**
+ * Whether the only voter is to get two learners before either votes. Two voters lose their quorum with either of them, and
+ * nothing can repair that, so the cluster must not stay at two while a third member copies the data.
+ */
+export function needsTwoLearners(view: View): boolean {
+  const { replicas, version } = view.observation.cluster.spec;
+  const voter = view.members.find(({ entry }) => entry?.isLearner === false);
+  if (view.voters.length !== 1 || replicas < 3 || voter?.pod?.takesTwoLearners !== true) return false;
+  return isAtLeast020(version) && isAtLeast020(releaseOf(view, voter) ?? version);
+}
+
+export function learnersOf({ members }: View): readonly MemberView[] {
+  return members.filter(({ entry }) => entry?.isLearner === true);
 }
 
 /** Somebody may have corrected spec.storage.size since the claim was made, which is refused until it is bound. */
@@ -142,4 +165,18 @@ export function freeSlot(view: View): number {
   let slot = 0;
   while (taken.has(slot)) slot++;
   return slot;
+}
+
+/** A name never given out before, nor in use by anything that is left of one. */
+export function newName(view: View, slot: number): string {
+  const { cluster, members, heldNames, volumes, pods } = view.observation;
+  const used = new Set([
+    ...heldNames.map(volumeNameOf),
+    ...[...members.map((one) => one.metadata.name), ...view.members.map((one) => one.name)].map(volumeNameOf),
+    ...pods.map((one) => volumeNameOf(one.name)),
+    ...volumes.map((one) => one.name),
+  ]);
+  let incarnation = cluster.status?.incarnations ?? 0;
+  while (used.has(volumeNameOf(memberNameOf(cluster, slot, incarnation)))) incarnation++;
+  return memberNameOf(cluster, slot, incarnation);
 }

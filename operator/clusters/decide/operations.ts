@@ -7,20 +7,25 @@ import { amountOf } from "../../lib/quantity.ts";
 import { remedies } from "../../model/exits.ts";
 import { originOf } from "../../render/restore-source.ts";
 import { stepOfAdopt } from "./adopt.ts";
+import { stepToRootPassword } from "./auth.ts";
 import { mayBeCopied } from "./corruption.ts";
 import { act, type Step, wait } from "./decision.ts";
 import { stepOfDefragment } from "./defragment.ts";
 import { stepToForm } from "./forming.ts";
+import { hasOtherClass } from "./grow.ts";
 import { reasonToReplace } from "./healing.ts";
 import {
   freeSlot,
   isStuck,
+  learnersOf,
   memberSpecOf,
+  needsTwoLearners,
   stepBack,
   stepToClear,
   stepToLearner,
   stepToVoter,
 } from "./joining.ts";
+import { stepAtLostSeed } from "./lost-seed.ts";
 import { obstacleToPod } from "./needs.ts";
 import { refusalOfStep } from "./refused.ts";
 import { stepOfRestore } from "./restore.ts";
@@ -58,13 +63,18 @@ export function stepOf(view: View, operation: Operation, rendered: Rendered): St
       return stepOfAdopt(view, operation);
     case "Restore":
       return stepOfRestore(view, operation);
+    case "Fence":
+      return stepOfFence(view, operation);
     default:
       return never(operation.type);
   }
 }
 
-function stepOfBootstrap(view: View, { member: name, reason: why }: Operation): Step {
+function stepOfBootstrap(view: View, operation: Operation): Step {
   const { observation } = view;
+  const { member: name, reason: why } = operation;
+  const lost = stepAtLostSeed(view, operation);
+  if (lost !== undefined) return lost;
   const seed = find(view, name);
   const found = originOf(observation);
   if (seed?.member === undefined) {
@@ -84,7 +94,9 @@ function stepOfBootstrap(view: View, { member: name, reason: why }: Operation): 
     spec.storage.storageClassName !== observation.cluster.spec.storage.storageClassName ||
     amountOf(spec.storage.size) !== amountOf(observation.cluster.spec.storage.size);
   if (!isFormed && isOther && seed.probe === undefined) return stepBackFromBootstrap(seed);
-  return stepToForm(view, seed, { isFormed, why }) ?? { kind: "Finish" };
+  const isRestoredNext = !isFormed && spec.restoreFrom !== undefined && seed.pod === undefined;
+  const password = isRestoredNext ? stepToRootPassword(view) : undefined;
+  return password ?? stepToForm(view, seed, { isFormed, why }) ?? { kind: "Finish" };
 }
 
 /** It has begun with something else than spec says now: it goes with its volume, and is made again. */
@@ -105,12 +117,31 @@ function stepOfAdd(view: View, operation: Operation): Step {
     if (joiner !== undefined && isBeyondRestart(joiner)) {
       return { kind: "Amend", operation: { ...operation, isAbandoned: true } };
     }
+    // It was to be the second learner, and the first now goes on alone.
+    if (joiner?.entry === undefined && view.learners.length > 0 && !needsTwoLearners(view)) {
+      return { kind: "Finish", isUndone: true };
+    }
     const joining =
       stepToSoundLeader(view, why) ??
-      stepToLearner(view, name, joiner?.member?.spec.slot ?? freeSlot(view), why);
+      stepToLearner(view, name, joiner?.member?.spec.slot ?? freeSlot(view), why) ??
+      stepToPair(view);
     if (joining !== undefined) return joining;
   }
-  return stepToVoter(must(joiner, "a member that joins is known"), why) ?? { kind: "Finish" };
+  // The second promotion follows the first at once.
+  const second =
+    isVoter && view.voters.length === 2 ? learnersOf(view).find((one) => hasCaughtUp(view, one)) : undefined;
+  return stepToVoter(second ?? must(joiner, "a member that joins is known"), why) ?? { kind: "Finish" };
+}
+
+/** Holds a promotion back until two learners have caught up. A missing one gets an operation of its own. */
+function stepToPair(view: View): Step | undefined {
+  if (!needsTwoLearners(view)) return undefined;
+  const learners = learnersOf(view).filter(({ probe }) => probe !== undefined);
+  if (learners.length < 2) return { kind: "Finish" };
+  const behind = learners.find((one) => !hasCaughtUp(view, one));
+  return behind === undefined
+    ? undefined
+    : wait(`${behind.name} catches up; both learners are promoted together`);
 }
 
 function stepOfReplace(view: View, operation: Operation): Step {
@@ -122,14 +153,17 @@ function stepOfReplace(view: View, operation: Operation): Step {
 
   const hasLeft = view.hasQuorum && old?.entry === undefined;
   if (!hasLeft) {
-    const isCured = old !== undefined && isHealthyVoter(old) && !isGivenUp(old);
+    const isCured = old !== undefined && isHealthyVoter(old) && !isGivenUp(old) && !hasOtherClass(view, old);
     if (operation.isAbandoned === true) {
       return (
         stepBack(view, newName, "the member is not replaced after all") ??
         (isCured ? { kind: "Finish" } : retryLater())
       );
     }
-    if (isCured || isOverdue(view, operation)) {
+    // The storage class was corrected before the new member had a volume.
+    const isMisplaced =
+      joiner !== undefined && joiner.volume?.bound === undefined && hasOtherClass(view, joiner);
+    if (isCured || isMisplaced || isOverdue(view, operation)) {
       return { kind: "Amend", operation: { ...operation, isAbandoned: true } };
     }
     if (operation.order === "RemoveFirst")
@@ -188,7 +222,7 @@ function stepToSoundLeader(view: View, why: string): Step | undefined {
 function stepToMoveLeader(view: View, from: MemberView, why: string): Step | undefined {
   if (!mustHandOver(view, from)) return undefined;
   const best = view.members
-    .filter((one) => one.name !== from.name && isHealthyVoter(one) && !isGivenUp(one))
+    .filter((one) => one.name !== from.name && isHealthyVoter(one) && !isGivenUp(one) && !one.isFenced)
     .filter((one) => mayBeCopied(view, one))
     .toSorted((a, b) => (b.probe?.raftIndex ?? 0) - (a.probe?.raftIndex ?? 0))[0];
   if (best?.entry === undefined) return wait("no other voter can lead", "NotSafe");
@@ -220,6 +254,7 @@ function stepOfUpdate(view: View, { member: name, reason: why }: Operation, rend
   const updated = find(view, name);
   if (updated?.member === undefined) return { kind: "Finish" };
   const { pod } = updated;
+  if (updated.isFenced && updated.health !== "Healthy") return { kind: "Finish" };
   // Healing has to be free to act on what a restart does not cure, a Pod that cannot go among it.
   if (updated.health !== "Healthy" && reasonToReplace(view, updated) !== undefined) return { kind: "Finish" };
   if (pod === undefined) {
@@ -236,6 +271,13 @@ function stepOfUpdate(view: View, { member: name, reason: why }: Operation, rend
   }
   if (updated.health === "Healthy") return { kind: "Finish" };
   return wait(`${name} is not healthy yet: ${updated.reason}`);
+}
+
+function stepOfFence(view: View, { member: name, reason: why }: Operation): Step {
+  const fenced = find(view, name);
+  if (fenced?.pod === undefined || fenced.pod.isTerminating) return { kind: "Finish" };
+  if (!fenced.isFenced || !mayRestart(view, fenced)) return { kind: "Finish", isUndone: true };
+  return stepToMoveLeader(view, fenced, why) ?? act({ kind: "DeletePod", name, uid: fenced.pod.uid, why });
 }
 
 function find(view: View, name: string): MemberView | undefined {

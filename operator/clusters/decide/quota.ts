@@ -4,6 +4,7 @@ import type { ClusterVerdictOf } from "../../api/reasons.ts";
 import { amountOf } from "../../lib/quantity.ts";
 import { fitOf, quotaBytesFor, quotaBytesMaxOf } from "../../model/disk-room.ts";
 import type { Observation } from "../../model/observation.ts";
+import { recordsOf } from "../../model/volume-record.ts";
 import { isUsable } from "../../model/volumes.ts";
 import { type Step, wait } from "./decision.ts";
 import type { MemberView, View } from "./view.ts";
@@ -29,13 +30,18 @@ export function stepBeforeLargerQuota({ cluster }: Observation, { probe }: Membe
 
 /**
  * Recorded when a cluster is formed from nothing, and made larger when all volumes have grown. Members that are taken over
- * while they run keep the quota that they have.
+ * keep the quota that they have, or that their volumes record.
  */
 export function quotaRecordOf(view: View, step: Step): Pick<ClusterStatus, "quotaBackendBytes"> {
   const { cluster } = view.observation;
   const { quotaBackendBytes: before, operation } = cluster.status ?? {};
   const wantedBytes = amountOf(cluster.spec.storage.size);
-  if (operation?.type === "Adopt" && view.hasQuorum) {
+  const [record] = recordsOf(view.observation.volumes);
+  if (record !== undefined && step.kind === "Latch" && cluster.status?.clusterId === undefined) {
+    const { quotaBackendBytes } = record;
+    return quotaBackendBytes === undefined ? {} : { quotaBackendBytes };
+  }
+  if (record === undefined && operation?.type === "Adopt" && view.hasQuorum) {
     // The members have said by now how large the store is that they found.
     const quotaBackendBytes = quotaBytesFor(smallestVolumeOf(view));
     if (largestStoreOf(view) < quotaBackendBytes * fullShare) return { quotaBackendBytes };

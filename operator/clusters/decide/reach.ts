@@ -12,11 +12,11 @@ import type { View } from "./view.ts";
  */
 export function reachRecordOf({ observation }: View, step: Step): Pick<ClusterStatus, "accessFrom"> {
   const { cluster } = observation;
-  const begins =
-    step.kind === "Begin" && (step.operation.type === "Bootstrap" || step.operation.type === "Adopt");
+  const begun = step.kind === "Begin" ? step.operation.type : undefined;
   const takesOver =
-    step.kind === "Latch" && step.clusterToken !== clusterTokenOf(cluster) && !isTakenOverOpen(observation);
-  const isNew = cluster.status?.clusterId === undefined && (begins || takesOver);
+    begun === "Adopt" || (step.kind === "Latch" && step.clusterToken !== clusterTokenOf(cluster));
+  const isLimited = begun === "Bootstrap" || (takesOver && !isTakenOverOpen(observation));
+  const isNew = cluster.status?.clusterId === undefined && isLimited;
   return isNew || cluster.status?.accessFrom !== undefined ? { accessFrom: "OwnNamespace" } : {};
 }
 

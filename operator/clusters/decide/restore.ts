@@ -6,14 +6,16 @@
 // EtcdLikeRestore brings the old members back.
 import type { Operation } from "../../api/cluster-status.ts";
 import { clusterTokenOf } from "../../model/names.ts";
-import { isOvertaken } from "../../model/restore-order.ts";
+import type { PodFact } from "../../model/observation.ts";
+import { isOvertaken, isRepetition } from "../../model/restore-order.ts";
 import type { Restore } from "../../model/snapshot-objects.ts";
 import { type Candidate, chooseSurvivor, positionsOf } from "../../model/survivor.ts";
 import { isUsable } from "../../model/volumes.ts";
 import { originOfRestore } from "../../render/restore-source.ts";
 import { act, begin, type Step, wait } from "./decision.ts";
 import { stepToForm } from "./forming.ts";
-import { memberSpecOf } from "./joining.ts";
+import { isStuck, memberSpecOf } from "./joining.ts";
+import { isDiscarded, stepAtLostSeed } from "./lost-seed.ts";
 import { compare, type MemberView, type View } from "./view.ts";
 
 /**
@@ -116,7 +118,7 @@ function dueRestore({ observation }: View): Restore | undefined {
       const hasEnded = status?.phase === "Succeeded" || status?.phase === "Failed";
       // One that was made for an earlier cluster of the name has nobody's consent.
       const isOlder = Date.parse(metadata.creationTimestamp ?? "") < bornMs;
-      const isOver = hasEnded || isOlder || isOvertaken(restore, cluster);
+      const isOver = hasEnded || isOlder || isOvertaken(restore, cluster) || isRepetition(restore, cluster);
       return !isOver && metadata.deletionTimestamp === undefined && !isHeldUp(status);
     })
     .toSorted(
@@ -149,7 +151,9 @@ export function stepOfRestore(view: View, operation: Operation): Step {
   const isFormed = seed?.member?.spec.clusterId !== undefined || isLatched(view, seed);
   const restore = observation.restores.find(({ metadata }) => metadata.uid === operation.runUid);
   const isGivenUp = restore === undefined || restore.metadata.deletionTimestamp !== undefined;
-  if (isGivenUp && !isFormed) return stepBackFromRestore(operation, seed);
+  if (isGivenUp && !isFormed) return stepBackFromRestore(view, operation, seed);
+  const lost = isFormed ? undefined : stepAtLostSeed(view, operation);
+  if (lost !== undefined) return lost;
   if (seed?.member === undefined) {
     if (restore === undefined) return { kind: "Finish" };
     const found = originOfRestore(restore, observation, operation.survivor);
@@ -166,16 +170,29 @@ export function stepOfRestore(view: View, operation: Operation): Step {
   if (!isFormed) {
     // The old members serve until there is a place for the data.
     if (seed.volume === undefined) return act({ kind: "CreateVolume", member: name, why });
-    const old = pods.filter((pod) => pod.name !== name);
+    const old = pods.filter((pod) => pod.name !== name && !isDiscarded(pod));
     const running = old.filter((pod) => !pod.isTerminating).map((pod) => ({ name: pod.name, uid: pod.uid }));
     if (running.length > 0) return act({ kind: "DeletePods", pods: running, why });
     // Whoever still runs somewhere still acknowledges writes: it is waited for, however long it takes.
     const [last] = old;
-    if (last !== undefined) return wait(`nothing is restored before the Pod ${last.name} is gone`);
+    if (last !== undefined) return wait(awaitedPodText(last));
   }
   const forming = stepToForm(view, seed, { isFormed, why });
-  if (forming !== undefined) return forming;
+  // A first member that is lost after it has formed the cluster must not keep the next restore waiting.
+  const isLost = isFormed && seed.probe === undefined && observation.nowMs - seed.sinceMs > seedPatienceMs;
+  const givesWay = forming?.kind === "Wait" && isLost && dueRestore(view) !== undefined;
+  if (forming !== undefined && !givesWay) return forming;
   return stepToPutAside(view, name, why) ?? { kind: "Finish" };
+}
+
+const seedPatienceMs = 60_000;
+
+function awaitedPodText({ name, nodeName }: PodFact): string {
+  const node = nodeName === undefined ? "its node" : `node ${nodeName}`;
+  return (
+    `nothing is restored before the Pod ${name} is gone. If ${node} is lost, make sure that it is powered off, ` +
+    `and run: kubectl delete pod ${name} --force`
+  );
 }
 
 /** The id in status is the new cluster's: it was latched by this operation. */
@@ -197,14 +214,14 @@ function stepToPutAside(view: View, seed: string, why: string): Step | undefined
 }
 
 /** Nothing of before was touched but Pods: the new member goes, and the old ones get theirs again. */
-function stepBackFromRestore(operation: Operation, seed: MemberView | undefined): Step {
+function stepBackFromRestore(view: View, operation: Operation, seed: MemberView | undefined): Step {
   const why = "the EtcdLikeRestore was deleted before anything was restored";
   if (operation.isAbandoned !== true)
     return { kind: "Amend", operation: { ...operation, isAbandoned: true } };
   if (seed?.member === undefined) return { kind: "Finish" };
   const { name, pod, volume } = seed;
   if (pod !== undefined && !pod.isTerminating) return act({ kind: "DeletePod", name, uid: pod.uid, why });
-  if (pod !== undefined) return wait(`the Pod of ${name} is being deleted`);
+  if (pod !== undefined && !isStuck(view, seed)) return wait(`the Pod of ${name} is being deleted`);
   if (volume !== undefined && !volume.isTerminating)
     return act({ kind: "DeleteVolume", name: volume.name, why });
   return act({ kind: "DeleteMember", name, why });

@@ -1,24 +1,23 @@
 // The status that goes with a decision. It is written before anything is done, so what is in flight is on record,
 // and it tells the truth while members are down.
 import type { ClusterStatus, MemberStatus } from "../../api/cluster-status.ts";
-import type { Condition } from "../../api/conditions.ts";
 import { labels } from "../../api/group.ts";
-import type { ClusterVerdict, ClusterVerdictOf } from "../../api/reasons.ts";
 import { plainLine } from "../../lib/plain-text.ts";
 import { isWithin, secondTime } from "../../lib/time.ts";
 import { clusterTokenOf } from "../../model/names.ts";
 import { creationOf } from "../../model/restore-order.ts";
+import { hasTls } from "../../model/tls-names.ts";
 import { accountsPlanOf } from "./accounts.ts";
-import { isQuiet } from "./action.ts";
-import { authVerdict, lockOutOf } from "./auth.ts";
-import { type CertificatesReport, certificatesReportOf } from "./certificates.ts";
+import { backupStatusOf } from "./backups.ts";
+import { bindingStatusOf } from "./bindings.ts";
+import { certificatesReportOf } from "./certificates.ts";
+import { conditionsOf } from "./conditions.ts";
 import type { Decision, Step } from "./decision.ts";
-import { storageRecordOf, storageVerdict } from "./grow.ts";
-import { objectsVerdict } from "./objects.ts";
-import { quotaRecordOf, quotaVerdict } from "./quota.ts";
-import { reachRecordOf, reachVerdict } from "./reach.ts";
-import { refusalOfStep } from "./refused.ts";
-import { lowestVersionsOf, releaseOf, versionsVerdict } from "./versions.ts";
+import { hasOtherClass, storageRecordOf } from "./grow.ts";
+import { compactionRecordOf } from "./history.ts";
+import { quotaRecordOf } from "./quota.ts";
+import { reachRecordOf } from "./reach.ts";
+import { lowestVersionsOf, releaseOf } from "./versions.ts";
 import { isHealthyVoter, type MemberView, quorumText, type View } from "./view.ts";
 
 const waitMs = 2_000;
@@ -38,7 +37,9 @@ export function statusOf(
   const report = certificatesReportOf(view.observation);
   const accounts = accountsPlanOf(view.observation);
   const members = view.members.slice(0, 20).map((one) => memberStatusOf(view, one));
-  const updated = view.members.filter((one) => one.pod?.templateHash === templateHash(one.name)).length;
+  const updated = view.members.filter(
+    (one) => one.pod?.templateHash === templateHash(one.name) && !hasOtherClass(view, one),
+  ).length;
   const withoutConditions: ClusterStatus = {
     observedGeneration: cluster.metadata.generation ?? 0,
     replicas: view.members.length,
@@ -63,11 +64,13 @@ export function statusOf(
     members,
     ...(report.certificates === undefined ? {} : { certificates: report.certificates }),
     ...recorded,
+    ...backupStatusOf(view.observation),
+    ...bindingStatusOf(view.observation),
+    ...compactionRecordOf(view),
+    ...plaintextMembersOf(view),
     ...(accounts.record === undefined ? {} : { accounts: accounts.record }),
   };
-  const conditions = conditionsOf(view, told, withoutConditions, report).map((condition) =>
-    withTransition(condition, before.conditions ?? [], nowMs),
-  );
+  const conditions = conditionsOf(view, told, withoutConditions, report);
   return {
     status: { ...withoutConditions, conditions },
     action: step.kind === "Act" ? step.action : undefined,
@@ -93,7 +96,7 @@ function recordOf(view: View, step: Step): Partial<ClusterStatus> {
   const defragmentedAt = begun === "Defragment" ? secondTime(nowMs) : before.defragmentedAt;
   const replacedAt = [
     ...(before.replacedAt ?? []).filter((at) => isWithin(hourMs, at, nowMs)),
-    ...(begun === "Replace" ? [secondTime(nowMs)] : []),
+    ...(isHealing(view, step) ? [secondTime(nowMs)] : []),
   ].slice(-20);
   const lastRestore = lastRestoreOf(view, step);
   const retryAfter =
@@ -107,8 +110,23 @@ function recordOf(view: View, step: Step): Partial<ClusterStatus> {
     ...(replacedAt.length === 0 ? {} : { replacedAt }),
     ...(defragmentedAt === undefined ? {} : { defragmentedAt }),
     ...(lastRestore === undefined ? {} : { lastRestore }),
+    ...(before.restored === undefined ? {} : { restored: before.restored }),
     ...(retryAfter === undefined || Date.parse(retryAfter) <= nowMs ? {} : { retryAfter }),
   };
+}
+
+/** A move to another storage class does not use up the replacements that healing may make. */
+function isHealing(view: View, step: Step): boolean {
+  if (step.kind !== "Begin" || step.operation.type !== "Replace") return false;
+  const old = view.members.find(({ name }) => name === step.operation.member);
+  return old === undefined || old.health !== "Healthy" || !hasOtherClass(view, old);
+}
+
+function plaintextMembersOf({ observation, members }: View): Pick<ClusterStatus, "plaintextMembers"> {
+  const plaintext = members.filter(({ pod }) => pod?.isPlaintext === true).map(({ name }) => name);
+  return hasTls(observation.cluster, "client") && plaintext.length > 0
+    ? { plaintextMembers: plaintext.slice(0, 20) }
+    : {};
 }
 
 function lastRestoreOf({ observation }: View, step: Step): ClusterStatus["lastRestore"] {
@@ -229,243 +247,4 @@ function probeTimeOf(before: ClusterStatus, nowMs: number): Partial<ClusterStatu
   const last = before.lastProbeTime;
   if (last !== undefined && isWithin(probeTimeStepMs, last, nowMs)) return { lastProbeTime: last };
   return { lastProbeTime: secondTime(nowMs) };
-}
-
-function conditionsOf(
-  view: View,
-  step: Step,
-  status: ClusterStatus,
-  report: CertificatesReport,
-): readonly Omit<Condition, "lastTransitionTime">[] {
-  const { cluster } = view.observation;
-  const available = availableOf(view, step, status);
-  const progressing = progressingOf(view, step, status);
-  const degraded = degradedOf(view, report);
-  const isComplete = status.clusterId !== undefined && view.members.length === cluster.spec.replicas;
-  const objects = objectsVerdict(view);
-  const auth = authVerdict(view);
-  // Who waits for Ready relies on passwords being asked for.
-  const isAuthMissing = cluster.spec.auth?.enabled !== undefined && auth.some(({ holds }) => !holds);
-  const versions = versionsVerdict(view);
-  const isReady =
-    available.holds &&
-    versions.holds &&
-    !progressing.holds &&
-    !degraded.holds &&
-    (objects.holds || objects.reason === "Changed") &&
-    !isAuthMissing &&
-    (isComplete || cluster.spec.paused);
-  const firstProblem = [
-    !versions.holds && versions,
-    !available.holds && available,
-    progressing.holds && progressing,
-    degraded.holds && degraded,
-    !objects.holds && objects,
-    isAuthMissing && auth[0],
-  ].find((verdict) => verdict !== false);
-  const verdicts: readonly ClusterVerdict[] = [
-    available,
-    progressing,
-    degraded,
-    {
-      type: "Ready",
-      holds: isReady,
-      reason: firstProblem?.reason ?? (isReady ? "Ready" : "Incomplete"),
-      message: firstProblem?.message ?? (isReady ? "all members are healthy" : "members are missing"),
-    },
-    updatedOf(view, status),
-    versions,
-    ...auth,
-    ...certificatesReadyOf(report),
-    storageVerdict(view),
-    quotaVerdict(view),
-    reachVerdict(view),
-    survivesDrainOf(view),
-    objects,
-    {
-      type: "Paused",
-      holds: cluster.spec.paused,
-      reason: cluster.spec.paused ? "Paused" : "Active",
-      message: cluster.spec.paused ? "spec.paused is set: the operator only reports" : "",
-    },
-  ];
-  return verdicts.map(({ type, holds, reason, message }) => ({
-    type,
-    status: holds ? "True" : "False",
-    observedGeneration: cluster.metadata.generation ?? 0,
-    reason,
-    message: plainLine(message).slice(0, 4_096),
-  }));
-}
-
-function availableOf(view: View, step: Step, status: ClusterStatus): ClusterVerdictOf<"Available"> {
-  const type = "Available";
-  const { cluster } = view.observation;
-  if (status.clusterId === undefined) {
-    const problem = problemOf(view, step);
-    const why = problem === undefined ? "" : `: ${problem.message}`;
-    return { type, holds: false, reason: "Bootstrapping", message: `the cluster is not formed yet${why}` };
-  }
-  if (cluster.spec.replicas === 0) {
-    return { type, holds: false, reason: "Hibernated", message: "replicas is 0: no member runs" };
-  }
-  for (const raised of view.observation.roster?.alarms ?? []) {
-    const reason = refusingAlarms.get(raised.alarm);
-    const message = `the cluster refuses writes: ${whoRaised(raised)} raised the alarm ${raised.alarm}`;
-    if (reason !== undefined) return { type, holds: false, reason, message };
-  }
-  const lockOut = lockOutOf(view.observation);
-  if (lockOut !== undefined) return { type, holds: false, reason: "LoginRefused", message: lockOut };
-  if (!view.hasQuorum) {
-    return {
-      type,
-      holds: false,
-      reason: "QuorumLost",
-      message: `no quorum answers; ${status.quorum ?? ""}`.trim(),
-    };
-  }
-  const isWhole = view.voters.every((entry) =>
-    view.members.some((one) => one.entry === entry && isHealthyVoter(one)),
-  );
-  return {
-    type,
-    holds: true,
-    reason: isWhole ? "QuorumHealthy" : "QuorumDegraded",
-    message: `healthy voters: ${status.quorum ?? ""}`,
-  };
-}
-
-const operationReasons = {
-  Bootstrap: "Bootstrapping",
-  Add: "ScalingOut",
-  Replace: "ReplacingMember",
-  Remove: "ScalingIn",
-  Update: "Updating",
-  Defragment: "Defragmenting",
-  Adopt: "Adopting",
-  Restore: "Restoring",
-} as const;
-
-function progressingOf(view: View, step: Step, status: ClusterStatus): ClusterVerdictOf<"Progressing"> {
-  const type = "Progressing";
-  const { cluster, nowMs } = view.observation;
-  const { operation } = status;
-  const problem = problemOf(view, step);
-  if (problem !== undefined) return { type, holds: false, ...problem };
-  if (operation !== undefined) {
-    const deadlineMs = Date.parse(operation.startedAt) + cluster.spec.progressDeadlineSeconds * 1000;
-    const message = `${operation.type} ${operation.member}: ${operation.message ?? operation.reason}`;
-    // A run's members have a time limit of their own.
-    if (nowMs > deadlineMs && operation.type !== "Defragment")
-      return { type, holds: false, reason: "DeadlineExceeded", message };
-    return { type, holds: true, reason: operationReasons[operation.type], message };
-  }
-  if (step.kind === "Wait" && step.reason === "Waiting") {
-    return { type, holds: true, reason: "Waiting", message: step.message };
-  }
-  if (step.kind === "Act" && isQuiet(step.action)) {
-    return { type, holds: false, reason: "Idle", message: step.action.why };
-  }
-  if (step.kind === "Act") return { type, holds: true, reason: "Acting", message: step.action.why };
-  return { type, holds: false, reason: "Idle", message: "" };
-}
-
-/** Returns the problem that a person has to solve. */
-function problemOf(
-  view: View,
-  step: Step,
-): Pick<ClusterVerdictOf<"Progressing">, "reason" | "message"> | undefined {
-  const refused = refusalOfStep(view, step);
-  if (step.kind === "Act" && refused !== undefined) {
-    return { reason: refused.reason, message: `${step.action.why}: ${refused.message}` };
-  }
-  if (step.kind !== "Wait" || step.reason === "Paused") return undefined;
-  if (step.reason !== "Waiting") return { reason: "Blocked", message: step.message };
-  const stuck = view.members.find(({ problem }) => problem !== undefined);
-  if (stuck?.problem === undefined) return undefined;
-  return { reason: stuck.problem.reason, message: `${stuck.name}: ${stuck.problem.message}` };
-}
-
-/** While one of these is raised, members refuse writes. */
-const refusingAlarms = new Map([
-  ["NOSPACE", "AlarmNoSpace"],
-  ["CORRUPT", "AlarmCorrupt"],
-] as const) as ReadonlyMap<string, "AlarmNoSpace" | "AlarmCorrupt">;
-
-/** Member 0 stands for nobody in particular. */
-function whoRaised({ memberId }: { readonly memberId: string }): string {
-  return memberId === "0" ? "members" : `member ${memberId}`;
-}
-
-function degradedOf(view: View, { problems }: CertificatesReport): ClusterVerdictOf<"Degraded"> {
-  const type = "Degraded";
-  const alarm = view.observation.roster?.alarms[0];
-  if (alarm !== undefined) {
-    const reason = refusingAlarms.get(alarm.alarm) ?? "Alarm";
-    return { type, holds: true, reason, message: `${whoRaised(alarm)} raised ${alarm.alarm}` };
-  }
-  const isHibernated = view.observation.cluster.spec.replicas === 0;
-  const ill = isHibernated
-    ? []
-    : view.members.filter((one) => one.health !== "Healthy" && !isBeingMade(view, one));
-  const [first] = ill;
-  if (first === undefined && problems.length > 0) {
-    return { type, holds: true, reason: "CertificateProblem", message: problems.join("; ") };
-  }
-  if (first === undefined) return { type, holds: false, reason: "AllHealthy", message: "" };
-  const list = ill.map((one) => `${one.name} is ${one.health} (${one.reason})`).join(", ");
-  return { type, holds: true, reason: "MemberUnhealthy", message: list };
-}
-
-/** A member that starts for the first time takes nothing away, unless something keeps it from it. */
-function isBeingMade({ observation }: View, { name, entry, problem, exitReason }: MemberView): boolean {
-  const { operation } = observation.cluster.status ?? {};
-  const isNew = name === (operation?.type === "Replace" ? operation.replacement : operation?.member);
-  const hasVoted = entry !== undefined && !entry.isLearner;
-  const isAboutNew = operation !== undefined && ["Bootstrap", "Add", "Replace"].includes(operation.type);
-  return isAboutNew && isNew && !hasVoted && problem === undefined && exitReason === undefined;
-}
-
-function certificatesReadyOf({
-  certificates,
-  problems,
-  isComplete,
-}: CertificatesReport): readonly ClusterVerdictOf<"CertificatesReady">[] {
-  const type = "CertificatesReady";
-  if (certificates === undefined) return [];
-  if (problems.length > 0) return [{ type, holds: false, reason: "Problem", message: problems.join("; ") }];
-  if (!isComplete) return [{ type, holds: false, reason: "Issuing", message: "certificates are being made" }];
-  return [{ type, holds: true, reason: "Valid", message: "all certificates are there and valid" }];
-}
-
-/** The disruption budget of a single member lets it go: a node that could never be drained would be worse. */
-function survivesDrainOf({ observation, voters }: View): ClusterVerdictOf<"SurvivesDrain"> {
-  const type = "SurvivesDrain";
-  const count = Math.max(voters.length, observation.cluster.spec.replicas);
-  if (count !== 1)
-    return { type, holds: true, reason: "SeveralMembers", message: "members leave nodes one by one" };
-  const message =
-    "while the node of the only member is drained nothing is served, until it runs on another; three members go on";
-  return { type, holds: false, reason: "OneMember", message };
-}
-
-function updatedOf(view: View, status: ClusterStatus): ClusterVerdictOf<"AllMembersUpdated"> {
-  const type = "AllMembersUpdated";
-  const isUpdated = status.updatedReplicas === view.members.length && view.members.length > 0;
-  return {
-    type,
-    holds: isUpdated,
-    reason: isUpdated ? "Updated" : "Outdated",
-    message: `${status.updatedReplicas} of ${view.members.length} members run what spec says`,
-  };
-}
-
-function withTransition(
-  condition: Omit<Condition, "lastTransitionTime">,
-  before: readonly Condition[],
-  nowMs: number,
-): Condition {
-  const old = before.find((one) => one.type === condition.type);
-  const isSame = old?.status === condition.status;
-  return { ...condition, lastTransitionTime: isSame ? old.lastTransitionTime : secondTime(nowMs) };
 }

@@ -25,6 +25,8 @@ export interface MemberView {
   readonly isLeader: boolean;
   /** It raised the alarm CORRUPT, or others did in its name. */
   readonly isCorrupt: boolean;
+  /** spec.fencedMembers names it, and the others are enough for a quorum. */
+  readonly isFenced: boolean;
   readonly health: MemberStatus["health"];
   readonly reason: string;
   readonly exitReason: ExitReason | undefined;
@@ -82,9 +84,17 @@ function memberView(observation: Observation, name: string): MemberView {
     roster?.alarms.some(({ alarm, memberId }) => alarm === "CORRUPT" && memberId === entry?.id) === true;
   const found = healthOf({ observation, member, pod, probe: given, entry, problem });
   const isWrong = isCorrupt && found[0] === "Healthy";
-  const [health, reason] = isWrong ? (["Failed", "its data differ from the others'"] as const) : found;
+  const isFenced = fencedNamesOf(observation).includes(name) && entry?.isLearner !== true;
+  const [health, reason] = isWrong
+    ? (["Failed", "its data differ from the others'"] as const)
+    : isFenced && found[0] === "Stopped"
+      ? (["Fenced", "spec.fencedMembers names it"] as const)
+      : found;
   const before = cluster.status?.members?.find((one) => one.name === name);
-  const isUnchanged = before !== undefined && (before.health === "Healthy") === (health === "Healthy");
+  // The time behind a fence does not count towards a replacement.
+  const isUnchanged =
+    before !== undefined &&
+    ["Healthy", "Fenced"].every((one) => (before.health === one) === (health === one));
   return {
     name,
     member,
@@ -94,6 +104,7 @@ function memberView(observation: Observation, name: string): MemberView {
     entry,
     isLeader: probe?.isParticipating === true && probe.leaderId === probe.memberId,
     isCorrupt,
+    isFenced,
     health,
     reason,
     exitReason,
@@ -103,6 +114,16 @@ function memberView(observation: Observation, name: string): MemberView {
       Date.parse(secondTime(nowMs)),
     ),
   };
+}
+
+/** Returns the first of spec.fencedMembers, as many as the cluster can do without. */
+export function fencedNamesOf({ cluster: { spec }, members }: Observation): readonly string[] {
+  if (spec.fencedMembers === undefined) return [];
+  const count = Math.min(spec.replicas, members.length);
+  const known = [...new Set(spec.fencedMembers)].filter((name) =>
+    members.some((one) => one.metadata.name === name),
+  );
+  return known.slice(0, Math.max(0, count - quorumOf(count)));
 }
 
 function problemOf(pod: PodFact | undefined, volume: VolumeFact | undefined): Problem | undefined {
@@ -197,6 +218,18 @@ export function mayRemove(view: View, of: MemberView): boolean {
 /** Whether another has to lead before this member stops. */
 export function mustHandOver(view: View, { isLeader }: MemberView): boolean {
   return isLeader && view.voters.length > 1;
+}
+
+/** Names a member with its node, for messages. */
+export function nameWithNode({ name, pod }: MemberView): string {
+  return pod?.nodeName === undefined ? name : `${name} on node ${pod.nodeName}`;
+}
+
+/** Says which members a cluster without a quorum misses, and what brings it back. */
+export function lostQuorumText({ members }: View): string {
+  const silent = members.filter(({ probe }) => probe === undefined).map(nameWithNode);
+  const who = silent.length === 0 ? "" : `no response from ${silent.join(", ")}. `;
+  return `${who}Bring the nodes and volumes back; if they are lost for good, create an EtcdLikeRestore`;
 }
 
 /** Healthy voters, how many are needed, and how many more may fail. */

@@ -19,8 +19,11 @@ export class Accounts {
   /** Names of roles that members do not take. */
   readonly refused = new Set<string>();
 
-  /** The members begin with a snapshot. */
-  restore(): void {
+  /** The members begin with a snapshot, in which root gets this password. */
+  restore(rootPassword: string | undefined): void {
+    const root = this.users.get("root");
+    if (root !== undefined && rootPassword !== undefined)
+      this.users.set("root", { ...root, password: rootPassword });
     if (!this.isSnapshotOlder) return;
     this.isEnabled = false;
     this.users.clear();

@@ -1,5 +1,6 @@
 // Passes over one cluster in a World, with a crash at a chosen change.
 
+import type { Condition } from "../../api/conditions.ts";
 import { labels } from "../../api/group.ts";
 import { kinds } from "../../kube/objects.ts";
 import type { Cluster, Defrag, Member, Role, User } from "../../model/objects.ts";
@@ -20,6 +21,7 @@ export class Crash extends Error {
 
 export interface RunOptions {
   readonly spec: object;
+  readonly allowsPodTemplates?: boolean;
   /** At which change the operator crashes, and whether the change is done. */
   readonly crashAt?: { readonly change: number; readonly isDone: boolean };
   /** Asked at every change instead: "before" and "after" crash there. */
@@ -30,7 +32,7 @@ export interface RunOptions {
 
 const defaults = {
   replicas: 3,
-  version: "0.1.0",
+  version: "0.2.0",
   image: { pullPolicy: "IfNotPresent" },
   storage: { size: "1Gi", reclaimPolicy: "Delete" },
   template: { terminationGracePeriodSeconds: 30 },
@@ -79,7 +81,9 @@ export class Run {
     this.world.api.beforeChange = (request) => {
       const name = request.path.split("/").at(-1) ?? "";
       const { world } = this;
-      if (request.query?.["dryRun"] !== undefined) return;
+      // Only the operator's requests name a field manager when they create something.
+      const isOthers = request.method === "POST" && request.query === undefined;
+      if (request.query?.["dryRun"] !== undefined || isOthers) return;
       if (request.method === "POST" && request.path.endsWith("/pods")) {
         world.certificates.checkPodCreation(request.body as StoredObject);
         world.checkPodCreation(request.body as StoredObject);
@@ -142,6 +146,17 @@ export class Run {
         },
       },
     });
+  }
+
+  /** An object that names the cluster, such as an EtcdLikeUser. */
+  async declare(plural: string, name: string, spec: object): Promise<void> {
+    const path = `/apis/etcdlike.io/v1alpha1/namespaces/default/${plural}`;
+    const body = { metadata: { name }, spec: { clusterRef: { name: "c" }, ...spec } };
+    await this.world.api.request({ method: "POST", path, body });
+  }
+
+  condition(type: string): Condition | undefined {
+    return this.cluster().status?.conditions?.find((one) => one.type === type);
   }
 
   annotate(annotations: Readonly<Record<string, string>>): void {
@@ -287,7 +302,11 @@ export class Run {
       crdRevision: { read: async () => undefined },
       clock: { nowMs: () => world.nowMs, wallMs: () => world.nowMs, after: () => () => {} },
       holder: `operator-${this.holder}`,
-      settings: { memberImageRepository: "etcdlike", operator: "system/operator" },
+      settings: {
+        memberImageRepository: "etcdlike",
+        operator: "system/operator",
+        allowsPodTemplates: this.#options.allowsPodTemplates === true,
+      },
       memory: this.#memory,
       readCached: () => {
         const age = this.#options.staleness?.() ?? 0;
@@ -326,7 +345,8 @@ export class Run {
       restores: of<Restore>("etcdlikerestores"),
       pods: ofLabel<Pod>("pods"),
       volumes: ofLabel<VolumeClaim>("persistentvolumeclaims"),
-      secrets: ofLabel<Secret>("secrets"),
+      secrets: ofLabel<Secret>("secrets").filter(({ metadata }) => metadata.namespace === "default"),
+      deliveries: ofLabel<Secret>("secrets").filter(({ metadata }) => metadata.namespace !== "default"),
       others,
     };
   }

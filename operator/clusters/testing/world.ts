@@ -3,7 +3,6 @@
 import type { Operation } from "../../api/cluster-status.ts";
 import { annotations } from "../../api/group.ts";
 import { must } from "../../lib/assert.ts";
-import { amountOf } from "../../lib/quantity.ts";
 import {
   type Answer,
   codes,
@@ -15,7 +14,7 @@ import {
 import type { Roster, RosterEntry } from "../../model/observation.ts";
 import { Accounts } from "./accounts.ts";
 import { Certificates } from "./certificates.ts";
-import { claimOf } from "./claim.ts";
+import { claimOf, containerOf, isFirst, peerUrlOf, provide, setContainer, variableOf } from "./kubelet.ts";
 import { MemoryApi, type StoredObject } from "./memory-api.ts";
 import { Violation } from "./violation.ts";
 
@@ -105,7 +104,7 @@ export class World implements Omit<Members, "readAuth" | "changeAuth"> {
       else if (!this.#running.has(pod.metadata.uid)) this.#start(pod);
     }
     for (const volume of this.api.all("persistentvolumeclaims")) {
-      this.#provide(volume);
+      provide(this.api, volume, this.volumeBytesMax);
       const isUsed = this.api.all("pods").some((pod) => claimOf(pod) === volume.metadata.name);
       if (volume.metadata.deletionTimestamp !== undefined && !isUsed) {
         this.#disks.delete(volume.metadata.uid);
@@ -117,17 +116,6 @@ export class World implements Omit<Members, "readAuth" | "changeAuth"> {
     this.certificates.tick(running, this.nowMs);
   }
 
-  /** A claim is bound, and grows with what it asks for. */
-  #provide({ metadata, ...claim }: StoredObject): void {
-    const { resources } = claim["spec"] as { resources: { requests: { storage: string } } };
-    const { storage } = resources.requests;
-    if (amountOf(storage) > this.volumeBytesMax) return;
-    const status = claim["status"] as { capacity?: { storage: string } } | undefined;
-    if (status?.capacity?.storage === storage) return;
-    const now = { phase: "Bound", capacity: { storage } };
-    this.api.edit("persistentvolumeclaims", metadata.name, { status: now });
-  }
-
   #end(pod: StoredObject): void {
     this.#running.delete(pod.metadata.uid);
     this.api.erase("pods", pod.metadata.name);
@@ -137,7 +125,7 @@ export class World implements Omit<Members, "readAuth" | "changeAuth"> {
     const claim = this.api.get("persistentvolumeclaims", claimOf(pod));
     if (claim?.["status"] === undefined || claim.metadata.deletionTimestamp !== undefined) return;
     if (!this.certificates.mount(pod, this.nowMs)) return;
-    const [{ image = "" } = {}] = (pod["spec"] as { containers: { image?: string }[] }).containers;
+    const { image = "" } = containerOf(pod) ?? {};
     if (this.missingImages.has(image)) {
       const waiting = { reason: "ImagePullBackOff", message: `Back-off pulling image "${image}"` };
       const containerStatuses = [{ name: "etcdlike", image, restartCount: 0, state: { waiting } }];
@@ -164,21 +152,12 @@ export class World implements Omit<Members, "readAuth" | "changeAuth"> {
     const outcome = this.#boot(pod, disk);
     if (typeof outcome === "object") {
       this.#running.set(uid, outcome);
-      this.#setContainer(pod, { running: {} });
+      setContainer(this.api, pod, { running: {} });
     } else {
-      this.#setContainer(pod, { terminated: { exitCode: 1, message: JSON.stringify({ reason: outcome }) } });
+      setContainer(this.api, pod, {
+        terminated: { exitCode: 1, message: JSON.stringify({ reason: outcome }) },
+      });
     }
-  }
-
-  #setContainer(pod: StoredObject, state: object): void {
-    const before = this.api.get("pods", pod.metadata.name)?.["status"] as
-      | { containerStatuses?: { restartCount: number; state?: object }[] }
-      | undefined;
-    const old = before?.containerStatuses?.[0];
-    const restartCount = old === undefined ? 0 : old.restartCount + 1;
-    this.api.edit("pods", pod.metadata.name, {
-      status: { containerStatuses: [{ name: "etcdlike", restartCount, state }] },
-    });
   }
 
   /** What a member does with its disk and what it was told: it runs, or says why it ends. */
@@ -189,12 +168,13 @@ export class World implements Omit<Members, "readAuth" | "changeAuth"> {
       const isMember = this.#entries.some((entry) => entry.id === disk.memberId);
       return isMember ? { memberId: disk.memberId, startedTick: this.#tick } : "REMOVED";
     }
-    const peerUrl = this.#urlOf(pod);
-    if (notes[annotations.initialClusterState] === "new") {
+    const peerUrl = peerUrlOf(pod);
+    if (isFirst(pod)) {
       this.#formations++;
-      const isRestored = (pod["spec"] as { initContainers?: unknown }).initContainers !== undefined;
+      const agent = containerOf(pod, "initContainers");
+      const isRestored = agent !== undefined;
       if (isRestored) this.restorations++;
-      if (isRestored) this.accounts.restore();
+      if (isRestored) this.accounts.restore(variableOf(this.api, agent, "ETCDLIKE_ROOT_PASSWORD"));
       if (this.#formations > 1) this.#leaveFormer(isRestored);
       this.#clusterId = (0xc000 + this.#formations).toString(16);
       const id = this.#newId();
@@ -222,19 +202,10 @@ export class World implements Omit<Members, "readAuth" | "changeAuth"> {
   #leaveFormer(isRestored: boolean): void {
     if (this.#operation()?.type !== "Restore" || !isRestored)
       throw new Violation("a second cluster was formed");
-    const left = this.api.all("pods").filter((pod) => this.#lostPods.has(pod.metadata.uid));
+    const left = this.api.all("pods").filter((pod) => this.#lostPods.has(pod.metadata.uid) && !isFirst(pod));
     if (this.#running.size > 0 || left.length > 0)
       throw new Violation("members of before a restore still run");
     for (const disk of this.#disks.values()) if (disk.memberId !== undefined) this.#former.add(disk);
-  }
-
-  #urlOf(pod: StoredObject): string {
-    const args = (pod["spec"] as { containers: { args: string[] }[] }).containers[0]?.args ?? [];
-    const flag = "--initial-advertise-peer-urls=";
-    return must(
-      args.find((arg) => arg.startsWith(flag)),
-      "a member is told its peer URL",
-    ).slice(flag.length);
   }
 
   #newId(): string {
@@ -271,6 +242,10 @@ export class World implements Omit<Members, "readAuth" | "changeAuth"> {
     const pod = this.api.get("pods", podName);
     if (pod !== undefined) this.#running.delete(pod.metadata.uid);
     this.#elect();
+  }
+
+  stopAll(): void {
+    this.#running.clear();
   }
 
   /** Its Pod stops at once, so that nobody takes it for a good copy any more. */
@@ -332,10 +307,12 @@ export class World implements Omit<Members, "readAuth" | "changeAuth"> {
 
   /** One that is to form another cluster: until then everything of before has stopped. */
   checkPodCreation(pod: StoredObject): void {
-    const isNew = pod.metadata.annotations?.[annotations.initialClusterState] === "new";
-    const others = this.podNames().filter((name) => name !== pod.metadata.name);
-    if (isNew && this.#formations > 0 && others.length > 0) {
-      throw new Violation(`${pod.metadata.name} is to form a cluster while ${others.join()} may run`);
+    const isGivenUp = (one: StoredObject) => isFirst(one) && one.metadata.deletionTimestamp !== undefined;
+    const other = this.api
+      .all("pods")
+      .find((one) => one.metadata.name !== pod.metadata.name && !isGivenUp(one));
+    if (isFirst(pod) && this.#formations > 0 && other !== undefined) {
+      throw new Violation(`${pod.metadata.name} is to form a cluster while ${other.metadata.name} may run`);
     }
   }
 
@@ -358,10 +335,13 @@ export class World implements Omit<Members, "readAuth" | "changeAuth"> {
   async ask(at: Endpoint): Promise<Answer> {
     const running = this.#at(at);
     if (running === undefined) return { probe: { isAnswered: false, error: "connection refused" } };
+    const entry = this.#entries.find((one) => one.id === running.memberId);
+    if (entry?.isLearner === true && this.accounts.isEnabled && at.loginAt === undefined) {
+      return { probe: { isAnswered: false, error: "rpc not supported for learner", needsVoter: true } };
+    }
     if (!this.accounts.admits(at)) {
       return { probe: { isAnswered: false, error: "wrong password", isLoginRefused: true } };
     }
-    const entry = this.#entries.find((one) => one.id === running.memberId);
     if (entry === undefined) return { probe: { isAnswered: false, error: "removed" } };
     const isParticipating = !entry.isLearner && this.hasQuorum;
     const hasCaughtUp = !entry.isLearner || this.#tick - running.startedTick >= catchUpTicks;
@@ -394,7 +374,9 @@ export class World implements Omit<Members, "readAuth" | "changeAuth"> {
     if (this.#entries.some((entry) => entry.peerUrl === peerUrl)) {
       throw refusal("etcdserver: Peer URLs already exists");
     }
-    if (this.#entries.some((entry) => entry.isLearner))
+    const pod = must(this.#podAt(at), "a member whose call was answered has a Pod");
+    const learnersMax = Number(variableOf(this.api, containerOf(pod), "ETCD_MAX_LEARNERS") ?? 1);
+    if (this.#entries.length - this.#voters.length >= learnersMax)
       throw refusal("etcdserver: too many learner members in cluster");
     if (this.isStrict && this.#voters.some((entry) => !this.#runs(entry.id))) {
       throw refusal("etcdserver: unhealthy cluster");
@@ -483,12 +465,17 @@ export class World implements Omit<Members, "readAuth" | "changeAuth"> {
     return (status as { operation?: Operation } | undefined)?.operation;
   }
 
-  #at(at: Endpoint): Running | undefined {
+  #podAt(at: Endpoint): StoredObject | undefined {
     const ip = at.address.split(":")[0];
     const uid = [...this.#addresses].find(([, one]) => one === ip)?.[0];
-    const pod = this.api.all("pods").find(({ metadata }) => metadata.uid === uid);
-    if (uid === undefined || pod === undefined || !this.certificates.admits(pod, at)) return undefined;
-    return this.#running.get(uid);
+    return this.api.all("pods").find(({ metadata }) => metadata.uid === uid);
+  }
+
+  #at(at: Endpoint): Running | undefined {
+    const pod = this.#podAt(at);
+    return pod !== undefined && this.certificates.admits(pod, at)
+      ? this.#running.get(pod.metadata.uid)
+      : undefined;
   }
 }
 

@@ -7,10 +7,17 @@ import type { SnapshotReason } from "../../api/reasons.ts";
 import type { RestoreSpec, RestoreStatus } from "../../api/restore.ts";
 import { secondTime } from "../../lib/time.ts";
 import type { Cluster } from "../../model/objects.ts";
+import { isCopiedRestore, restoreIdOf } from "../../model/origin.ts";
 import { isOvertaken } from "../../model/restore-order.ts";
-import type { JobFact, Problem, Restore, Snapshot } from "../../model/snapshot-objects.ts";
+import {
+  isSpent,
+  type JobFact,
+  type Problem,
+  type Restore,
+  type Snapshot,
+} from "../../model/snapshot-objects.ts";
 import { restoreJobNameOf } from "../../render/agent-job.ts";
-import { findSource } from "../../render/restore-source.ts";
+import { type FoundSource, findSourceOfRestore } from "../../render/restore-source.ts";
 import { refusalIn, withConditions } from "./conditions.ts";
 import type { Obstacle } from "./decide-snapshot.ts";
 import { type SilentVolume, surveyOf } from "./survey.ts";
@@ -29,7 +36,7 @@ export interface RestoreObservation {
 }
 
 export type RestoreAction =
-  | { readonly kind: "CreateJob"; readonly source: ArtifactSource }
+  | ({ readonly kind: "CreateJob" } & Omit<FoundSource & { readonly ok: true }, "ok">)
   | { readonly kind: "InspectVolume"; readonly volume: SilentVolume }
   | { readonly kind: "DeleteJob"; readonly name: string; readonly uid: string };
 
@@ -46,14 +53,17 @@ type Verdict = Pick<Condition, "type" | "status" | "message"> & { readonly reaso
 const waitMs = 5_000;
 
 export function decideRestore(observation: RestoreObservation): RestoreDecision {
-  const { restore, cluster, jobs } = observation;
+  const { restore, cluster } = observation;
   const { phase } = restore.status ?? {};
   const hasEnded = phase === "Succeeded" || phase === "Failed";
-  if (hasEnded || restore.metadata.deletionTimestamp !== undefined) return still(observation);
+  if (restore.metadata.deletionTimestamp !== undefined) return still(observation);
+  if (hasEnded) return cleanUp(observation) ?? still(observation);
   const { clusterRef } = restore.spec;
   if (cluster === undefined) {
     return pending(observation, "ClusterNotFound", `there is no EtcdLikeCluster ${clusterRef.name}`);
   }
+  const isDone = cluster.status?.restored?.includes(restoreIdOf(restore)) === true;
+  if (isCopiedRestore(restore)) return decideCopy(observation, { isDone });
   if (isOlder(restore, cluster)) {
     return failed(
       observation,
@@ -72,6 +82,16 @@ export function decideRestore(observation: RestoreObservation): RestoreDecision 
     const told = complete("False", "Restoring", operation.message ?? operation.reason);
     return { ...still(observation, { phase: "Restoring" }, told), requeueAfterMs: waitMs };
   }
+  if (isDone) {
+    const message =
+      "a restore with this name and source was carried out before; to restore again, use another name";
+    return failed(observation, "AlreadyRestored", message);
+  }
+  if (cluster.spec.bootstrap !== undefined && cluster.status?.clusterId === undefined) {
+    const message =
+      "the restore was created before spec.bootstrap had given the cluster its data, so it was meant for an earlier cluster of this name";
+    return failed(observation, "ClusterIsNewer", message);
+  }
   if (isOvertaken(restore, cluster)) {
     return failed(
       observation,
@@ -82,17 +102,44 @@ export function decideRestore(observation: RestoreObservation): RestoreDecision 
   const isProven = restore.status?.conditions?.some(
     ({ type, status }) => type === "Verified" && status === "True",
   );
-  const heldUp = jobs.find(
-    (job) => job.isHeldUp === true && !job.isTerminating && job.ownerUid === restore.metadata.uid,
-  );
-  if (isProven === true && heldUp !== undefined) {
-    const action = { kind: "DeleteJob", name: heldUp.name, uid: heldUp.uid } as const;
-    return { ...still(observation), action, requeueAfterMs: waitMs };
-  }
-  if (isProven === true) {
-    return { ...still(observation), requeueAfterMs: waitMs };
-  }
+  if (isProven === true) return cleanUp(observation) ?? { ...still(observation), requeueAfterMs: waitMs };
   return decideProof(observation);
+}
+
+/** An object that came back from a backup never runs. It only reports what became of the original. */
+function decideCopy(
+  observation: RestoreObservation,
+  { isDone }: { readonly isDone: boolean },
+): RestoreDecision {
+  if (isDone) {
+    const done = complete(
+      "True",
+      "AlreadyRestored",
+      "the object came back from a backup, and is not carried out again",
+    );
+    return still(observation, { phase: "Succeeded", completedAt: secondTime(observation.nowMs) }, done);
+  }
+  // The cluster's status has the record of its volumes by the time that it is formed.
+  if (observation.cluster?.status?.clusterId === undefined) {
+    return pending(
+      observation,
+      "ClusterNotReady",
+      "the object came back from a backup, and will not be carried out",
+    );
+  }
+  const message =
+    "the object came back from a backup, and is not carried out; to restore, create one with another name";
+  return failed(observation, "CameBack", message);
+}
+
+function cleanUp(observation: RestoreObservation): RestoreDecision | undefined {
+  const job = observation.jobs.find((one) => isSpent(one, observation.restore));
+  if (job === undefined) return undefined;
+  return {
+    ...still(observation),
+    action: { kind: "DeleteJob", name: job.name, uid: job.uid },
+    requeueAfterMs: waitMs,
+  };
 }
 
 /** Definitions of the first release do not keep a refusal. A cluster that was formed anew has the restore in its token. */
@@ -103,9 +150,9 @@ function unrecordedRefusal({ metadata, spec }: Restore, { status }: Cluster): st
 }
 
 function decideProof(observation: RestoreObservation): RestoreDecision {
-  const { restore, snapshots, jobs } = observation;
+  const { restore, jobs } = observation;
   if (restore.spec.survivor !== undefined) return decideSurvivor(observation, restore.spec.survivor);
-  const found = findSource(restore.spec, snapshots);
+  const found = findSourceOfRestore(restore, observation);
   if (!found.ok) {
     const tell = found.isFinal ? failed : pending;
     return tell(observation, "SnapshotNotUsable", found.message);
@@ -122,7 +169,8 @@ function decideProof(observation: RestoreObservation): RestoreDecision {
     // The next attempt may be refused as well. The status would change at each attempt otherwise.
     const verifying = verifyingOf(refusalIn(restore.status) ?? obstacle);
     const decision = still(observation, { phase: "Verifying" }, verifying);
-    return { ...decision, action: { kind: "CreateJob", source: found.source }, requeueAfterMs: waitMs };
+    const { ok: _, ...source } = found;
+    return { ...decision, action: { kind: "CreateJob", ...source }, requeueAfterMs: waitMs };
   }
   if (job.outcome === "Active") {
     const verifying = verifyingOf(obstacle ?? job.problem);
@@ -143,15 +191,22 @@ function decideProof(observation: RestoreObservation): RestoreDecision {
     };
     return failed(observation, "SnapshotDamaged", verdict.message, damaged);
   }
-  const message = `the trial restore succeeded, at revision ${verdict.revision}`;
+  const { revision, sha256 } = verdict;
+  const file = job.result?.chosen;
+  const chosen = file === undefined || sha256 === undefined ? undefined : { name: file.name, sha256 };
+  if (found.latest !== undefined && chosen === undefined) {
+    return failed(observation, "JobFailed", "the agent did not report which snapshot it chose");
+  }
+  const message = `the trial restore${file === undefined ? "" : ` of ${file.uri}`} succeeded, at revision ${revision}`;
   const proven: Verdict = { type: "Verified", status: "True", reason: "Restored", message };
-  return { ...still(observation, { revision: verdict.revision }, proven), requeueAfterMs: waitMs };
+  return { ...still(observation, { revision, ...(chosen && { chosen }) }, proven), requeueAfterMs: waitMs };
 }
 
 /** Returns the snapshot file that is proven, as far as it is known. */
-export function sourceOfRestore({ restore, snapshots }: RestoreObservation): ArtifactSource | undefined {
+export function sourceOfRestore(observation: RestoreObservation): ArtifactSource | undefined {
+  const { restore } = observation;
   if (restore.spec.survivor !== undefined) return undefined;
-  const found = findSource(restore.spec, snapshots);
+  const found = findSourceOfRestore(restore, observation);
   return found.ok ? found.source : undefined;
 }
 

@@ -1,13 +1,21 @@
 // Decides from the observation of a snapshot its status and the one next thing to do. The function is pure. A snapshot
 // changes nothing in its cluster, so it does not wait for operations there.
 import type { Condition } from "../../api/conditions.ts";
-import { snapshotFinalizer } from "../../api/group.ts";
+import { labels, snapshotFinalizer } from "../../api/group.ts";
 import { type SnapshotReason, snapshotReasons } from "../../api/reasons.ts";
 import type { SnapshotStatus } from "../../api/snapshot.ts";
 import { secondTime } from "../../lib/time.ts";
 import { clientUrlOf } from "../../model/names.ts";
 import type { Cluster } from "../../model/objects.ts";
-import type { AgentResult, JobFact, Problem, Snapshot, Task } from "../../model/snapshot-objects.ts";
+import { statusOfOriginal } from "../../model/origin.ts";
+import {
+  type AgentResult,
+  isSpent,
+  type JobFact,
+  type Problem,
+  type Snapshot,
+  type Task,
+} from "../../model/snapshot-objects.ts";
 import { jobNameOf, verifyRequestOf } from "../../render/agent-job.ts";
 import { uriOf } from "../../render/artifact.ts";
 import { refusalIn, withConditions } from "./conditions.ts";
@@ -46,23 +54,52 @@ export function decideSnapshot(observation: SnapshotObservation): SnapshotDecisi
   const { snapshot } = observation;
   if (snapshot.metadata.deletionTimestamp !== undefined) return decideDeletion(observation);
   const { phase } = snapshot.status ?? {};
+  const original = phase === undefined ? statusOfOriginal(snapshot) : undefined;
+  if (original !== undefined) return decideCopy(observation, original);
   if (phase === "Succeeded" || phase === "Failed") {
     // The results of these Jobs are in the status by now.
     const answered = [
       jobNameOf(snapshot, "Take"),
       ...(isAskedToVerify(snapshot) ? [] : [jobNameOf(snapshot, "Verify")]),
     ];
-    const heldUp = observation.jobs.find(
-      (job) => job.isHeldUp === true && !job.isTerminating && answered.includes(job.name),
-    );
-    if (heldUp === undefined) return decideVerification(observation);
-    return decision(observation, {}, { kind: "DeleteJob", name: heldUp.name, uid: heldUp.uid });
+    const spent = observation.jobs.find((job) => isSpent(job, snapshot) && answered.includes(job.name));
+    if (spent === undefined) return decideVerification(observation);
+    return decision(observation, {}, { kind: "DeleteJob", name: spent.name, uid: spent.uid });
   }
   // The finalizer is set before anything is stored, so that the stored file will be removed with the object.
-  if (snapshot.spec.deletionPolicy === "Delete" && !hasFinalizer(snapshot)) {
-    return decision(observation, {}, { kind: "AddFinalizer" });
-  }
+  if (needsFinalizer(snapshot)) return decision(observation, {}, { kind: "AddFinalizer" });
   return decideTaking(observation);
+}
+
+/** An object that came back from a backup takes no snapshot. It gets the status of the original, and its file is verified. */
+function decideCopy(observation: SnapshotObservation, original: SnapshotStatus): SnapshotDecision {
+  if (needsFinalizer(observation.snapshot)) return decision(observation, {}, { kind: "AddFinalizer" });
+  const copy = { ...observation, snapshot: { ...observation.snapshot, status: original } };
+  if (original.artifact === undefined) return decision(copy, {}, undefined);
+  const message = "the object came back from a backup, and its file is being verified again";
+  return {
+    ...decision(copy, {}, undefined, verified("Unknown", "Verifying", message)),
+    requeueAfterMs: waitMs,
+  };
+}
+
+function needsFinalizer(snapshot: Snapshot): boolean {
+  return snapshot.spec.deletionPolicy === "Delete" && !hasFinalizer(snapshot);
+}
+
+/** Git creates a cluster and its snapshots within this time of each other. */
+const togetherMs = 5 * 60_000;
+
+/**
+ * A snapshot that was created together with its cluster may have come back from Git, without any trace of its past. Returns
+ * the time before which a file of its name is then its own; undefined for any other snapshot.
+ */
+export function reuseBeforeOf({ snapshot: { metadata }, cluster }: SnapshotObservation): string | undefined {
+  const clusterCreatedAt = cluster?.metadata.creationTimestamp ?? "";
+  const laterMs = Date.parse(metadata.creationTimestamp ?? "") - Date.parse(clusterCreatedAt);
+  return laterMs < togetherMs && metadata.labels?.[labels.schedule] === undefined
+    ? clusterCreatedAt
+    : undefined;
 }
 
 function decideTaking(observation: SnapshotObservation): SnapshotDecision {
@@ -131,13 +168,15 @@ function runningOf(obstacle: Problem | undefined): Verdict {
 }
 
 function takenStatus({ snapshot, nowMs }: SnapshotObservation, result: AgentResult): Partial<SnapshotStatus> {
-  const { artifact, clusterId, endpoint, verification } = result;
+  const { artifact, clusterId, endpoint, verification, reused } = result;
+  const uri = reused === undefined ? uriOf(snapshot) : uriOf(snapshot).replace(/[^/]+$/, () => reused.name);
   const verdict = verification?.isSound === true ? verification : undefined;
   const member = endpoint === undefined ? undefined : /^https?:\/\/([^.:/]+)/.exec(endpoint)?.[1];
   const request = verifyRequestOf(snapshot);
   return {
     phase: verdict === undefined ? "Failed" : "Succeeded",
-    ...(artifact === undefined ? {} : { artifact: { uri: uriOf(snapshot), ...artifact } }),
+    ...(artifact === undefined ? {} : { artifact: { uri, ...artifact } }),
+    ...(reused === undefined ? {} : { startedAt: secondTime(Date.parse(reused.takenAt) || nowMs) }),
     ...(clusterId === undefined ? {} : { clusterId }),
     ...(member === undefined ? {} : { member }),
     completedAt: secondTime(nowMs),
@@ -154,8 +193,15 @@ function contentOf(verification: AgentResult["verification"]): Partial<SnapshotS
   return { revision, hash, totalKeys, storageVersion };
 }
 
-function takenConditions({ verification }: AgentResult): readonly Verdict[] {
-  return [complete("True", "Stored", "the snapshot is stored"), verifiedOf(verification)];
+function takenConditions({ verification, reused, warning }: AgentResult): readonly Verdict[] {
+  const stored =
+    reused === undefined
+      ? "the snapshot is stored"
+      : `no snapshot was taken: the object came back with its cluster, and found its file of ${reused.takenAt}`;
+  return [
+    complete("True", "Stored", warning === undefined ? stored : `${stored}, but ${warning}`),
+    verifiedOf(verification),
+  ];
 }
 
 function verifiedOf(verification: AgentResult["verification"]): Verdict {
@@ -171,16 +217,21 @@ function reasonOf(text: string): SnapshotReason {
   return snapshotReasons.find((one) => one === text) ?? "NotSound";
 }
 
+/** A file that has no time of verification is that of an object that came back. */
 function isAskedToVerify(snapshot: Snapshot): boolean {
+  const { verifyRequest, verifiedAt, artifact } = snapshot.status ?? {};
   const request = verifyRequestOf(snapshot);
-  return request !== undefined && request !== snapshot.status?.verifyRequest;
+  return (
+    (request !== undefined && request !== verifyRequest) ||
+    (artifact !== undefined && verifiedAt === undefined)
+  );
 }
 
 /** After the snapshot was taken, a new value of the annotation asks for another verification. */
 function decideVerification(observation: SnapshotObservation): SnapshotDecision {
   const { snapshot, nowMs } = observation;
   const request = verifyRequestOf(snapshot);
-  if (request === undefined || !isAskedToVerify(snapshot) || snapshot.status?.artifact === undefined) {
+  if (!isAskedToVerify(snapshot) || snapshot.status?.artifact === undefined) {
     return decision(observation, {}, undefined);
   }
   const job = jobOf(observation, "Verify");
@@ -199,7 +250,10 @@ function decideVerification(observation: SnapshotObservation): SnapshotDecision 
     const running = decision(observation, {}, undefined, ...told);
     return problem === undefined && isRunning ? running : { ...running, requeueAfterMs: waitMs };
   }
-  const answered = { verifyRequest: request, verifiedAt: secondTime(nowMs) };
+  const answered = {
+    ...(request === undefined ? {} : { verifyRequest: request }),
+    verifiedAt: secondTime(nowMs),
+  };
   if (job.outcome === "Failed") {
     const message = job.result?.error ?? job.message;
     return decision(observation, answered, undefined, verified("Unknown", "JobFailed", message));
@@ -258,9 +312,10 @@ function jobOf({ jobs, snapshot }: SnapshotObservation, task: Task): JobFact | "
 
 /** Returns the URLs of the voters that were healthy when they were last asked. The agent chooses among them. */
 function endpointsOf(cluster: Cluster): readonly string[] {
-  return (cluster.status?.members ?? [])
+  const { members = [], plaintextMembers = [] } = cluster.status ?? {};
+  return members
     .filter(({ health, role }) => health === "Healthy" && role !== "Learner")
-    .map(({ name }) => clientUrlOf(cluster, name));
+    .map(({ name }) => clientUrlOf(cluster, name, plaintextMembers.includes(name) ? "http" : undefined));
 }
 
 type Verdict = Pick<Condition, "type" | "status" | "message"> & { readonly reason: SnapshotReason };

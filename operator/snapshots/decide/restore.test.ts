@@ -6,9 +6,11 @@ import type { RestoreStatus } from "../../api/restore.ts";
 import type { SnapshotStatus } from "../../api/snapshot.ts";
 import { decide } from "../../clusters/decide/decide.ts";
 import { observationOf, type Situation } from "../../clusters/decide/testing/situation.ts";
+import { restoreIdOf, restoreOriginToWrite } from "../../model/origin.ts";
 import type { AgentResult, JobFact, Restore, Snapshot } from "../../model/snapshot-objects.ts";
 import { inspectJobNameOf } from "../../render/inspect-job.ts";
 import { podOf, templateHashOf } from "../../render/pod.ts";
+import { originOfRestore } from "../../render/restore-source.ts";
 import { decideRestore, type RestoreDecision } from "./decide-restore.ts";
 import type { SilentVolume } from "./survey.ts";
 
@@ -21,7 +23,7 @@ const verified = (status: "True" | "False") => ({
 
 function snapshotOf(status: SnapshotStatus): Snapshot {
   return {
-    metadata: { name: "s", namespace: "default", uid: "uid-s" },
+    metadata: { name: "s", namespace: "default", uid: "uid-s", creationTimestamp: made },
     spec: {
       clusterRef: { name: "c" },
       destination: { pvc: { claimName: "backups" } },
@@ -90,7 +92,8 @@ test("the snapshot is proven by a Job before the cluster is touched", () => {
   assert.equal(first.status.phase, "Verifying");
   const proven = decided({ status: first.status, jobs: [{ result: proof }] });
   assert.deepEqual([told(proven, "Verified"), proven.status.revision], ["True Restored", 7]);
-  assert.equal(decided({ status: proven.status, jobs: [{ result: proof }] }).action, undefined);
+  assert.equal(decided({ status: proven.status, jobs: [{ result: proof }] }).action?.kind, "DeleteJob");
+  assert.equal(decided({ status: proven.status }).action, undefined);
   const other = decided({ spec: { snapshotRef: { name: "s" } }, snapshots: [sound] });
   assert.deepEqual(other.action, {
     kind: "CreateJob",
@@ -117,6 +120,53 @@ test("a cluster made after the restore is not what it was meant for", () => {
   const old = decided({ createdAt: "2026-01-01T10:00:00Z" });
   assert.deepEqual([old.status.phase, told(old)], ["Failed", "False ClusterIsNewer"]);
   assert.equal(told(decided({ withoutCluster: true })), "False ClusterNotFound");
+});
+
+test("the latest snapshot is chosen once, by the trial restore, and that file is restored", () => {
+  const spec = { latest: { pvc: { claimName: "backups", subPath: "etcd" }, before: made } };
+  const cluster = { spec: { version: "0.2.0" } };
+  assert.deepEqual(decided({ spec, cluster }).action, {
+    kind: "CreateJob",
+    source: { pvc: { claimName: "backups", path: "etcd/c" } },
+    latest: { cluster: "c", before: made },
+  });
+  const verification = {
+    isSound: true,
+    revision: 7,
+    hash: 9,
+    totalKeys: 1,
+    storageVersion: "",
+    sha256,
+  } as const;
+  const result = { verification, chosen: { name: "b.db", uri: "file:///artifacts/etcd/c/b.db" } };
+  const { status } = decided({ spec, cluster, jobs: [{ result }] });
+  assert.deepEqual(originOfRestore(restoreOf({ spec, status }), observationOf(cluster)), {
+    ok: true,
+    origin: { source: { pvc: { claimName: "backups", path: "etcd/c/b.db" }, sha256 }, bumpRevision: 1_000 },
+  });
+  assert.match(decided({ spec }).status.conditions?.[0]?.message ?? "", /needs etcdlike 0\.2\.0/);
+});
+
+test("a restore that comes back never runs, and says what became of the original", () => {
+  const original = restoreOf({});
+  const annotations = { "etcdlike.io/origin": restoreOriginToWrite(original) ?? "" };
+  const copy = { ...original, metadata: { ...original.metadata, uid: "another", annotations } };
+  const done = { status: { restored: [restoreIdOf(original)] } };
+  const outcomeOf = (restore: Restore, situation: Situation) => {
+    const { cluster } = observationOf(situation);
+    const decision = decideRestore({ nowMs: 0, restore, cluster, snapshots: [], jobs: [] });
+    const proven = { ...restore, status: { conditions: [verified("True")] } };
+    const { step } = decide(observationOf({ ...situation, restores: [proven] }));
+    return [told(decision), step.kind === "Begin" && step.operation.type === "Restore"];
+  };
+  assert.deepEqual(outcomeOf(copy, done), ["True AlreadyRestored", false]);
+  assert.deepEqual(outcomeOf(copy, {}), ["False CameBack", false]);
+  assert.deepEqual(outcomeOf(original, done), ["False AlreadyRestored", false]);
+  const renamed = { ...copy, metadata: { ...copy.metadata, name: "new" } };
+  assert.deepEqual(outcomeOf(renamed, done), ["False Verifying", true]);
+  const bootstrap = { restoreFrom: { source, bumpRevision: 1 } };
+  const forming = { spec: { bootstrap }, status: { clusterId: undefined } };
+  assert.deepEqual(outcomeOf(original, forming), ["False ClusterIsNewer", false]);
 });
 
 test("it tells what is done to the cluster, and its end", () => {

@@ -1,6 +1,6 @@
 // Decides which snapshots of a schedule are not kept any longer.
 import type { ScheduleSpec } from "../../api/snapshot-schedule.ts";
-import type { Snapshot } from "../../model/snapshot-objects.ts";
+import { type Snapshot, takenMsOf } from "../../model/snapshot-objects.ts";
 
 export interface Expired {
   readonly snapshot: Snapshot;
@@ -19,18 +19,18 @@ export function expired(
 ): readonly Expired[] {
   const ended = snapshots
     .filter(({ metadata, status }) => metadata.deletionTimestamp === undefined && isEnded(status?.phase))
-    .toSorted((a, b) => createdMs(b) - createdMs(a) || (a.metadata.name < b.metadata.name ? 1 : -1));
+    .toSorted((a, b) => takenMsOf(b) - takenMsOf(a) || (a.metadata.name < b.metadata.name ? 1 : -1));
   const verified = ended.filter((snapshot) => verdictOf(snapshot) === "True");
   const newest = verified[0];
   const oldestKept = keepLast === undefined ? undefined : verified[keepLast - 1];
   const found = ended.flatMap((snapshot): Expired[] => {
     if (snapshot === newest) return [];
-    const isNewer = newest === undefined || createdMs(snapshot) >= createdMs(newest);
+    const isNewer = newest === undefined || takenMsOf(snapshot) >= takenMsOf(newest);
     if (isNewer && isInQuestion(snapshot)) return [];
-    if (oldestKept !== undefined && createdMs(snapshot) < createdMs(oldestKept)) {
+    if (oldestKept !== undefined && takenMsOf(snapshot) < takenMsOf(oldestKept)) {
       return [{ snapshot, why: `${keepLast} newer snapshots are verified` }];
     }
-    const isOld = maxAgeSeconds !== undefined && nowMs - createdMs(snapshot) > maxAgeSeconds * 1000;
+    const isOld = maxAgeSeconds !== undefined && nowMs - takenMsOf(snapshot) > maxAgeSeconds * 1000;
     return isOld ? [{ snapshot, why: `it is older than ${maxAgeSeconds} s` }] : [];
   });
   return found.reverse();
@@ -47,8 +47,4 @@ function verdictOf({ status }: Snapshot): string | undefined {
 /** Its content was sound once, and the last attempt to verify it again has come to no result. */
 function isInQuestion(snapshot: Snapshot): boolean {
   return verdictOf(snapshot) === "Unknown" && snapshot.status?.revision !== undefined;
-}
-
-function createdMs({ metadata }: Snapshot): number {
-  return Date.parse(metadata.creationTimestamp ?? "");
 }

@@ -3,8 +3,10 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   name: etcdlikeclusters.etcdlike.io
+  labels:
+    servicebinding.io/provisioned-service: "true"
   annotations:
-    etcdlike.io/schema-revision: "12"
+    etcdlike.io/schema-revision: "13"
 spec:
   group: etcdlike.io
   scope: Namespaced
@@ -36,8 +38,10 @@ spec:
             - rule: (has(oldSelf.status) && !has(oldSelf.status.clusterId)) || int(self.spec.version.split('.')[1]) - int(oldSelf.spec.version.split('.')[1]) in [0, 1] || (has(oldSelf.status) && has(oldSelf.status.settledVersion) && int(self.spec.version.split('.')[1]) - int(oldSelf.status.settledVersion.split('.')[1]) in [0, 1])
               message: the minor version goes up by at most one, and never down
               fieldPath: .spec.version
-            - rule: (has(oldSelf.status) && !has(oldSelf.status.clusterId)) || (has(self.spec.storage.storageClassName) == has(oldSelf.spec.storage.storageClassName) && (!has(self.spec.storage.storageClassName) || self.spec.storage.storageClassName == oldSelf.spec.storage.storageClassName))
-              message: storageClassName cannot change once the cluster exists
+            - rule: (oldSelf.spec.tls.client.mode == 'None' || (has(oldSelf.status) && has(oldSelf.status.plaintextMembers) && size(oldSelf.status.plaintextMembers) == oldSelf.status.replicas)) || self.spec.tls.client.mode != 'None'
+              message: tls.client.mode cannot change to None once members serve TLS
+            - rule: (oldSelf.spec.tls.client.mode == 'None' || (has(oldSelf.status) && has(oldSelf.status.plaintextMembers) && size(oldSelf.status.plaintextMembers) == oldSelf.status.replicas)) || (self.spec.tls.client.source == oldSelf.spec.tls.client.source && has(self.spec.tls.client.secretName) == has(oldSelf.spec.tls.client.secretName) && (!has(self.spec.tls.client.secretName) || self.spec.tls.client.secretName == oldSelf.spec.tls.client.secretName))
+              message: source and secretName of tls.client cannot change once members serve TLS
             - rule: "string(self.spec.storage.size) == string(oldSelf.spec.storage.size) || (has(oldSelf.status) && !has(oldSelf.status.clusterId)) || !quantity(string(self.spec.storage.size)).isLessThan(quantity(has(oldSelf.status) && has(oldSelf.status.storageSize) ? oldSelf.status.storageSize : string(oldSelf.spec.storage.size)))"
               message: size can grow, and never shrink
           required:
@@ -119,7 +123,7 @@ spec:
                       default: 8Gi
                     storageClassName:
                       type: string
-                      description: Storage class of the volumes; the default class when absent.
+                      description: Storage class of the volumes; the default class when absent. Naming another replaces the members one at a time.
                       maxLength: 253
                     accessMode:
                       type: string
@@ -412,6 +416,32 @@ spec:
                       description: --auth-token-ttl. A change restarts the members one by one.
                       minimum: 1
                       maximum: 2592000
+                binding:
+                  type: object
+                  description: The Secrets with everything that an application needs to connect.
+                  properties:
+                    deliverTo:
+                      type: array
+                      description: Copies in other namespaces.
+                      default: []
+                      maxItems: 32
+                      x-kubernetes-list-type: atomic
+                      items:
+                        type: object
+                        description: One copy of a binding Secret, named NAMESPACE.NAME after the original.
+                        properties:
+                          namespace:
+                            type: string
+                            description: The namespace that gets the copy.
+                            maxLength: 63
+                            pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                          user:
+                            type: string
+                            description: Name of the EtcdLikeUser whose binding is copied. Without it the cluster's is, which has root's password.
+                            maxLength: 170
+                            minLength: 1
+                        required:
+                          - namespace
                 tls:
                   type: object
                   description: Encryption between members, and between clients and members.
@@ -463,10 +493,6 @@ spec:
                           message: with mode None there are no certificates, so source is left out
                         - rule: "!has(self.hosts) || (self.mode != 'None' && self.source == 'Auto')"
                           message: "hosts go into certificates that the operator makes: with mode Server or Mutual and source Auto"
-                        - rule: (self.mode == 'None') == (oldSelf.mode == 'None')
-                          message: tls.client.mode cannot change from or to None once the cluster exists
-                        - rule: self.source == oldSelf.source && has(self.secretName) == has(oldSelf.secretName) && (!has(self.secretName) || self.secretName == oldSelf.secretName)
-                          message: source and secretName of tls.client cannot change once the cluster exists
                       properties:
                         mode:
                           type: string
@@ -488,6 +514,9 @@ spec:
                           description: Secret with tls.crt, tls.key and ca.crt, as cert-manager writes them; all members use it. With source Secret only.
                           maxLength: 253
                           pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                        allowPlaintext:
+                          type: boolean
+                          description: Members also accept clients without TLS, on the same port. Set it while you move the clients of a running cluster to TLS.
                         hosts:
                           type: array
                           description: Further names and addresses that clients use, such as a load balancer's. With source Auto only.
@@ -558,6 +587,27 @@ spec:
                       description: --election-timeout
                       minimum: 50
                       maximum: 50000
+                    logLevel:
+                      type: string
+                      enum:
+                        - debug
+                        - info
+                        - warn
+                        - error
+                      description: --log-level
+                    corruptionCheck:
+                      type: object
+                      description: Checks that raise the CORRUPT alarm. From spec.version 0.2.0 on, both are on by default, with an interval of 6 hours.
+                      properties:
+                        intervalSeconds:
+                          type: integer
+                          format: int32
+                          description: "--corrupt-check-time: how often the leader compares the data of all members; 0 never does."
+                          minimum: 0
+                          maximum: 2592000
+                        afterCompaction:
+                          type: boolean
+                          description: "The feature gate CompactHashCheck: the leader compares the members after each compaction."
                     autoCompaction:
                       type: object
                       description: Compaction by the members themselves.
@@ -701,8 +751,8 @@ spec:
                       type: object
                       description: A snapshot that the first member begins with; of etcdlike or of etcd.
                       x-kubernetes-validations:
-                        - rule: has(self.snapshotRef) != has(self.source)
-                          message: exactly one of snapshotRef and source is given
+                        - rule: "[has(self.snapshotRef), has(self.source), has(self.latest)].filter(given, given).size() == 1"
+                          message: exactly one of snapshotRef, source and latest is given
                       properties:
                         snapshotRef:
                           type: object
@@ -808,6 +858,102 @@ spec:
                               description: SHA-256 of the file, in hexadecimal. Without it the sum in the file itself has to do.
                               maxLength: 64
                               pattern: ^[0-9a-f]{64}$
+                        latest:
+                          type: object
+                          description: The newest verified snapshot in this destination, written as in the schedule that took it. Needs members of 0.2.0 or newer.
+                          x-kubernetes-validations:
+                            - rule: has(self.s3) != has(self.pvc)
+                              message: exactly one of s3 and pvc is given
+                          properties:
+                            s3:
+                              type: object
+                              description: A store that speaks S3.
+                              x-kubernetes-validations:
+                                - rule: has(self.credentialsSecretRef) != has(self.serviceAccountName)
+                                  message: exactly one of credentialsSecretRef and serviceAccountName is given
+                              properties:
+                                bucket:
+                                  type: string
+                                  description: Bucket.
+                                  maxLength: 63
+                                  minLength: 3
+                                  pattern: ^[a-z0-9][a-z0-9.-]*[a-z0-9]$
+                                endpoint:
+                                  type: string
+                                  description: URL of a server other than AWS' own.
+                                  maxLength: 512
+                                  pattern: ^https?://[^/ ]+$
+                                region:
+                                  type: string
+                                  description: Region.
+                                  default: us-east-1
+                                  maxLength: 64
+                                  minLength: 1
+                                forcePathStyle:
+                                  type: boolean
+                                  description: The bucket in the path instead of in the host name, as many servers want it.
+                                  default: false
+                                credentialsSecretRef:
+                                  type: object
+                                  description: "Who asks: a Secret of the same namespace."
+                                  properties:
+                                    name:
+                                      type: string
+                                      description: Name of a Secret with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and AWS_SESSION_TOKEN for temporary ones.
+                                      maxLength: 253
+                                      minLength: 1
+                                  required:
+                                    - name
+                                serviceAccountName:
+                                  type: string
+                                  description: "Who asks, in the place of a Secret: a service account of the same namespace that the platform gives a role in the store, as EKS does. The operator has to allow it."
+                                  maxLength: 253
+                                  minLength: 1
+                                caSecretRef:
+                                  type: object
+                                  description: Authority of the server's certificate, beside the usual ones.
+                                  properties:
+                                    name:
+                                      type: string
+                                      description: Name of a Secret with the key ca.crt.
+                                      maxLength: 253
+                                      minLength: 1
+                                  required:
+                                    - name
+                                prefix:
+                                  type: string
+                                  description: What the keys begin with.
+                                  maxLength: 512
+                                  minLength: 1
+                                  pattern: ^[A-Za-z0-9_-][A-Za-z0-9._-]*(/[A-Za-z0-9_-][A-Za-z0-9._-]*)*$
+                              required:
+                                - bucket
+                            pvc:
+                              type: object
+                              description: A volume.
+                              properties:
+                                claimName:
+                                  type: string
+                                  description: Name of a PersistentVolumeClaim of the same namespace.
+                                  maxLength: 253
+                                  minLength: 1
+                                subPath:
+                                  type: string
+                                  description: Folder in the volume.
+                                  maxLength: 512
+                                  minLength: 1
+                                  pattern: ^[A-Za-z0-9_-][A-Za-z0-9._-]*(/[A-Za-z0-9_-][A-Za-z0-9._-]*)*$
+                              required:
+                                - claimName
+                            cluster:
+                              type: string
+                              description: The cluster that the snapshots were taken of, as NAME or NAMESPACE/NAME. The default is the name of the cluster that is restored.
+                              maxLength: 107
+                              pattern: ^([a-z0-9][-a-z0-9]*/)?[a-z][-a-z0-9]*$
+                            before:
+                              type: string
+                              format: date-time
+                              description: Only snapshots that were taken before this time count.
                         bumpRevision:
                           type: integer
                           format: int64
@@ -815,6 +961,19 @@ spec:
                           default: 1000000000
                           minimum: 0
                           maximum: 1000000000000
+                restartedAt:
+                  type: string
+                  description: Any text, usually a time. A change of it restarts the members in a rolling update.
+                  maxLength: 253
+                fencedMembers:
+                  type: array
+                  description: Members that are stopped and keep their volumes. They still count as voters, and are not replaced.
+                  maxItems: 9
+                  x-kubernetes-list-type: atomic
+                  items:
+                    type: string
+                    description: Name of a member.
+                    maxLength: 253
                 paused:
                   type: boolean
                   description: The operator only reports, and changes nothing.
@@ -961,6 +1120,7 @@ spec:
                           - Lagging
                           - Failed
                           - Stopped
+                          - Fenced
                         description: Healthy answers linearizable reads; Lagging only local ones; Failed ended with a reason that a restart does not cure.
                       reason:
                         type: string
@@ -1135,6 +1295,7 @@ spec:
                         - Defragment
                         - Adopt
                         - Restore
+                        - Fence
                       description: What is being done.
                     member:
                       type: string
@@ -1227,6 +1388,80 @@ spec:
                     - name
                     - uid
                     - completedAt
+                restored:
+                  type: array
+                  description: The restores that were carried out. None of them runs again.
+                  maxItems: 1000
+                  x-kubernetes-list-type: atomic
+                  items:
+                    type: string
+                    description: Hash of the name and source of an EtcdLikeRestore.
+                    maxLength: 16
+                restoredFrom:
+                  type: string
+                  description: The file that spec.bootstrap.restoreFrom.latest chose.
+                  maxLength: 2048
+                lastBackup:
+                  type: object
+                  description: The newest verified snapshot of this cluster.
+                  properties:
+                    name:
+                      type: string
+                      description: Name of the EtcdLikeSnapshot.
+                      maxLength: 253
+                    takenAt:
+                      type: string
+                      format: date-time
+                      description: When it was started.
+                    uri:
+                      type: string
+                      description: Where the file is.
+                      maxLength: 2048
+                    revision:
+                      type: integer
+                      format: int64
+                      description: The revision that it holds.
+                      minimum: 0
+                  required:
+                    - name
+                    - takenAt
+                    - uri
+                    - revision
+                binding:
+                  type: object
+                  description: The Secret with everything that an application needs to connect.
+                  properties:
+                    name:
+                      type: string
+                      description: Name of the Secret.
+                      maxLength: 253
+                  required:
+                    - name
+                plaintextMembers:
+                  type: array
+                  description: Members that do not serve TLS yet, although spec.tls.client asks for it.
+                  maxItems: 20
+                  x-kubernetes-list-type: atomic
+                  items:
+                    type: string
+                    description: Name of a member.
+                    maxLength: 253
+                compaction:
+                  type: object
+                  description: The last compaction, on clusters without spec.options.autoCompaction.
+                  properties:
+                    revision:
+                      type: integer
+                      format: int64
+                      description: The compacted revision; 0 if there is none.
+                      minimum: 0
+                    since:
+                      type: string
+                      format: date-time
+                      description: When it was first seen.
+                  required:
+                    - revision
+                    - since
                 retryAfter:
                   type: string
                   format: date-time
@@ -1337,3 +1572,7 @@ spec:
         - name: Release
           type: string
           jsonPath: .status.currentRelease
+        - name: Last Backup
+          type: date
+          jsonPath: .status.lastBackup.takenAt
+          priority: 1

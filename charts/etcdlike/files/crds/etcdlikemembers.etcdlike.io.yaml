@@ -4,7 +4,7 @@ kind: CustomResourceDefinition
 metadata:
   name: etcdlikemembers.etcdlike.io
   annotations:
-    etcdlike.io/schema-revision: "12"
+    etcdlike.io/schema-revision: "13"
 spec:
   group: etcdlike.io
   scope: Namespaced
@@ -171,6 +171,19 @@ spec:
                           description: SHA-256 of the file, in hexadecimal. Without it the sum in the file itself has to do.
                           maxLength: 64
                           pattern: ^[0-9a-f]{64}$
+                    latest:
+                      type: object
+                      description: The source is a folder, whose newest verified snapshot is restored.
+                      properties:
+                        cluster:
+                          type: string
+                          description: The cluster that the snapshots were taken of, as NAME or NAMESPACE/NAME. The default is the name of the cluster that is restored.
+                          maxLength: 107
+                          pattern: ^([a-z0-9][-a-z0-9]*/)?[a-z][-a-z0-9]*$
+                        before:
+                          type: string
+                          format: date-time
+                          description: Only snapshots that were taken before this time count.
                     survivor:
                       type: object
                       description: A member of before whose data is taken over.

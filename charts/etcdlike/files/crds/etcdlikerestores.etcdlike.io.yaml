@@ -4,7 +4,7 @@ kind: CustomResourceDefinition
 metadata:
   name: etcdlikerestores.etcdlike.io
   annotations:
-    etcdlike.io/schema-revision: "12"
+    etcdlike.io/schema-revision: "13"
 spec:
   group: etcdlike.io
   scope: Namespaced
@@ -46,8 +46,8 @@ spec:
                 - rule: self.consent == self.clusterRef.name
                   message: consent is the name of the cluster whose content is replaced
                   fieldPath: .consent
-                - rule: "[has(self.snapshotRef), has(self.source), has(self.survivor)].filter(given, given).size() == 1"
-                  message: exactly one of snapshotRef, source and survivor is given
+                - rule: "[has(self.snapshotRef), has(self.source), has(self.latest), has(self.survivor)].filter(given, given).size() == 1"
+                  message: exactly one of snapshotRef, source, latest and survivor is given
               properties:
                 clusterRef:
                   type: object
@@ -169,6 +169,102 @@ spec:
                       description: SHA-256 of the file, in hexadecimal. Without it the sum in the file itself has to do.
                       maxLength: 64
                       pattern: ^[0-9a-f]{64}$
+                latest:
+                  type: object
+                  description: The newest verified snapshot in this destination, written as in the schedule that took it. Needs members of 0.2.0 or newer.
+                  x-kubernetes-validations:
+                    - rule: has(self.s3) != has(self.pvc)
+                      message: exactly one of s3 and pvc is given
+                  properties:
+                    s3:
+                      type: object
+                      description: A store that speaks S3.
+                      x-kubernetes-validations:
+                        - rule: has(self.credentialsSecretRef) != has(self.serviceAccountName)
+                          message: exactly one of credentialsSecretRef and serviceAccountName is given
+                      properties:
+                        bucket:
+                          type: string
+                          description: Bucket.
+                          maxLength: 63
+                          minLength: 3
+                          pattern: ^[a-z0-9][a-z0-9.-]*[a-z0-9]$
+                        endpoint:
+                          type: string
+                          description: URL of a server other than AWS' own.
+                          maxLength: 512
+                          pattern: ^https?://[^/ ]+$
+                        region:
+                          type: string
+                          description: Region.
+                          default: us-east-1
+                          maxLength: 64
+                          minLength: 1
+                        forcePathStyle:
+                          type: boolean
+                          description: The bucket in the path instead of in the host name, as many servers want it.
+                          default: false
+                        credentialsSecretRef:
+                          type: object
+                          description: "Who asks: a Secret of the same namespace."
+                          properties:
+                            name:
+                              type: string
+                              description: Name of a Secret with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and AWS_SESSION_TOKEN for temporary ones.
+                              maxLength: 253
+                              minLength: 1
+                          required:
+                            - name
+                        serviceAccountName:
+                          type: string
+                          description: "Who asks, in the place of a Secret: a service account of the same namespace that the platform gives a role in the store, as EKS does. The operator has to allow it."
+                          maxLength: 253
+                          minLength: 1
+                        caSecretRef:
+                          type: object
+                          description: Authority of the server's certificate, beside the usual ones.
+                          properties:
+                            name:
+                              type: string
+                              description: Name of a Secret with the key ca.crt.
+                              maxLength: 253
+                              minLength: 1
+                          required:
+                            - name
+                        prefix:
+                          type: string
+                          description: What the keys begin with.
+                          maxLength: 512
+                          minLength: 1
+                          pattern: ^[A-Za-z0-9_-][A-Za-z0-9._-]*(/[A-Za-z0-9_-][A-Za-z0-9._-]*)*$
+                      required:
+                        - bucket
+                    pvc:
+                      type: object
+                      description: A volume.
+                      properties:
+                        claimName:
+                          type: string
+                          description: Name of a PersistentVolumeClaim of the same namespace.
+                          maxLength: 253
+                          minLength: 1
+                        subPath:
+                          type: string
+                          description: Folder in the volume.
+                          maxLength: 512
+                          minLength: 1
+                          pattern: ^[A-Za-z0-9_-][A-Za-z0-9._-]*(/[A-Za-z0-9_-][A-Za-z0-9._-]*)*$
+                      required:
+                        - claimName
+                    cluster:
+                      type: string
+                      description: The cluster that the snapshots were taken of, as NAME or NAMESPACE/NAME. The default is the name of the cluster that is restored.
+                      maxLength: 107
+                      pattern: ^([a-z0-9][-a-z0-9]*/)?[a-z][-a-z0-9]*$
+                    before:
+                      type: string
+                      format: date-time
+                      description: Only snapshots that were taken before this time count.
                 survivor:
                   type: object
                   description: "A member of the cluster whose disk is left, in place of a snapshot: what its log holds is kept."
@@ -221,6 +317,21 @@ spec:
                   format: int64
                   description: Revision that the snapshot holds.
                   minimum: 0
+                chosen:
+                  type: object
+                  description: "With latest: the snapshot that was chosen and verified."
+                  properties:
+                    name:
+                      type: string
+                      description: Path of the file below the cluster's folder.
+                      maxLength: 1024
+                    sha256:
+                      type: string
+                      description: SHA-256 of the file, in hexadecimal.
+                      maxLength: 64
+                  required:
+                    - name
+                    - sha256
                 members:
                   type: array
                   description: "With survivor: how far the members were that answered, and the volumes of the others."

@@ -9,6 +9,7 @@ import type { Observation, Probe, RosterEntry } from "../../../model/observation
 import type { Restore, Snapshot } from "../../../model/snapshot-objects.ts";
 import { objectKey, renderedObjects } from "../../../render/objects.ts";
 import { templateHashOf } from "../../../render/pod.ts";
+import { volumeRecordOf } from "../record.ts";
 
 export interface Situation {
   /** Number of members there are, and are wanted. */
@@ -165,8 +166,11 @@ export function observationOf(situation: Situation): Observation {
     settings: { memberImageRepository: "etcdlike", operator: "system/operator" },
   };
   const voters = hasQuorum ? entries.length : 0;
+  const record = volumeRecordOf(observation);
+  const isRecorded = cluster.status?.clusterId !== undefined && cluster.status.operation?.type !== "Adopt";
   return {
     ...observation,
+    volumes: observation.volumes.map((one) => (isRecorded ? { ...one, record } : one)),
     objects: objectsOf({ ...observation, pods: [] }, voters),
     pods: running.map((name) => {
       const exit = situation.exits?.[name];

@@ -1,0 +1,7 @@
+// status.binding of clusters and users, as the Service Binding specification defines it.
+import { object, string } from "./schema.ts";
+
+export const bindingStatus = object(
+  { name: string({ description: "Name of the Secret.", maxLength: 253 }) },
+  { description: "The Secret with everything that an application needs to connect." },
+);

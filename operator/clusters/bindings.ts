@@ -1,0 +1,88 @@
+// Reads and writes binding Secrets.
+import { annotations, labels } from "../api/group.ts";
+import type { KubeClient } from "../kube/client.ts";
+import { kinds, resourcePath } from "../kube/objects.ts";
+import { must } from "../lib/assert.ts";
+import {
+  type BindingPlace,
+  type Bindings,
+  bindingKeys,
+  bindingType,
+  type Entries,
+} from "../model/bindings.ts";
+import type { Observation } from "../model/observation.ts";
+import { ownerIn, ownerOf, secretLabelsOf } from "../model/owner.ts";
+import { wantedBindingsOf } from "../render/binding.ts";
+import { create, ifThere, type Outcome, patch, remove } from "./requests.ts";
+import { type Secret, textOf } from "./secrets.ts";
+
+// Stored objects never change, and a cluster may have a thousand of these.
+const known = new WeakMap<Secret, Entries>();
+
+function entriesOf(secret: Secret): Entries {
+  const pairs = () =>
+    bindingKeys.map((key) => [key, textOf(secret, key)]).filter(([, text]) => text !== undefined);
+  const entries = known.get(secret) ?? (Object.fromEntries(pairs()) as Entries);
+  known.set(secret, entries);
+  return entries;
+}
+
+/** `certificates` are the Secrets that were found fit for clients. */
+export function bindingsOf(existing: readonly Secret[], certificates: readonly Secret[]): Bindings {
+  return {
+    existing: existing.map((secret) => {
+      const { namespace = "", name, uid = "" } = secret.metadata;
+      return { namespace, name, uid, entries: entriesOf(secret) };
+    }),
+    certificates: new Map(certificates.map((secret) => [secret.metadata.name, entriesOf(secret)])),
+  };
+}
+
+/** Throws nameTaken when somebody else's Secret has the name. */
+export function writeBinding(
+  client: KubeClient,
+  observation: Observation,
+  place: BindingPlace,
+): Promise<Outcome> {
+  const { cluster, bindings } = observation;
+  const isHere = ({ namespace, name }: BindingPlace) => namespace === place.namespace && name === place.name;
+  const { user, isCopy, entries } = must(
+    wantedBindingsOf(observation).find(isHere),
+    "a binding that is written is wanted",
+  );
+  const data = Object.fromEntries(
+    Object.entries(must(entries, "a binding is written once its entries are known")).map(([key, text]) => [
+      key,
+      Buffer.from(text, "utf8").toString("base64"),
+    ]),
+  );
+  const uid = bindings?.existing.find(isHere)?.uid;
+  if (uid !== undefined) {
+    const removed = Object.fromEntries(bindingKeys.map((key) => [key, null]));
+    const body = { metadata: { uid }, data: { ...removed, ...data } };
+    return ifThere(patch(client, resourcePath(kinds.secret, place), body));
+  }
+  const { namespace, name, uid: clusterUid } = cluster.metadata;
+  // A copy has no owner, so it lacks the label by which Argo CD would delete it.
+  const marks = isCopy
+    ? {
+        labels: { ...cluster.spec.objectLabels, [labels.cluster]: name },
+        annotations: { [annotations.deliveredFrom]: namespace, [annotations.clusterUid]: clusterUid },
+      }
+    : {
+        labels: secretLabelsOf(cluster),
+        ownerReferences: [user === undefined ? ownerOf(cluster) : ownerIn("user", user)],
+      };
+  const secret = {
+    apiVersion: "v1",
+    kind: "Secret",
+    type: bindingType,
+    metadata: { ...place, ...marks },
+    data,
+  };
+  return create(client, kinds.secret, place.namespace, secret);
+}
+
+export function deleteBinding(client: KubeClient, place: BindingPlace, uid: string): Promise<Outcome> {
+  return ifThere(remove(client, resourcePath(kinds.secret, place), uid));
+}

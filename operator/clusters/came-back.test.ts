@@ -1,0 +1,111 @@
+// Objects that come back from a backup or from Git have new uids and no status.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { takeAway } from "./testing/move.ts";
+import { Run } from "./testing/run.ts";
+
+const beforeUsers = ["secrets", "services", "poddisruptionbudgets", "networkpolicies", "etcdlikeclusters"];
+
+/** Moves everything but restores, with reconciles between the kinds. */
+async function move(run: Run, ...first: readonly string[]): Promise<void> {
+  const bringBack = takeAway(run.world.api);
+  run.world.stopAll();
+  run.world.tick(60);
+  await bringBack(...first, ...beforeUsers);
+  await run.passFor(3);
+  await bringBack("etcdlikemembers");
+  await run.until(() => run.isReady());
+  await bringBack("etcdlikeroles", "etcdlikeusers");
+  await run.passFor(5);
+}
+
+function podHashes(run: Run): unknown[] {
+  return run.world.api.all("pods").map(({ metadata }) => metadata.annotations?.["etcdlike.io/template-hash"]);
+}
+
+test("a restore that is created again does not run again, before or after a move; one with another name does", async () => {
+  const run = new Run({ spec: { storage: { size: "1Gi", reclaimPolicy: "Retain" } } });
+  const { api } = run.world;
+  await run.until(() => run.isReady());
+  await run.restore("back");
+  await run.until(() => run.cluster().status?.lastRestore?.name === "back" && run.isReady());
+  for (const isMoved of [false, true]) {
+    api.erase("etcdlikerestores", "back");
+    if (isMoved) await move(run);
+    run.world.tick();
+    await run.restore("back");
+    await run.passFor(30);
+    assert.equal(run.world.restorations, 1);
+  }
+  await run.restore("back-again");
+  await run.until(() => run.world.restorations === 2);
+});
+
+test("a restore that was carried out is still known when only the volumes are left", async () => {
+  const run = new Run({ spec: { replicas: 1, storage: { size: "1Gi", reclaimPolicy: "Retain" } } });
+  await run.until(() => run.isReady());
+  await run.restore("back");
+  await run.until(() => run.cluster().status?.lastRestore?.name === "back" && run.isReady());
+  const { clusterId } = run.cluster().status ?? {};
+  run.world.api.erase("etcdlikerestores", "back");
+  await run.declareAgain();
+  run.set({ bootstrap: { adoptFrom: { clusterId } } });
+  await run.restore("back");
+  await run.until(() => run.isReady());
+  await run.passFor(30);
+  assert.equal(run.world.restorations, 1);
+});
+
+for (const [what, recorded] of [
+  ["a quota and a limit on access", { quotaBackendBytes: 123_456_789, accessFrom: "OwnNamespace" }],
+  ["the defaults of the first release", { quotaBackendBytes: undefined, accessFrom: undefined }],
+] as const) {
+  for (const hasPods of [false, true]) {
+    test(`a cluster keeps ${what} in a move ${hasPods ? "with" : "without"} its Pods`, async () => {
+      const run = new Run({ spec: { storage: { size: "100Mi", reclaimPolicy: "Retain" } } });
+      const { api } = run.world;
+      await run.until(() => run.isReady());
+      const status = {
+        quotaBackendBytes: recorded.quotaBackendBytes ?? null,
+        accessFrom: recorded.accessFrom ?? null,
+      };
+      api.edit("etcdlikeclusters", "c", { status });
+      await run.passes();
+      await run.until(() => run.isReady());
+      const hashes = podHashes(run).toSorted();
+      await move(run, ...(hasPods ? ["pods"] : []));
+      const { quotaBackendBytes, accessFrom } = run.cluster().status ?? {};
+      assert.deepEqual({ quotaBackendBytes, accessFrom }, recorded);
+      assert.deepEqual(podHashes(run).toSorted(), hashes);
+      assert.equal(run.world.formations, 1);
+    });
+  }
+}
+
+test("users and roles are still the operator's after a move, and none is deleted before its object is back", async () => {
+  const run = new Run({
+    spec: { auth: { enabled: true }, storage: { size: "1Gi", reclaimPolicy: "Retain" } },
+  });
+  const { api, accounts } = run.world;
+  await run.declare("etcdlikeroles", "orders", { permissions: [], adopt: false });
+  await run.declare("etcdlikeusers", "shop", { roles: ["orders"], authentication: "Password", adopt: false });
+  await run.until(() => run.isReady() && accounts.users.has("shop"));
+  const shop = accounts.users.get("shop");
+  const deleted = accounts.users.delete.bind(accounts.users);
+  accounts.users.delete = (name) => assert.fail(`${name} is deleted`);
+  await move(run);
+  accounts.users.delete = deleted;
+  const reasons = ["etcdlikeroles", "etcdlikeusers"].flatMap((plural) =>
+    api
+      .all(plural)
+      .map((one) => (one["status"] as { conditions: { reason: string }[] }).conditions[0]?.reason),
+  );
+  assert.deepEqual([reasons, accounts.users.get("shop")], [["Applied", "Applied"], shop]);
+  assert.equal(run.condition("BindingsReady")?.reason, "Current");
+  api.erase("etcdlikeusers", "shop");
+  await run.until(() => !accounts.users.has("shop"));
+  assert.deepEqual(
+    api.all("secrets").filter(({ metadata }) => metadata.name.startsWith("shop")),
+    [],
+  );
+});

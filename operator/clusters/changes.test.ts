@@ -1,0 +1,140 @@
+// Changes to a running cluster, with authentication on: growth, rolling updates, another storage class, client TLS, fencing.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { Member } from "../model/objects.ts";
+import { containerOf, variableOf } from "./testing/kubelet.ts";
+import { Run } from "./testing/run.ts";
+
+async function ready(spec: object = {}): Promise<Run> {
+  const run = new Run({ spec: { auth: { enabled: true }, ...spec }, allowsPodTemplates: true });
+  await run.until(() => run.isReady());
+  return run;
+}
+
+const podUids = (run: Run) => run.world.api.all("pods").map(({ metadata }) => metadata.uid);
+
+/** Returns whether the cluster was Ready in each status that is written from now on. */
+function watchReady(run: Run): boolean[] {
+  const { api } = run.world;
+  const { beforeChange } = api;
+  const seen: boolean[] = [];
+  api.beforeChange = (request) => {
+    beforeChange(request);
+    if (!request.path.endsWith("/c/status")) return;
+    const { status } = request.body as ReturnType<Run["cluster"]>;
+    seen.push(status?.conditions?.find(({ type }) => type === "Ready")?.status === "True");
+  };
+  return seen;
+}
+
+test("from one member to three, the cluster never has two voters while time passes", async () => {
+  const run = await ready({ replicas: 1 });
+  run.set({ replicas: 3 });
+  await run.until(() => {
+    assert.notEqual(run.world.entries.filter(({ isLearner }) => !isLearner).length, 2);
+    return run.isReady();
+  });
+  assert.equal(run.world.entries.length, 3);
+});
+
+test("a node that is lost under either learner costs no quorum", async () => {
+  for (const index of [1, 2]) {
+    const run = await ready({ replicas: 1 });
+    run.set({ replicas: 3 });
+    await run.until(() => (run.world.entries[index]?.name ?? "") !== "");
+    run.world.loseNodeOf(run.world.entries[index]?.name ?? "");
+    await run.until(() => {
+      assert.ok(run.world.hasQuorum);
+      return run.isReady();
+    }, 1_000);
+  }
+});
+
+test("members of 0.1.0 grow one learner at a time", async () => {
+  const run = await ready({ replicas: 1, version: "0.1.0" });
+  run.set({ replicas: 3 });
+  await run.until(() => {
+    assert.ok(run.world.entries.filter(({ isLearner }) => isLearner).length <= 1);
+    return run.isReady();
+  });
+});
+
+for (const [what, change] of Object.entries({
+  "a declared restart": { restartedAt: "now" },
+  "another log level": { options: { logLevel: "warn" } },
+  "turning client TLS on": { tls: { client: { mode: "Mutual", allowPlaintext: true } } },
+  "another storage class": { storage: { storageClassName: "fast" } },
+})) {
+  test(`${what} replaces every Pod, and Ready is false until the last is done`, async () => {
+    const run = await ready({ healing: { replaceAfterSeconds: 60, maxReplacementsPerHour: 1 } });
+    const before = podUids(run);
+    const seen = watchReady(run);
+    run.set(change);
+    await run.until(() => {
+      assert.ok(run.world.hasQuorum);
+      return podUids(run).every((uid) => !before.includes(uid)) && run.isReady();
+    });
+    assert.ok(seen.indexOf(true) > seen.lastIndexOf(false), `Ready was ${seen.join()}`);
+    assert.equal(run.cluster().status?.replacedAt, undefined);
+    assert.ok(await run.isAtRest());
+  });
+}
+
+test("a storage class that does not exist costs no member, and can be corrected", async () => {
+  const run = await ready();
+  const before = podUids(run);
+  run.set({ storage: { storageClassName: "missing" } });
+  await run.passFor(30);
+  assert.ok(before.every((uid) => podUids(run).includes(uid)));
+  run.set({ storage: { storageClassName: "fast" } });
+  await run.until(() => run.isReady());
+  const members = run.world.api.all("etcdlikemembers") as unknown as Member[];
+  assert.deepEqual(
+    members.map(({ spec }) => spec.storage.storageClassName),
+    ["fast", "fast", "fast"],
+  );
+});
+
+test("corruption checks are on from 0.2.0, and the spec or a template overrides them", async () => {
+  const checks = async (spec: object) => {
+    const { world } = await ready({ replicas: 1, ...spec });
+    const [container] = world.api.all("pods").map((pod) => containerOf(pod));
+    const names = container?.env?.map(({ name }) => name) ?? [];
+    assert.equal(new Set(names).size, names.length);
+    return ["ETCD_CORRUPT_CHECK_TIME", "ETCD_FEATURE_GATES"].map((name) =>
+      variableOf(world.api, container, name),
+    );
+  };
+  assert.deepEqual(await checks({}), ["6h", "CompactHashCheck=true"]);
+  assert.deepEqual(await checks({ version: "0.1.0" }), [undefined, undefined]);
+  const corruptionCheck = { intervalSeconds: 0, afterCompaction: false };
+  assert.deepEqual(await checks({ options: { corruptionCheck } }), ["0s", "CompactHashCheck=false"]);
+  const pod = { containers: [{ name: "etcdlike", env: [{ name: "ETCD_CORRUPT_CHECK_TIME", value: "1h" }] }] };
+  assert.deepEqual(await checks({ template: { pod } }), ["1h", "CompactHashCheck=true"]);
+});
+
+test("a fenced leader hands over and stops, is neither replaced nor joined by a second, and comes back as itself", async () => {
+  const run = await ready();
+  const { world } = run;
+  const leader = world.leaderName() ?? "";
+  const other = world.podNames().find((name) => name !== leader) ?? "";
+  const ids = world.entries.map(({ id }) => id);
+  run.set({ fencedMembers: [leader, other] });
+  await run.passFor(120);
+  assert.ok(world.history.some((what) => what.startsWith("move leader")));
+  assert.deepEqual([world.podNames().length, world.podNames().includes(leader)], [2, false]);
+  assert.deepEqual([run.cluster().status?.quorum, run.isReady()], ["2/2 (+0)", false]);
+  assert.match(run.condition("Progressing")?.message ?? "", new RegExp(`not fencing ${other}`));
+
+  const running = podUids(run);
+  run.set({ fencedMembers: [leader], restartedAt: "now" });
+  await run.passFor(30);
+  assert.deepEqual(podUids(run), running, "an update waits for the missing vote");
+
+  run.set({ fencedMembers: null });
+  await run.until(() => run.isReady());
+  assert.deepEqual(
+    world.entries.map(({ id }) => id),
+    ids,
+  );
+});

@@ -1,0 +1,27 @@
+// Fencing stops a member and keeps its volume, so that somebody can look at the data. It stays a voter, so every decision
+// counts its vote as missing.
+import { begin, type Step, wait } from "./decision.ts";
+import { type MemberView, mayRestart, type View } from "./view.ts";
+
+function isToStop({ isFenced, pod }: MemberView): boolean {
+  return isFenced && pod !== undefined && !pod.isTerminating;
+}
+
+export function stepToFence(view: View): Step | undefined {
+  const next = view.members.find((one) => isToStop(one) && mayRestart(view, one));
+  return (
+    next &&
+    begin(view.observation, { type: "Fence", member: next.name, reason: "spec.fencedMembers names it" })
+  );
+}
+
+/** Reports an entry of spec.fencedMembers that has no effect. */
+export function stepAtIgnoredFence({ observation, members }: View): Step | undefined {
+  for (const name of observation.cluster.spec.fencedMembers ?? []) {
+    const one = members.find((each) => each.name === name);
+    if (one === undefined) return wait(`spec.fencedMembers names ${name}, which is not a member`, "NotSafe");
+    if (!one.isFenced || isToStop(one))
+      return wait(`not fencing ${name}: the rest would have no quorum`, "NotSafe");
+  }
+  return undefined;
+}

@@ -1,0 +1,56 @@
+// Warns when nobody compacts the history of a cluster. It then grows until the quota stops all writes.
+import type { ClusterStatus } from "../../api/cluster-status.ts";
+import { type ClusterVerdictOf, clusterReasons } from "../../api/reasons.ts";
+import { secondTime } from "../../lib/time.ts";
+import type { View } from "./view.ts";
+
+/** Clients that compact by themselves do so more often: kube-apiserver every five minutes. */
+const compactionOverdueMs = 3_600_000;
+/** So many revisions beyond one for each key are worth a warning; fewer are when the store is half full. */
+const manyRevisions = 10_000;
+const someRevisions = 100;
+
+export function compactionRecordOf({ observation, leader }: View): Pick<ClusterStatus, "compaction"> {
+  const { spec, status } = observation.cluster;
+  if (spec.options.autoCompaction !== undefined) return {};
+  const before = status?.compaction;
+  const revision = leader?.probe?.history?.compactRevision ?? before?.revision;
+  if (revision === undefined) return {};
+  return {
+    compaction: revision === before?.revision ? before : { revision, since: secondTime(observation.nowMs) },
+  };
+}
+
+export function historyVerdict(view: View): readonly ClusterVerdictOf<"HistoryCompacted">[] {
+  const type = "HistoryCompacted";
+  const { cluster, nowMs } = view.observation;
+  if (cluster.spec.options.autoCompaction !== undefined) {
+    return [{ type, holds: true, reason: "Automatic", message: "spec.options.autoCompaction is set" }];
+  }
+  const probe = view.leader?.probe;
+  const { compaction } = compactionRecordOf(view);
+  if (probe?.history === undefined || compaction === undefined) return lastVerdictOf(view);
+  const { revision, compactRevision, keyCount } = probe.history;
+  const isHalfFull = probe.dbQuotaBytes > 0 && probe.dbInUseBytes > probe.dbQuotaBytes / 2;
+  if (revision - compactRevision - keyCount < (isHalfFull ? someRevisions : manyRevisions)) {
+    return [{ type, holds: true, reason: "Small", message: "there is little history to compact" }];
+  }
+  if (compactRevision > 0 && nowMs - Date.parse(compaction.since) < compactionOverdueMs) {
+    return [
+      { type, holds: true, reason: "Compacted", message: "the history was compacted within the last hour" },
+    ];
+  }
+  const when =
+    compactRevision === 0 ? "has never been compacted" : `has not been compacted since ${compaction.since}`;
+  const message = `the history ${when}, and grows until the quota stops all writes: set spec.options.autoCompaction`;
+  return [{ type, holds: false, reason: "NotCompacted", message }];
+}
+
+/** Without a leader the condition stays as it is. */
+function lastVerdictOf({ observation }: View): readonly ClusterVerdictOf<"HistoryCompacted">[] {
+  const type = "HistoryCompacted";
+  const last = observation.cluster.status?.conditions?.find((one) => one.type === type);
+  const reason = clusterReasons[type].find((one) => one === last?.reason && one !== "Automatic");
+  if (last === undefined || reason === undefined) return [];
+  return [{ type, holds: last.status === "True", reason, message: last.message }];
+}

@@ -1,0 +1,56 @@
+// The node of a first member is lost before the cluster is formed. No client has reached that member, so it holds nothing
+// that its source does not, and another first member takes its place. It has another name, and so another cluster id.
+import type { Operation } from "../../api/cluster-status.ts";
+import type { PodFact } from "../../model/observation.ts";
+import { act, begin, type Step } from "./decision.ts";
+import { isStuck, newName } from "./joining.ts";
+import { type MemberView, nameWithNode, type View } from "./view.ts";
+
+/** Limits how often the operator starts over for a volume that no node can mount. */
+const unschedulableMaxMs = 120_000;
+
+/** For a Bootstrap or a Restore: replaces the first member if its node is lost, and deletes one that was replaced. */
+export function stepAtLostSeed(view: View, operation: Operation): Step | undefined {
+  const unformed = view.members.filter((one) => isUnformedSeed(view, one, operation));
+  const replaced = unformed.find(({ name }) => name !== operation.member);
+  // Its Pod and its volume go with it.
+  if (replaced !== undefined)
+    return act({ kind: "DeleteMember", name: replaced.name, why: operation.reason });
+  const [seed] = unformed;
+  if (seed === undefined || !isOutOfReach(view, seed)) return undefined;
+  const { type, run, runUid, runCreatedAt, survivor } = operation;
+  return begin(view.observation, {
+    type,
+    member: newName(view, 0),
+    ...(run === undefined ? {} : { run }),
+    ...(runUid === undefined ? {} : { runUid }),
+    ...(runCreatedAt === undefined ? {} : { runCreatedAt }),
+    ...(survivor === undefined ? {} : { survivor }),
+    reason: `starting over, because ${nameWithNode(seed)} was lost before the cluster was formed`,
+  });
+}
+
+function isUnformedSeed({ observation }: View, { member }: MemberView, { type, runUid }: Operation): boolean {
+  if (member?.spec.role !== "Seed" || member.spec.clusterId !== undefined) return false;
+  const { clusterId, clusterToken } = observation.cluster.status ?? {};
+  if (type === "Bootstrap") return clusterId === undefined;
+  return member.spec.clusterToken.endsWith(`-${runUid}`) && member.spec.clusterToken !== clusterToken;
+}
+
+function isOutOfReach(view: View, seed: MemberView): boolean {
+  if (isStuck(view, seed)) return true;
+  const { member, pod, volume } = seed;
+  // With a second volume, that one may be the obstacle, and it would be for every first member.
+  const origin = member?.spec.restoreFrom;
+  if (origin?.survivor !== undefined || origin?.source?.pvc !== undefined) return false;
+  const isPinned = /volume node affinity conflict|PersistentVolume's node affinity/.test(
+    pod?.unschedulable ?? "",
+  );
+  const ageMs = view.observation.nowMs - Date.parse(member?.metadata.creationTimestamp ?? "");
+  return isPinned && volume?.bound !== undefined && ageMs > unschedulableMaxMs;
+}
+
+/** Whether this is the Pod of a first member that is being deleted and has never served. Nobody has to wait for its end. */
+export function isDiscarded({ isTerminating, initialClusterState, role }: PodFact): boolean {
+  return isTerminating && initialClusterState === "new" && role === undefined;
+}

@@ -1,0 +1,73 @@
+// Keeps the record on the members' volumes (model/volume-record.ts) in step with the status, and fills the status from it.
+import { accountsMax, restoredMax } from "../../api/cluster-status.ts";
+import { canonical } from "../../lib/canonical.ts";
+import type { Cluster } from "../../model/objects.ts";
+import type { Observation } from "../../model/observation.ts";
+import { restoreIdOf } from "../../model/origin.ts";
+import { accountNoteOf, recordsOf, type VolumeRecord } from "../../model/volume-record.ts";
+import { isUsable } from "../../model/volumes.ts";
+import { act, type Step } from "./decision.ts";
+import type { View } from "./view.ts";
+
+/** Returns the cluster with every restore in status.restored that it, its volumes or the restores themselves know of. */
+export function withRestored(cluster: Cluster, { restores, volumes }: Observation): Cluster {
+  const { restored = [], clusterToken = "" } = cluster.status ?? {};
+  const done = restores.filter(
+    ({ metadata, status }) => status?.phase === "Succeeded" || clusterToken.endsWith(`-${metadata.uid}`),
+  );
+  const all = sortedSet([
+    ...restored,
+    ...recordsOf(volumes).flatMap((one) => one.restored),
+    ...done.map(restoreIdOf),
+  ]);
+  if (all.length === 0) return cluster;
+  return { ...cluster, status: { ...cluster.status, restored: all.slice(0, restoredMax) } };
+}
+
+export function* stepsToRecord({ observation, members }: View): Generator<Step> {
+  const { clusterId, operation } = observation.cluster.status ?? {};
+  // An adoption may still choose the quota.
+  if (clusterId === undefined || operation?.type === "Adopt") return;
+  const record = volumeRecordOf(observation);
+  const text = canonical(record);
+  for (const { volume } of members) {
+    if (!isUsable(volume) || volume.clusterId !== clusterId || canonical(volume.record) === text) continue;
+    yield act({
+      kind: "RecordOnVolume",
+      name: volume.name,
+      record,
+      why: "the volume's record is out of date",
+    });
+  }
+}
+
+export function volumeRecordOf(observation: Observation): VolumeRecord {
+  const { quotaBackendBytes, accessFrom, restored = [] } = observation.cluster.status ?? {};
+  return {
+    ...(quotaBackendBytes === undefined ? {} : { quotaBackendBytes }),
+    isOpen: accessFrom === undefined,
+    restored,
+    accounts: accountNotesOf(observation),
+  };
+}
+
+/** A user whose object has not come back yet stays on record for as long as the members have it. */
+function accountNotesOf({ cluster, volumes, auth }: Observation): readonly string[] {
+  const { users = [], roles = [] } = cluster.status?.accounts ?? {};
+  const before = recordsOf(volumes).flatMap(({ accounts }) => accounts);
+  const live = auth && new Set(notesOf([...auth.users.keys()], [...auth.roles.keys()]));
+  const kept = before.filter((note) => live?.has(note) ?? true);
+  const names = users.map(({ name }) => name);
+  return sortedSet([...notesOf(names, roles), ...kept]).slice(0, 2 * accountsMax);
+}
+
+function notesOf(users: readonly string[], roles: readonly string[]): readonly string[] {
+  return [
+    ...users.map((name) => accountNoteOf("User", name)),
+    ...roles.map((name) => accountNoteOf("Role", name)),
+  ];
+}
+
+function sortedSet(notes: readonly string[]): readonly string[] {
+  return [...new Set(notes)].sort();
+}

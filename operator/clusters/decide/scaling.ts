@@ -1,0 +1,113 @@
+// Decides which member is added or removed next on a cluster that has a quorum and nothing to heal.
+import { begin, type Step, wait } from "./decision.ts";
+import { hasOtherClass } from "./grow.ts";
+import { freeSlot, learnersOf, needsTwoLearners, newName } from "./joining.ts";
+import { retryAfterMs } from "./operations.ts";
+import { compare, isHealthyVoter, type MemberView, mayRemove, type View } from "./view.ts";
+
+/** A learner that nobody wants any more is in the way of every other. */
+export function stepToFree(view: View): Step | undefined {
+  const learner = learnersOf(view).find(
+    ({ member }) => member === undefined || member.metadata.deletionTimestamp !== undefined,
+  );
+  if (learner === undefined) return undefined;
+  const reason = "it is a learner without an EtcdLikeMember";
+  return begin(view.observation, { type: "Remove", member: learner.name, reason });
+}
+
+/** Cleans up after an operation whose record was lost, or after somebody else, and adds the second of two learners. */
+export function stepToTidy(view: View): Step | undefined {
+  const learners = learnersOf(view);
+  const unlisted = view.members.find(({ entry }) => entry === undefined);
+  const silent = learners.find(({ probe }) => probe === undefined);
+  const isWaitingForSecond = learners.length === 1 && silent === undefined && needsTwoLearners(view);
+  if (isWaitingForSecond && unlisted === undefined) return stepToAdd(view);
+  const left = isWaitingForSecond ? unlisted : (silent ?? learners[0] ?? unlisted);
+  if (left === undefined) return undefined;
+  const { name: member, entry } = left;
+  // A joiner that was never added waits for its turn; one that was in the cluster has been removed.
+  const isRemoved =
+    entry === undefined && (left.member?.metadata.deletionTimestamp !== undefined || hasServed(left));
+  return begin(view.observation, {
+    ...(isRemoved
+      ? { type: "Remove", reason: "it is not in the member list any more" }
+      : { type: "Add", reason: "it was about to join" }),
+    member,
+  });
+}
+
+function hasServed(one: MemberView): boolean {
+  return one.pod !== undefined || one.member?.spec.initialCluster !== undefined;
+}
+
+export function stepToScale(view: View): Step | undefined {
+  const { replicas } = view.observation.cluster.spec;
+  const count = view.members.length;
+  if (count < replicas) {
+    const ill = view.members.find((one) => !isHealthyVoter(one));
+    if (ill !== undefined) return wait(`no member is added while ${ill.name} is not healthy: ${ill.reason}`);
+    return stepToAdd(view);
+  }
+  if (count === replicas) return undefined;
+  const victim = view.members.toSorted(victimOrder(view))[0];
+  if (victim === undefined) return undefined;
+  if (!mayRemove(view, victim)) {
+    return wait(`${victim.name} cannot leave while the rest would have no quorum`, "NotSafe");
+  }
+  return begin(view.observation, {
+    type: "Remove",
+    member: victim.name,
+    reason: `replicas is ${replicas}, members are ${count}`,
+  });
+}
+
+function stepToAdd(view: View): Step {
+  const reason = `replicas is ${view.observation.cluster.spec.replicas}, members are ${view.members.length}`;
+  return (
+    stepToWaitForRetry(view) ??
+    begin(view.observation, { type: "Add", member: newName(view, freeSlot(view)), reason })
+  );
+}
+
+/** Replaces one member whose volume has another storage class than spec names, the leader last. */
+export function stepToChangeClass(view: View): Step | undefined {
+  const { storage, updateStrategy } = view.observation.cluster.spec;
+  const [next] = view.members
+    .filter((one) => hasOtherClass(view, one))
+    .toSorted((a, b) => Number(a.isLeader) - Number(b.isLeader));
+  if (next === undefined || updateStrategy.type === "OnDelete") return undefined;
+  const ill = view.members.find((one) => !isHealthyVoter(one));
+  if (ill !== undefined)
+    return wait(`${next.name} is not moved while ${ill.name} is not healthy: ${ill.reason}`);
+  return (
+    stepToWaitForRetry(view) ??
+    begin(view.observation, {
+      type: "Replace",
+      member: next.name,
+      replacement: newName(view, next.member?.spec.slot ?? 0),
+      order: "LearnerFirst",
+      reason: `spec.storage.storageClassName is ${storage.storageClassName}`,
+    })
+  );
+}
+
+/** Orders members for removal: unhealthy ones, those that share a node, the highest slot; the leader last of the healthy. */
+function victimOrder(view: View): (a: MemberView, b: MemberView) => number {
+  const onNode = (one: MemberView) =>
+    view.members.filter(
+      (other) => other.pod?.nodeName !== undefined && other.pod.nodeName === one.pod?.nodeName,
+    ).length;
+  return (a, b) =>
+    Number(a.health === "Healthy") - Number(b.health === "Healthy") ||
+    Number(a.isLeader) - Number(b.isLeader) ||
+    onNode(b) - onNode(a) ||
+    (b.member?.spec.slot ?? 0) - (a.member?.spec.slot ?? 0) ||
+    compare(a.name, b.name);
+}
+
+export function stepToWaitForRetry(view: View): Step | undefined {
+  const { cluster, nowMs } = view.observation;
+  const at = cluster.status?.retryAfter;
+  if (at === undefined || nowMs >= Date.parse(at) || Date.parse(at) - nowMs > retryAfterMs) return undefined;
+  return wait(`a member did not join in time; the next try is after ${at}`);
+}

@@ -1,0 +1,77 @@
+// What a kubelet and a storage driver read from objects and write into them, for the simulated world.
+import { annotations } from "../../api/group.ts";
+import { must } from "../../lib/assert.ts";
+import { amountOf } from "../../lib/quantity.ts";
+import { textOf } from "../secrets.ts";
+import type { MemoryApi, StoredObject } from "./memory-api.ts";
+
+/** The name of the volume claim that a member's Pod has its data on. */
+export function claimOf(pod: StoredObject): string {
+  const spec = pod["spec"] as { volumes: { persistentVolumeClaim?: { claimName: string } }[] };
+  return (
+    spec.volumes.find((one) => one.persistentVolumeClaim !== undefined)?.persistentVolumeClaim?.claimName ??
+    ""
+  );
+}
+
+interface Container {
+  readonly image?: string;
+  readonly args?: readonly string[];
+  readonly env?: readonly {
+    readonly name: string;
+    readonly value?: string;
+    readonly valueFrom?: { readonly secretKeyRef?: { readonly name: string; readonly key: string } };
+  }[];
+}
+
+export function containerOf(
+  pod: StoredObject,
+  list: "containers" | "initContainers" = "containers",
+): Container | undefined {
+  return (pod["spec"] as Partial<Record<typeof list, readonly Container[]>>)[list]?.[0];
+}
+
+/** Returns the value of a variable as the container gets it. */
+export function variableOf(
+  api: MemoryApi,
+  container: Container | undefined,
+  name: string,
+): string | undefined {
+  const { value, valueFrom } = container?.env?.find((one) => one.name === name) ?? {};
+  const reference = valueFrom?.secretKeyRef;
+  const secret = reference && api.get("secrets", reference.name);
+  return reference && secret ? textOf(secret, reference.key) : value;
+}
+
+export function peerUrlOf(pod: StoredObject): string {
+  const flag = "--initial-advertise-peer-urls=";
+  const given = containerOf(pod)?.args?.find((arg) => arg.startsWith(flag));
+  return must(given, "a member is told its peer URL").slice(flag.length);
+}
+
+/** Whether the Pod is to form a cluster. No client reaches it yet. */
+export function isFirst({ metadata }: StoredObject): boolean {
+  return metadata.annotations?.[annotations.initialClusterState] === "new";
+}
+
+export function setContainer(api: MemoryApi, { metadata: { name } }: StoredObject, state: object): void {
+  const before = api.get("pods", name)?.["status"] as
+    | { containerStatuses?: { restartCount: number }[] }
+    | undefined;
+  const old = before?.containerStatuses?.[0];
+  const restartCount = old === undefined ? 0 : old.restartCount + 1;
+  api.edit("pods", name, { status: { containerStatuses: [{ name: "etcdlike", restartCount, state }] } });
+}
+
+/** Binds a claim of a storage class that exists, and lets it grow with what it asks for. */
+export function provide(api: MemoryApi, { metadata, ...claim }: StoredObject, bytesMax: number): void {
+  const { resources, storageClassName } = claim["spec"] as {
+    resources: { requests: { storage: string } };
+    storageClassName?: string;
+  };
+  const { storage } = resources.requests;
+  if (amountOf(storage) > bytesMax || storageClassName === "missing") return;
+  const status = claim["status"] as { capacity?: { storage: string } } | undefined;
+  if (status?.capacity?.storage === storage) return;
+  api.edit("persistentvolumeclaims", metadata.name, { status: { phase: "Bound", capacity: { storage } } });
+}

@@ -1,0 +1,26 @@
+// Deletes a namespace's objects and creates them again as Velero does: without status, uid and owner. The disks stay.
+import type { MemoryApi } from "./memory-api.ts";
+
+/** Returns a function that brings back the objects of some kinds, by their plurals. PVCs only lose their owners. */
+export function takeAway(api: MemoryApi): (...plurals: readonly string[]) => Promise<void> {
+  const isClaim = (key: string) => key.startsWith("persistentvolumeclaims/");
+  const backup = [...api.objects].filter(([key]) => !isClaim(key));
+  for (const [key] of backup) api.objects.delete(key);
+  for (const { metadata } of api.all("persistentvolumeclaims")) {
+    api.edit("persistentvolumeclaims", metadata.name, { metadata: { ownerReferences: [] } });
+  }
+  return async (...plurals) => {
+    for (const plural of plurals) {
+      for (const [, { metadata, status: _, ...rest }] of backup.filter(([key]) =>
+        key.startsWith(`${plural}/`),
+      )) {
+        const { name, labels, annotations, finalizers } = metadata;
+        const body = {
+          ...rest,
+          metadata: JSON.parse(JSON.stringify({ name, labels, annotations, finalizers })),
+        };
+        await api.request({ method: "POST", path: `/api/v1/namespaces/default/${plural}`, body });
+      }
+    }
+  };
+}

@@ -1,0 +1,33 @@
+// Reads from a member's metrics how much history its store holds. etcd's Status does not tell the compacted revision.
+import type { Clock } from "../lib/clock.ts";
+import type { History } from "../model/observation.ts";
+import { fetchMetrics, figureOf } from "./metrics-page.ts";
+
+const freshMs = 60_000;
+
+export class HistoryCache {
+  readonly #clock: Pick<Clock, "nowMs">;
+  #history: History | undefined;
+  #readAtMs = Number.NEGATIVE_INFINITY;
+
+  constructor(clock: Pick<Clock, "nowMs">) {
+    this.#clock = clock;
+  }
+
+  /** Resolves to figures that are at most a minute old, or to undefined when the metrics could not be read. */
+  async read(metricsAddress: string): Promise<History | undefined> {
+    if (this.#clock.nowMs() - this.#readAtMs >= freshMs) {
+      this.#history = historyOf((await fetchMetrics(metricsAddress)) ?? "");
+      this.#readAtMs = this.#clock.nowMs();
+    }
+    return this.#history;
+  }
+}
+
+function historyOf(metrics: string): History | undefined {
+  const [revision, compacted, keyCount] = ["current_revision", "compact_revision", "keys_total"].map((name) =>
+    figureOf(metrics, `etcd_debugging_mvcc_${name}`),
+  );
+  if (revision === undefined || compacted === undefined || keyCount === undefined) return undefined;
+  return { revision, compactRevision: Math.max(0, compacted), keyCount };
+}

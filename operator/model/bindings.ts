@@ -1,0 +1,45 @@
+// Binding Secrets: one Secret with everything that an application needs to connect, in the layout of the Service Binding
+// specification (servicebinding.io).
+import type { Cluster, User } from "./objects.ts";
+
+export const bindingType = "servicebinding.io/etcd";
+
+/** The entries that the operator manages. Those that others add stay as they are. */
+export const bindingKeys = [
+  ...["type", "provider", "host", "port", "uri", "endpoints", "username", "password"],
+  ...["ca.crt", "tls.crt", "tls.key", "certificates", "private-key"],
+];
+
+/** The entries of a Secret, as text. */
+export type Entries = Readonly<Record<string, string>>;
+
+export interface BindingPlace {
+  readonly namespace: string;
+  readonly name: string;
+}
+
+/** A binding Secret that exists. It holds passwords and keys. */
+export interface BindingFact extends BindingPlace {
+  readonly uid: string;
+  readonly entries: Entries;
+}
+
+export interface Bindings {
+  /** Those in the cluster's namespace, and the copies in others. */
+  readonly existing: readonly BindingFact[];
+  /** ca.crt, tls.crt and tls.key of the Secrets that clients use, by name. */
+  readonly certificates: ReadonlyMap<string, Entries>;
+}
+
+export function clusterBindingNameOf({ metadata }: Pick<Cluster, "metadata">): string {
+  return `${metadata.name}-binding`;
+}
+
+export function userBindingNameOf(user: Pick<User["metadata"], "name">): string {
+  return `${user.name}-user-binding`;
+}
+
+/** The name of a copy begins with the cluster's namespace, so that nobody can plant a Secret under a name that is another's. */
+export function copyNameOf({ metadata }: Cluster, name: string): string {
+  return `${metadata.namespace}.${name}`;
+}

@@ -1,0 +1,65 @@
+// Recognizes a snapshot or a restore that came back from a backup of the Kubernetes objects. It has a new uid and no
+// status, but still the annotation etcdlike.io/origin that the operator gave to the original.
+import { annotations } from "../api/group.ts";
+import type { SnapshotStatus } from "../api/snapshot.ts";
+import { canonical } from "../lib/canonical.ts";
+import { noteOf } from "./certificates.ts";
+import type { Restore, Snapshot } from "./snapshot-objects.ts";
+
+interface Origin {
+  /** The identity of the object that was annotated. A copy with another name or spec is a new request. */
+  readonly of: string;
+  readonly uid: string;
+  /** For a snapshot: its status once it had finished. */
+  readonly status?: SnapshotStatus;
+}
+
+/** Returns 16 hexadecimal digits that stay the same when the restore is created again from the same manifest. */
+export function restoreIdOf({ metadata, spec }: Pick<Restore, "metadata" | "spec">): string {
+  const { snapshotRef, source, latest, survivor } = spec;
+  const from = snapshotRef ?? source ?? latest ?? survivor ?? {};
+  return noteOf(`${metadata.name} ${canonical(from)}`);
+}
+
+function snapshotIdOf({ metadata, spec }: Snapshot): string {
+  const { s3, pvc } = spec.destination;
+  const place = [s3?.bucket, s3?.prefix, pvc?.claimName, pvc?.subPath];
+  return noteOf([metadata.name, spec.clusterRef.name, ...place].join(" "));
+}
+
+function originOf({ metadata }: Snapshot | Restore, id: string): Origin | undefined {
+  try {
+    const origin = Object(JSON.parse(metadata.annotations?.[annotations.origin] ?? "{}")) as Origin;
+    return origin.of === id ? origin : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+export function isCopiedRestore(restore: Restore): boolean {
+  const origin = originOf(restore, restoreIdOf(restore));
+  return origin !== undefined && origin.uid !== restore.metadata.uid;
+}
+
+/** Returns the annotation that a restore is to get; undefined when it has it, or is a copy. */
+export function restoreOriginToWrite(restore: Restore): string | undefined {
+  const of = restoreIdOf(restore);
+  return originOf(restore, of) === undefined ? canonical({ of, uid: restore.metadata.uid }) : undefined;
+}
+
+/** Returns the status of the finished snapshot that this one is a copy of. The API server validates it when it is written. */
+export function statusOfOriginal(snapshot: Snapshot): SnapshotStatus | undefined {
+  const status = originOf(snapshot, snapshotIdOf(snapshot))?.status;
+  return status?.phase === "Succeeded" || status?.phase === "Failed" ? status : undefined;
+}
+
+/** Returns the annotation that a finished snapshot is to get; undefined when it has it, or has not finished. */
+export function snapshotOriginToWrite(snapshot: Snapshot): string | undefined {
+  const { metadata, status = {} } = snapshot;
+  if (status.phase !== "Succeeded" && status.phase !== "Failed") return undefined;
+  // A copy is verified again, so the results of verifications are left out.
+  const { verifiedAt: _at, verifyRequest: _request, conditions = [], ...rest } = status;
+  const kept = { ...rest, conditions: conditions.filter(({ type }) => type === "Complete") };
+  const text = canonical({ of: snapshotIdOf(snapshot), uid: metadata.uid, status: kept });
+  return text === metadata.annotations?.[annotations.origin] ? undefined : text;
+}

@@ -1,0 +1,57 @@
+// Backup tools and Git bring objects back without their status. So the part of a cluster's status that decides behaviour
+// is also kept in an annotation of every member's PVC, where it stays with the data.
+import { accountsMax, restoredMax } from "../api/cluster-status.ts";
+import { noteOf } from "./certificates.ts";
+import type { VolumeFact } from "./observation.ts";
+
+export interface VolumeRecord {
+  /** status.quotaBackendBytes; absent on clusters that have etcd's default. */
+  readonly quotaBackendBytes?: number;
+  /** Whether clients may connect from anywhere while spec.access is absent. */
+  readonly isOpen: boolean;
+  /** status.restored. */
+  readonly restored: readonly string[];
+  /** `accountNoteOf` each user and role that the operator manages. The names themselves might not fit. */
+  readonly accounts: readonly string[];
+}
+
+export function accountNoteOf(kind: "User" | "Role", name: string): string {
+  return noteOf(`${kind} ${name}`);
+}
+
+/** Returns undefined for anything but a valid record. */
+export function parseVolumeRecord(text: string | undefined): VolumeRecord | undefined {
+  let fields: Partial<Record<keyof VolumeRecord, unknown>>;
+  try {
+    fields = Object(JSON.parse(text ?? "{}"));
+  } catch {
+    return undefined;
+  }
+  const { quotaBackendBytes, isOpen, restored, accounts } = fields;
+  if (
+    typeof isOpen !== "boolean" ||
+    !areNotes(restored, restoredMax) ||
+    !areNotes(accounts, 2 * accountsMax)
+  ) {
+    return undefined;
+  }
+  const hasQuota = Number.isSafeInteger(quotaBackendBytes) && Number(quotaBackendBytes) > 0;
+  return {
+    ...(hasQuota ? { quotaBackendBytes: Number(quotaBackendBytes) } : {}),
+    isOpen,
+    restored,
+    accounts,
+  };
+}
+
+function areNotes(list: unknown, countMax: number): list is readonly string[] {
+  const isNote = (one: unknown) => typeof one === "string" && /^[0-9a-f]{16}$/.test(one);
+  return Array.isArray(list) && list.length <= countMax && list.every(isNote);
+}
+
+/** Returns the records of the volumes that are in use. Those of quarantined volumes are out of date. */
+export function recordsOf(volumes: readonly VolumeFact[]): readonly VolumeRecord[] {
+  return volumes.flatMap(({ record, isQuarantined, isTerminating }) =>
+    record === undefined || isQuarantined || isTerminating ? [] : [record],
+  );
+}

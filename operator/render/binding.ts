@@ -1,0 +1,120 @@
+// The binding Secrets that a cluster is to have, with their entries.
+import {
+  appliedUsersOf,
+  type PasswordPlace,
+  passwordKeyOf,
+  placeOf,
+  rootPlaceOf,
+  userNameOf,
+} from "../model/accounts.ts";
+import {
+  type BindingPlace,
+  clusterBindingNameOf,
+  copyNameOf,
+  type Entries,
+  userBindingNameOf,
+} from "../model/bindings.ts";
+import { clientPort, clientServiceName } from "../model/names.ts";
+import type { User } from "../model/objects.ts";
+import type { Observation } from "../model/observation.ts";
+import {
+  clientSecretNameOf,
+  hasTls,
+  issuesClientCertificates,
+  userSecretNameOf,
+} from "../model/tls-names.ts";
+
+export interface WantedBinding extends BindingPlace {
+  /** The user whose credentials it has; undefined for the cluster's own. */
+  readonly user: User | undefined;
+  readonly isCopy: boolean;
+  /** Undefined while they would not work, such as a password that members do not have yet. The Secret then stays as it is. */
+  readonly entries: Entries | undefined;
+}
+
+const known = new WeakMap<Observation, readonly WantedBinding[]>();
+
+/** Returns the cluster's binding first, then those of its users, then the copies. */
+export function wantedBindingsOf(observation: Observation): readonly WantedBinding[] {
+  const wanted = known.get(observation) ?? render(observation);
+  known.set(observation, wanted);
+  return wanted;
+}
+
+function render(observation: Observation): readonly WantedBinding[] {
+  const { cluster, users } = observation;
+  const { namespace } = cluster.metadata;
+  const applied = new Set(appliedUsersOf(cluster, users));
+  const originals = [undefined, ...users].map((user) => ({
+    namespace,
+    name: user === undefined ? clusterBindingNameOf(cluster) : userBindingNameOf(user.metadata),
+    user,
+    isCopy: false,
+    entries: user === undefined || applied.has(user) ? entriesOf(observation, user) : undefined,
+  }));
+  const copies = (cluster.spec.binding?.deliverTo ?? []).flatMap((delivery) => {
+    const original = originals.find(({ user }) => user?.metadata.name === delivery.user);
+    if (original === undefined || delivery.namespace === namespace) return [];
+    return [
+      { ...original, namespace: delivery.namespace, name: copyNameOf(cluster, original.name), isCopy: true },
+    ];
+  });
+  return [...originals, ...copies];
+}
+
+function entriesOf(observation: Observation, user: User | undefined): Entries | undefined {
+  const { cluster } = observation;
+  // While TLS is being turned on, clients keep using what all members serve.
+  const isTls =
+    hasTls(cluster, "client") && !observation.pods.some(({ isPlaintext }) => isPlaintext === true);
+  const tls = hasTls(cluster, "client") ? tlsEntriesOf(observation, user) : {};
+  const login = loginEntriesOf(observation, user);
+  if (tls === undefined || login === undefined) return undefined;
+  const host = `${clientServiceName(cluster)}.${cluster.metadata.namespace}.svc`;
+  const uri = `${isTls ? "https" : "http"}://${host}:${clientPort}`;
+  return {
+    type: "etcd",
+    provider: "etcdlike",
+    host,
+    port: String(clientPort),
+    uri,
+    endpoints: uri,
+    ...tls,
+    ...login,
+  };
+}
+
+/** The key in a Secret of source Secret is the members' own, so it is never handed out. */
+function tlsEntriesOf({ cluster, bindings }: Observation, user: User | undefined): Entries | undefined {
+  const isIssued = issuesClientCertificates(cluster);
+  const hasOwn = isIssued && user?.spec.authentication === "Certificate";
+  const files = bindings?.certificates.get(hasOwn ? userSecretNameOf(user) : clientSecretNameOf(cluster));
+  const { "ca.crt": ca, "tls.crt": certificate = "", "tls.key": key = "" } = files ?? {};
+  if (ca === undefined) return undefined;
+  if (!isIssued) return { "ca.crt": ca };
+  return {
+    "ca.crt": ca,
+    "tls.crt": certificate,
+    "tls.key": key,
+    certificates: certificate,
+    "private-key": key,
+  };
+}
+
+function loginEntriesOf(observation: Observation, user: User | undefined): Entries | undefined {
+  const { cluster } = observation;
+  if (user === undefined) {
+    return cluster.spec.auth?.enabled === true ? passwordEntriesOf(observation, rootPlaceOf(cluster)) : {};
+  }
+  const place = placeOf(user);
+  return place === undefined ? { username: userNameOf(user) } : passwordEntriesOf(observation, place);
+}
+
+/** A password is handed out only after members have it. */
+function passwordEntriesOf({ cluster, passwords }: Observation, place: PasswordPlace): Entries | undefined {
+  const fact = passwords.get(passwordKeyOf(place));
+  const recorded = cluster.status?.accounts?.users.find(({ name }) => name === place.user);
+  if (fact === undefined || fact.problem !== undefined || recorded?.password !== fact.version)
+    return undefined;
+  return { username: place.user, password: fact.password };
+}

@@ -1,0 +1,50 @@
+// Settings that members get as variables. Unlike flags, an older image ignores one that it does not know, and
+// spec.template.pod can override them: a flag and a variable for the same setting are rejected.
+import type { Json } from "../api/schema.ts";
+import type { Cluster } from "../model/objects.ts";
+import { isAtLeast020 } from "../model/releases.ts";
+
+type JsonObject = { readonly [key: string]: Json };
+type Variables = Readonly<Record<string, string | undefined>>;
+
+export const learnersVariable = "ETCD_MAX_LEARNERS";
+
+/** Returns what spec.options sets. A change of it is a rolling update. */
+export function declaredVariablesOf({ spec }: Cluster): Variables {
+  const { logLevel, corruptionCheck: { intervalSeconds, afterCompaction } = {} } = spec.options;
+  return {
+    ETCD_LOG_LEVEL: logLevel,
+    ETCD_CORRUPT_CHECK_TIME: intervalSeconds === undefined ? undefined : `${intervalSeconds}s`,
+    ETCD_FEATURE_GATES: afterCompaction === undefined ? undefined : `CompactHashCheck=${afterCompaction}`,
+  };
+}
+
+/** Returns what every new Pod gets. It is not part of the hash, so running members are not restarted for it. */
+export function defaultVariablesOf({ spec }: Cluster): Variables {
+  const always = {
+    // A member that meets another cluster exits and says so, instead of waiting.
+    ETCD_EXIT_ON_CLUSTER_MISMATCH: "true",
+    // A lost member is replaced by a learner first, also where the others have no voter to spare.
+    ETCD_STRICT_LEARNER_CHECK: "false",
+    // Also after a rollback: a member of 0.1.0 replays the Raft log with its own limit, not with the one in the entry.
+    [learnersVariable]: "2",
+  };
+  if (!isAtLeast020(spec.version)) return always;
+  return {
+    ...always,
+    ETCD_CORRUPT_CHECK_TIME: "6h",
+    ETCD_FEATURE_GATES: "CompactHashCheck=true",
+  };
+}
+
+/** Adds to the member's container of a Pod's spec those variables that have a value and that it does not set yet. */
+export function withVariables(spec: JsonObject, variables: Variables): JsonObject {
+  const [container, ...others] = spec["containers"] as readonly [JsonObject];
+  const env = container["env"] as readonly JsonObject[];
+  const added = Object.entries(variables).flatMap(([name, value]) =>
+    value === undefined || env.some((one) => one["name"] === name) ? [] : [{ name, value }],
+  );
+  return added.length === 0
+    ? spec
+    : { ...spec, containers: [{ ...container, env: [...env, ...added] }, ...others] };
+}

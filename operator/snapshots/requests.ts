@@ -1,0 +1,87 @@
+// Changes of objects for snapshots and restores. Repeating one changes nothing more.
+import { annotations } from "../api/group.ts";
+import { fieldManager, isStatus, type KubeClient, patchTypes } from "../kube/client.ts";
+import { type KubeObject, kinds, type Resource, resourcePath } from "../kube/objects.ts";
+import { nameTaken } from "../kube/refusal.ts";
+import type { Restore, Snapshot } from "../model/snapshot-objects.ts";
+
+/**
+ * Writes the annotation etcdlike.io/origin, unless `text` is undefined, and returns the object as it is now. The RBAC role of
+ * an earlier release may not allow it; the record on the volumes still keeps a restore from running twice then.
+ */
+export async function withOrigin<T extends Snapshot | Restore>(
+  client: KubeClient,
+  resource: Resource,
+  object: T,
+  text: string | undefined,
+): Promise<T> {
+  const { namespace, name, resourceVersion, deletionTimestamp } = object.metadata;
+  if (text === undefined || deletionTimestamp !== undefined) return object;
+  try {
+    return (await client.request({
+      method: "PATCH",
+      path: resourcePath(resource, { namespace, name }),
+      query: { fieldManager },
+      contentType: patchTypes.merge,
+      body: { metadata: { resourceVersion, annotations: { [annotations.origin]: text } } },
+    })) as T;
+  } catch (error) {
+    if (isStatus(error, 403, 404, 409)) return object;
+    throw error;
+  }
+}
+
+/** Creates a Job for a snapshot or a restore. Rejects when something else has the name. */
+export async function createJob(
+  client: KubeClient,
+  body: { readonly [key: string]: unknown },
+  { metadata: owner }: Snapshot | Restore,
+): Promise<void> {
+  const { namespace } = owner;
+  if (await create(client, kinds.job, namespace, body)) return;
+  const { name } = (body as unknown as KubeObject).metadata;
+  const { items } = (await client.request({
+    method: "GET",
+    path: resourcePath(kinds.job, { namespace }),
+    query: { fieldSelector: `metadata.name=${name}` },
+  })) as { readonly items: readonly KubeObject[] };
+  const isOurs = ({ metadata }: KubeObject) => metadata.ownerReferences?.some(({ uid }) => uid === owner.uid);
+  // An attempt whose answer was lost may have made it.
+  if (!items.every(isOurs)) throw nameTaken(kinds.job.kind, name, "object");
+}
+
+/** Returns false when the name is taken already. */
+export async function create(
+  client: KubeClient,
+  resource: Resource,
+  namespace: string,
+  body: unknown,
+): Promise<boolean> {
+  const path = resourcePath(resource, { namespace });
+  try {
+    await client.request({ method: "POST", path, query: { fieldManager }, body });
+    return true;
+  } catch (error) {
+    if (isStatus(error, 409)) return false;
+    throw error;
+  }
+}
+
+export async function remove(client: KubeClient, path: string, uid: string): Promise<void> {
+  const body = {
+    apiVersion: "v1",
+    kind: "DeleteOptions",
+    propagationPolicy: "Background",
+    preconditions: { uid },
+  };
+  await unless([404, 409], () => client.request({ method: "DELETE", path, body }));
+}
+
+/** Makes a request and ignores errors with these statuses. They mean that nothing is left to do here. */
+export async function unless(statuses: readonly number[], request: () => Promise<unknown>): Promise<void> {
+  try {
+    await request();
+  } catch (error) {
+    if (!isStatus(error, ...statuses)) throw error;
+  }
+}
