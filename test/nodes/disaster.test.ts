@@ -1,0 +1,199 @@
+// Follows disaster-recovery.md and velero.md: a namespace is lost with everything in it, a namespace is moved without its
+// statuses, a namespace of the operator's scope is deleted, and a node is lost under a restore.
+import assert from "node:assert/strict";
+import { execFile } from "node:child_process";
+import { after, test } from "node:test";
+import { promisify } from "node:util";
+import type { Snapshot } from "../../operator/model/snapshot-objects.ts";
+import { binPath, nodePath } from "../e2e/support/command.ts";
+import { type Minio, startMinio } from "../tools/minio.ts";
+import { gatewayOf } from "./addresses.ts";
+import { loseNode } from "./bed.ts";
+import { kubectl, make, nodeOf, useBed } from "./first-cluster.ts";
+import { installOperator, setValues } from "./install.ts";
+import { manifestsOf } from "./manual.ts";
+import { Subject, subjectIn } from "./subject.ts";
+
+let minio: Minio;
+let s3: object;
+const restored = new Subject("db", "example");
+const clusterRef = { name: "example" };
+
+useBed(async () => {
+  await installOperator();
+  await setValues("--set-json=scope.namespaces=[]");
+  minio = await startMinio(gatewayOf("ipv4"));
+});
+after(() => minio?.stop());
+
+async function listSnapshots(): Promise<string> {
+  const env = { AWS_ACCESS_KEY_ID: minio.accessKey, AWS_SECRET_ACCESS_KEY: minio.secretKey };
+  const args = [
+    "snapshot",
+    "list",
+    `s3://${minio.bucket}`,
+    "--s3-endpoint",
+    minio.endpoint,
+    "--s3-path-style",
+  ];
+  return (await promisify(execFile)(nodePath, [binPath, ...args], { env })).stdout;
+}
+
+test("a cluster with authentication comes back from the bucket alone", async (t) => {
+  const lost = await subjectIn("lost", "example");
+  s3 = await lost.useBucket(minio);
+  await lost.apply("EtcdLikeCluster", "example", {
+    replicas: 1,
+    auth: { enabled: true },
+    storage: { size: "1Gi" },
+  });
+  await lost.apply("EtcdLikeUser", "shop", { clusterRef });
+  await lost.ready();
+  for (const name of ["monday", "tuesday"]) {
+    await lost.put(name);
+    await lost.apply("EtcdLikeSnapshot", name, { clusterRef, destination: { s3 } });
+    await lost.waitFor(`els/${name}`, "Verified");
+  }
+  await lost.until(
+    "the last backup",
+    async () => (await lost.cluster()).status?.lastBackup?.name === "tuesday",
+  );
+  assert.match(await lost.kubectl("get", "elc", "-o", "wide"), /LAST BACKUP\n.* \d+[smh]\w*\n$/);
+  const { password } = await lost.entriesOf("example-root-login");
+  await kubectl("delete", "namespace", "lost");
+
+  const table = await listSnapshots();
+  t.diagnostic(table);
+  assert.match(
+    table,
+    /lost\/example .* yes .* example\/monday-.*\n.*lost\/example .* yes .* example\/tuesday-/,
+  );
+  await subjectIn("db", "example");
+  await restored.useBucket(minio);
+  await make(...manifestsOf("disaster-recovery.md", "db", minio));
+  await restored.apply("EtcdLikeSnapshot", "monday", { clusterRef, destination: { s3 } });
+  await restored.ready();
+  assert.deepEqual(await restored.keys(), ["monday", "tuesday"]);
+  assert.match((await restored.cluster()).status?.restoredFrom ?? "", /\/example\/tuesday-/);
+  assert.notEqual((await restored.entriesOf("example-binding"))["password"], password);
+  await restored.waitFor("elu/shop");
+});
+
+test("a snapshot that Git brings back with its cluster finds its file", async () => {
+  await restored.waitFor("els/monday", "Verified");
+  const { status } = await restored.read<Snapshot>("els/monday");
+  assert.equal(status?.totalKeys, 1, "it holds the data of Monday");
+});
+
+/** Deletes the namespace, keeps its volumes, and creates its objects again as Velero does. */
+async function moveNamespace(subject: Subject): Promise<void> {
+  interface Item {
+    readonly kind: string;
+    readonly metadata: Readonly<Record<string, unknown>> & { readonly annotations?: Record<string, string> };
+    readonly spec?: Record<string, unknown>;
+  }
+  const { items } = await subject.read<{ items: Item[] }>(
+    "pvc,secret,pods,svc,pdb,netpol,elc,elm,elr,els,elu",
+  );
+  const volumes = items.flatMap(({ kind, spec }) =>
+    kind === "PersistentVolumeClaim" ? [`pv/${spec?.["volumeName"]}`] : [],
+  );
+  await kubectl("patch", ...volumes, "-p", '{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}');
+  await kubectl("delete", "namespace", subject.namespace);
+  await kubectl("patch", ...volumes, "--type=json", "-p", '[{"op":"remove","path":"/spec/claimRef"}]');
+  await subjectIn(subject.namespace, subject.name);
+  await make(
+    ...items.map(({ metadata: { name, namespace, labels, annotations = {}, finalizers }, ...item }) => {
+      const kept = Object.entries(annotations).filter(
+        ([key]) => !/^(pv|kubectl)\.kubernetes\.io\//.test(key),
+      );
+      const { nodeName: _node, ...spec } = item.spec ?? {};
+      if (spec["clusterIP"] !== "None") Object.assign(spec, { clusterIP: undefined, clusterIPs: undefined });
+      const metadata = { name, namespace, labels, annotations: Object.fromEntries(kept), finalizers };
+      return { ...item, metadata, status: undefined, ...(item.spec && { spec }) };
+    }),
+  );
+}
+
+test("a moved namespace repeats neither a restore nor a snapshot, and keeps its quota and its users", async () => {
+  await restored.apply("EtcdLikeSnapshot", "wednesday", { clusterRef, destination: { s3 } });
+  const restore = { clusterRef, consent: "example", snapshotRef: { name: "wednesday" } };
+  await restored.apply("EtcdLikeRestore", "last-year", restore);
+  await restored.waitFor("elr/last-year", "Complete");
+  await restored.ready();
+  await restored.put("since");
+  const recorded = async () => {
+    const { clusterId, quotaBackendBytes, accessFrom } = (await restored.cluster()).status ?? {};
+    const { artifact, revision } = (await restored.read<Snapshot>("els/wednesday")).status ?? {};
+    return { clusterId, quotaBackendBytes, accessFrom, artifact, revision };
+  };
+  const before = await recorded();
+
+  await moveNamespace(restored);
+  await restored.waitFor("elr/last-year", "Complete");
+  await restored.waitFor("els/wednesday", "Verified");
+  await restored.ready();
+  await restored.waitFor("elu/shop");
+  assert.deepEqual(await recorded(), before);
+
+  // Git has no annotation.
+  await restored.kubectl("delete", "elr", "last-year");
+  await restored.apply("EtcdLikeRestore", "last-year", restore);
+  const reason = () =>
+    restored.kubectl("get", "elr/last-year", "-o", "jsonpath={.status.conditions[0].reason}");
+  await restored.until("it is rejected", async () => (await reason()) === "AlreadyRestored");
+  assert.deepEqual(await restored.keys(), ["monday", "since", "tuesday"]);
+});
+
+test("a deleted namespace of the operator's scope affects no other, also after the operator restarts", async () => {
+  await subjectIn("gone", "none");
+  await setValues("--set=scope.namespaces={db,gone}");
+  await kubectl("delete", "namespace", "gone");
+  await kubectl("delete", "pods", "-n", "system", "--all");
+  await kubectl("wait", "-n", "system", "--for=condition=Ready", "pods", "--all", "--timeout=5m");
+  const [victim] = await restored.pods();
+  await restored.kubectl("delete", "pod", victim?.metadata.name ?? "");
+  await restored.until("the Pod is back", async () => (await restored.pods()).length === 3);
+  await restored.ready();
+  assert.match(await restored.condition("AuthReady"), /^True/);
+  const log = await kubectl("logs", "-n", "system", "deployments/one-etcdlike-operator");
+  assert.match(log, /"namespace":"gone".*a namespace is missing or forbidden/);
+  assert.match(log, new RegExp(`"namespace":"db","cluster":"example","member":"${victim?.metadata.name}"`));
+});
+
+test("a restore whose first member loses its node starts over on another", async (t) => {
+  const old = (await restored.pods()).map(({ metadata }) => metadata.name);
+  const operatorNode = await kubectl(
+    "get",
+    "pods",
+    "-n",
+    "system",
+    "-o",
+    "jsonpath={.items[0].spec.nodeName}",
+  );
+  await kubectl("cordon", operatorNode);
+  await restored.apply("EtcdLikeRestore", "again", {
+    clusterRef,
+    consent: "example",
+    snapshotRef: { name: "wednesday" },
+  });
+  await restored.waitFor("elr/again", "Verified");
+  // The first member cannot finish before its node is lost.
+  minio.pause();
+  const seed = async () =>
+    (await restored.pods()).find(({ metadata, spec }) => !old.includes(metadata.name) && spec.nodeName);
+  await restored.until("the first member has a node", async () => (await seed()) !== undefined);
+  const pod = await seed();
+  assert.ok(pod);
+  const sinceMs = performance.now();
+  await loseNode(nodeOf(pod));
+  minio.resume();
+  await kubectl("uncordon", operatorNode);
+  await restored.until("the status names the node", async () =>
+    (await restored.condition("Progressing")).includes(`on node ${pod.spec.nodeName}`),
+  );
+  await restored.waitFor("elr/again", "Complete");
+  t.diagnostic(`serves again ${((performance.now() - sinceMs) / 1000).toFixed(0)} s after the node was lost`);
+  await restored.ready();
+  assert.deepEqual(await restored.keys(), ["monday", "tuesday"]);
+});

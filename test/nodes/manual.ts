@@ -1,0 +1,24 @@
+// The manifests in the documentation, with this machine's object storage and images in place of the examples'.
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { parseAllDocuments } from "yaml";
+import { checkout } from "../release/version.ts";
+import type { Minio } from "../tools/minio.ts";
+import { images } from "./images.ts";
+
+export interface Manifest {
+  readonly kind: string;
+  readonly metadata: { readonly name: string; readonly namespace: string };
+  readonly spec?: Readonly<Record<string, unknown>>;
+}
+
+/** Returns the manifests of a page below docs/kubernetes in their order, all in `namespace`. */
+export function manifestsOf(page: string, namespace: string, minio: Minio): readonly Manifest[] {
+  const text = readFileSync(join(checkout, "docs", "kubernetes", page), "utf8")
+    .replaceAll("https://minio.example:9000", minio.endpoint)
+    .replaceAll("bucket: backups", `bucket: ${minio.bucket}`)
+    .replaceAll("image: etcdlike\n", `image: ${images.member}\n`);
+  return [...text.matchAll(/^```yaml\n([\s\S]*?)^```$/gm)]
+    .flatMap(([, yaml = ""]) => parseAllDocuments(yaml).map((document) => document.toJS() as Manifest))
+    .map((manifest) => ({ ...manifest, metadata: { ...manifest.metadata, namespace } }));
+}

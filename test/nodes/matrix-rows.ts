@@ -1,0 +1,38 @@
+// Settings of clusters, chosen so that every pair of values of two settings occurs in some row.
+
+export const factors = {
+  hasAuth: [true, false],
+  client: ["None", "Server", "Mutual"],
+  /** Counts only with client TLS. */
+  clientSource: ["Auto", "Secret"],
+  peer: ["Auto", "Secret", "None"],
+  access: ["OwnNamespace", "Listed", "Anywhere"],
+  isIpv6: [false, true],
+  /** A memory limit of 128Mi. */
+  isSmall: [true, false],
+  /** The operator has scope.namespaces. */
+  isScoped: [true, false],
+} as const;
+
+export type Row = { readonly [K in keyof typeof factors]: (typeof factors)[K][number] };
+
+/** The columns are the factors, in their order. */
+const table = [
+  [true, "Server", "Auto", "Secret", "Anywhere", false, false, false],
+  [true, "None", "Auto", "Auto", "OwnNamespace", false, false, true],
+  [false, "None", "Auto", "Secret", "Listed", false, true, true],
+  [false, "Server", "Auto", "None", "OwnNamespace", false, true, true],
+  [true, "Mutual", "Secret", "None", "Listed", false, false, true],
+  [false, "None", "Auto", "None", "Anywhere", true, true, false],
+  [false, "Server", "Secret", "Auto", "Listed", true, false, false],
+  [true, "Mutual", "Secret", "Secret", "OwnNamespace", true, true, false],
+  [true, "Mutual", "Secret", "Auto", "Anywhere", true, true, true],
+  [false, "Mutual", "Auto", "Auto", "Listed", true, true, true],
+] as const;
+
+export const rows: readonly Row[] = table.map(
+  ([hasAuth, client, clientSource, peer, access, isIpv6, isSmall, isScoped]) => ({
+    ...{ hasAuth, client, clientSource, peer },
+    ...{ access, isIpv6, isSmall, isScoped },
+  }),
+);

@@ -1,0 +1,163 @@
+// One cluster on the three nodes, in any namespace, used as an application does: through its binding Secret.
+import assert from "node:assert/strict";
+import { writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { eventually } from "../../node/lib/testing/eventually.ts";
+import type { Cluster } from "../../operator/model/objects.ts";
+import { kubectlFor } from "../k8s/support/kubectl.ts";
+import type { Minio } from "../tools/minio.ts";
+import { toolPath } from "../tools/toolchain.ts";
+import { inUrl } from "./addresses.ts";
+import { adminKubeconfig, bedFolder } from "./bed.ts";
+import { kubectl, make, minutes, type Pod } from "./first-cluster.ts";
+import { run } from "./shell.ts";
+
+/** Only tells a hang from slowness. */
+const timeoutMs = 12 * minutes;
+/** Several clusters share the machine, and each look starts a kubectl. */
+const pollMs = 1_500;
+
+export type Entries = Readonly<Record<string, string>>;
+
+export class Subject {
+  readonly namespace: string;
+  readonly name: string;
+  /** The entries that a client has besides those of the binding, such as a certificate of its own. */
+  ownEntries: Entries = {};
+
+  constructor(namespace: string, name: string) {
+    this.namespace = namespace;
+    this.name = name;
+  }
+
+  kubectl(...args: readonly string[]): Promise<string> {
+    return kubectl("-n", this.namespace, ...args);
+  }
+
+  async read<T>(what: string): Promise<T> {
+    return JSON.parse(await this.kubectl("get", what, "-o", "json")) as T;
+  }
+
+  cluster(): Promise<Cluster> {
+    return this.read(`elc/${this.name}`);
+  }
+
+  /** Applies one of our custom resources in the cluster's namespace. */
+  apply(kind: string, name: string, spec: object): Promise<void> {
+    return make({
+      apiVersion: "etcdlike.io/v1alpha1",
+      kind,
+      metadata: { name, namespace: this.namespace },
+      spec,
+    });
+  }
+
+  applySecret(name: string, stringData: Entries): Promise<void> {
+    return make({
+      apiVersion: "v1",
+      kind: "Secret",
+      metadata: { name, namespace: this.namespace },
+      stringData,
+    });
+  }
+
+  /** Creates the Secret backup-keys, and returns the `s3` of a destination that uses it. */
+  async useBucket({ bucket, endpoint, accessKey, secretKey }: Minio): Promise<object> {
+    await this.applySecret("backup-keys", { AWS_ACCESS_KEY_ID: accessKey, AWS_SECRET_ACCESS_KEY: secretKey });
+    return { bucket, endpoint, forcePathStyle: true, credentialsSecretRef: { name: "backup-keys" } };
+  }
+
+  async patch(spec: object): Promise<void> {
+    await this.kubectl("patch", "elc", this.name, "--type=merge", "-p", JSON.stringify({ spec }));
+  }
+
+  async pods(): Promise<readonly Pod[]> {
+    const text = await this.kubectl("get", "pods", "-l", `etcdlike.io/cluster=${this.name}`, "-o", "json");
+    return (JSON.parse(text) as { items: Pod[] }).items;
+  }
+
+  async podUids(): Promise<readonly string[]> {
+    return (await this.pods()).map(({ metadata }) => metadata.uid).sort();
+  }
+
+  async entriesOf(secret: string): Promise<Entries> {
+    const { data } = await this.read<{ data: Entries }>(`secret/${secret}`);
+    return Object.fromEntries(
+      Object.entries(data).map(([key, text]) => [key, Buffer.from(text, "base64").toString()]),
+    );
+  }
+
+  /** Waits as `kubectl wait` does. An error describes the namespace. */
+  async waitFor(what: string, condition = "Ready"): Promise<void> {
+    await this.#described(`${what} ${condition}`, async () => {
+      await this.kubectl("wait", `--for=condition=${condition}`, what, `--timeout=${timeoutMs}ms`);
+    });
+  }
+
+  ready(): Promise<void> {
+    return this.waitFor(`elc/${this.name}`);
+  }
+
+  async until(what: string, isSo: () => Promise<boolean>): Promise<void> {
+    const ask = async () =>
+      (await isSo()) || new Promise<boolean>((resolve) => setTimeout(resolve, pollMs, false));
+    await this.#described(what, () => eventually(what, ask, timeoutMs));
+  }
+
+  async condition(type: string): Promise<string> {
+    const found = (await this.cluster()).status?.conditions?.find((one) => one.type === type);
+    return `${found?.status} ${found?.reason}: ${found?.message}`;
+  }
+
+  /** Runs etcdctl against the voters, with what a binding Secret holds. */
+  async etcdctl(args: readonly string[], binding = `${this.name}-binding`): Promise<string> {
+    const entries: Entries = { ...(await this.entriesOf(binding)), ...this.ownEntries };
+    const scheme = entries["uri"]?.split(":")[0];
+    const urls = (await this.pods())
+      .filter(
+        ({ metadata }) => metadata.labels?.["etcdlike.io/role"] === "voter" && !metadata.deletionTimestamp,
+      )
+      .map(({ status }) => `${scheme}://${inUrl(status.podIP ?? "")}:2379`);
+    const flags = [`--endpoints=${urls.join()}`, "--command-timeout=60s", "--dial-timeout=60s"];
+    if (entries["password"] !== undefined) flags.push(`--user=${entries["username"]}:${entries["password"]}`);
+    // Pods are asked by their addresses, which no certificate carries.
+    if (scheme === "https") flags.push("--insecure-skip-tls-verify");
+    for (const [flag, key] of Object.entries({ cacert: "ca.crt", cert: "tls.crt", key: "tls.key" })) {
+      if (scheme !== "https" || entries[key] === undefined) continue;
+      const file = join(bedFolder, `${this.namespace}-${binding}-${key}`);
+      await writeFile(file, entries[key], { mode: 0o600 });
+      flags.push(`--${flag}=${file}`);
+    }
+    return run(await toolPath("etcdctl"), ...flags, ...args);
+  }
+
+  async put(key: string): Promise<void> {
+    assert.equal((await this.etcdctl(["put", key, "x"])).trim(), "OK");
+  }
+
+  async keys(prefix = ""): Promise<readonly string[]> {
+    return (await this.etcdctl(["get", "--prefix", prefix, "--keys-only"])).split("\n").filter(Boolean);
+  }
+
+  async #described(what: string, wait: () => Promise<unknown>): Promise<void> {
+    try {
+      await wait();
+    } catch (cause) {
+      const cli = await kubectlFor(adminKubeconfig);
+      const parts = [
+        ["-n", this.namespace, "get", "etcdlike,pods,pvc", "-o", "wide"],
+        ["-n", this.namespace, "get", "elc,els,elr,elu", "-o", "jsonpath={.items[*].status}"],
+        ["-n", "system", "logs", "deployments/one-etcdlike-operator", "--tail=20"],
+      ].map(async (args) => (await cli.attempt(...args)).stdout);
+      throw new Error(`${this.namespace}/${this.name}: ${what}\n${(await Promise.all(parts)).join("\n")}`, {
+        cause,
+      });
+    }
+  }
+}
+
+/** Creates the namespace. */
+export async function subjectIn(namespace: string, name: string): Promise<Subject> {
+  await make({ apiVersion: "v1", kind: "Namespace", metadata: { name: namespace } });
+  return new Subject(namespace, name);
+}
