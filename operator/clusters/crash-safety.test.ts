@@ -66,11 +66,12 @@ function defrag(run: Run, name: string): Defrag | undefined {
   return run.world.api.get("etcdlikedefrags", name) as unknown as Defrag | undefined;
 }
 
-// A bootstrap takes 89 changes; crashes around its end are played with every scenario.
-const bootstrapChanges = 81;
+const bootstrap: Scenario = { name: "bootstrap of three members", from: 0, play: (run) => ready(run, 3) };
+// Crashes at the last eight changes of the bootstrap are played with every scenario.
+const bootstrapChanges = (await play(bootstrap)).changes - 8;
 
 const scenarios: readonly Scenario[] = [
-  { name: "bootstrap of three members", from: 0, play: async (run) => ready(run, 3) },
+  bootstrap,
   {
     name: "a bootstrap with certificates for clients, all of them renewed afterwards",
     from: 0,

@@ -40,7 +40,7 @@ async function listSnapshots(): Promise<string> {
 }
 
 test("a cluster with authentication comes back from the bucket alone", async (t) => {
-  const lost = await subjectIn("lost", "example");
+  const lost = await subjectIn("db", "example");
   s3 = await lost.useBucket(minio);
   await lost.apply("EtcdLikeCluster", "example", {
     replicas: 1,
@@ -60,14 +60,11 @@ test("a cluster with authentication comes back from the bucket alone", async (t)
   );
   assert.match(await lost.kubectl("get", "elc", "-o", "wide"), /LAST BACKUP\n.* \d+[smh]\w*\n$/);
   const { password } = await lost.entriesOf("example-root-login");
-  await kubectl("delete", "namespace", "lost");
+  await kubectl("delete", "namespace", "db");
 
   const table = await listSnapshots();
   t.diagnostic(table);
-  assert.match(
-    table,
-    /lost\/example .* yes .* example\/monday-.*\n.*lost\/example .* yes .* example\/tuesday-/,
-  );
+  assert.match(table, /db\/example .* yes .* example\/monday-.*\n.*db\/example .* yes .* example\/tuesday-/);
   await subjectIn("db", "example");
   await restored.useBucket(minio);
   await make(...manifestsOf("disaster-recovery.md", "db", minio));

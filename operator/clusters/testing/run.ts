@@ -3,6 +3,7 @@
 import type { Condition } from "../../api/conditions.ts";
 import { labels } from "../../api/group.ts";
 import { kinds } from "../../kube/objects.ts";
+import { bindingType } from "../../model/bindings.ts";
 import type { Cluster, Defrag, Member, Role, User } from "../../model/objects.ts";
 import type { Restore, Snapshot } from "../../model/snapshot-objects.ts";
 import { Memory } from "../memory.ts";
@@ -165,9 +166,8 @@ export class Run {
 
   /** tls.crt of every Secret. */
   certificates(): ReadonlyMap<string, string> {
-    return new Map(
-      this.world.api.all("secrets").map((secret) => [secret.metadata.name, textOf(secret, "tls.crt") ?? ""]),
-    );
+    const secrets = this.world.api.all("secrets").filter((secret) => (secret as Secret).type !== bindingType);
+    return new Map(secrets.map((secret) => [secret.metadata.name, textOf(secret, "tls.crt") ?? ""]));
   }
 
   #declare(spec: object): Promise<unknown> {
