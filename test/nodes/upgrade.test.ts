@@ -87,6 +87,11 @@ for (const released of releases) {
     await untilOperator(t, version);
     await helm("upgrade", "one", chart, ...values);
     await untilOperator(t, packageVersion());
+    await kubectl("wait", "-n", "apps", "--for=condition=BindingsReady", "elc/first", "--timeout=5m");
+    await eventually("the volumes have their records", async () => {
+      const records = await get("pvc", ".items[*].metadata.annotations.etcdlike\\.io/record");
+      return records.split('"isOpen"').length - 1 === 3;
+    });
     assert.deepEqual(await containers(), running, "no member was restarted");
     assert.equal(await get("elc/first", ".spec.version"), version);
     const release = commit === "82b1ff0" ? firstRelease : version;
