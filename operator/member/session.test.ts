@@ -7,8 +7,8 @@ import { firstAccepted, Session } from "./session.ts";
 const refusal = (text: string) => new MemberError(3, `etcdserver: ${text}`, "x");
 const tokenOf = (metadata: Metadata) => metadata.get("token").map(String).join();
 
-/** A member that accepts one token, or everybody while there is none. */
-function memberOf(token: string | undefined) {
+/** A member that accepts one token, or everybody while there is none. `anonymousText` is its error without a token. */
+function memberOf(token: string | undefined, anonymousText = "user name is empty") {
   const member = { token, logins: 0, isWithoutQuorum: false };
   const session = new Session();
   const authenticate = async () => {
@@ -21,7 +21,7 @@ function memberOf(token: string | undefined) {
     session.call(async (metadata) => {
       const shown = tokenOf(metadata);
       if (member.token === undefined || shown === member.token) return shown;
-      throw refusal(shown === "" ? "user name is empty" : "invalid auth token");
+      throw refusal(shown === "" ? anonymousText : "invalid auth token");
     }, authenticate);
   return { member, ask };
 }
@@ -42,6 +42,33 @@ test("authentication may be enabled and disabled meanwhile", async () => {
   await ask();
   assert.equal(member.logins, 2);
 });
+
+for (const text of ["user name not found", "permission denied"]) {
+  test(`a client certificate that stands in for the token and gets "${text}" leads to a login`, async () => {
+    const { member, ask } = memberOf(undefined, text);
+    await ask();
+    Object.assign(member, { token: "one", isWithoutQuorum: true });
+    await assert.rejects(ask(), /request timed out/);
+    member.isWithoutQuorum = false;
+    assert.equal(await ask(), "one");
+  });
+
+  test(`"${text}" with a token is the response itself`, async () => {
+    const session = new Session();
+    let calls = 0;
+    const ask = async () => {
+      calls++;
+      throw refusal(text);
+    };
+    for (const expected of [1, 2]) {
+      await assert.rejects(
+        session.call(ask, async () => ({ user: "root", token: "one" })),
+        new RegExp(text),
+      );
+      assert.equal(calls, expected);
+    }
+  });
+}
 
 test("who cannot sign in asks without a token, and hears why the login failed", async () => {
   const { member, ask } = memberOf("one");

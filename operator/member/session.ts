@@ -11,6 +11,11 @@ const signedOutTexts: readonly string[] = [
   "etcdserver: invalid auth token",
   "etcdserver: revision of auth store is old",
 ];
+/** Without a token, a member takes the common name of the client certificate for the user, and may reject that one. */
+const wrongCertificateTexts: readonly string[] = [
+  "etcdserver: user name not found",
+  "etcdserver: permission denied",
+];
 
 export interface SignedIn {
   readonly user: string;
@@ -38,10 +43,11 @@ export class Session {
    */
   async call<T>(ask: (metadata: Metadata) => Promise<T>, authenticate: () => Promise<SignedIn>): Promise<T> {
     if (this.#kept !== undefined) {
+      const needsLogin = this.#user === undefined ? needsToken : isSignedOut;
       try {
         return await ask(this.#kept);
       } catch (error) {
-        if (!isSignedOut(error)) throw error;
+        if (!needsLogin(error)) throw error;
       }
     }
     this.signOut();
@@ -50,7 +56,7 @@ export class Session {
     } catch (refusal) {
       // Without a quorum nobody can sign in, but a client certificate may be enough for what is asked.
       return ask(new Metadata()).catch((error: unknown) => {
-        throw isSignedOut(error) ? refusal : error;
+        throw needsToken(error) ? refusal : error;
       });
     }
     return ask(this.#kept);
@@ -78,6 +84,11 @@ export function isRefusedLogin(error: unknown): boolean {
 /** Whether a member refuses a call because the caller is not signed in. */
 export function isSignedOut(error: unknown): boolean {
   return error instanceof MemberError && signedOutTexts.includes(error.text);
+}
+
+/** Whether a call that had no token may succeed with one. */
+function needsToken(error: unknown): boolean {
+  return isSignedOut(error) || (error instanceof MemberError && wrongCertificateTexts.includes(error.text));
 }
 
 /** Signs in as the first user that the member accepts, and rejects with the last refusal when it accepts none. */
