@@ -91,7 +91,7 @@ const refused: readonly (readonly [string, object, RegExp])[] = [
   [
     "a restore from two places",
     restore({ source: { pvc: { claimName: "b", path: "a.db" } } }),
-    /exactly one of snapshotRef, source and survivor is given/,
+    /exactly one of snapshotRef, source, latest and survivor is given/,
   ],
   [
     "the loss of another member's writes than the one named",
@@ -103,7 +103,7 @@ const refused: readonly (readonly [string, object, RegExp])[] = [
     snapshot("no", { destination: { s3: { ...s3, credentialsSecretRef: undefined } } }),
     /exactly one of credentialsSecretRef and serviceAccountName is given/,
   ],
-  ["a cluster from no snapshot", cluster({}), /exactly one of snapshotRef and source is given/],
+  ["a cluster from no snapshot", cluster({}), /exactly one of snapshotRef, source and latest is given/],
   [
     "a cluster from a path that leaves its volume",
     cluster({ source: { pvc: { claimName: "b", path: "a/../../b" } } }),

@@ -224,7 +224,7 @@ async function commit(container: string, name: string, env: readonly string[]): 
 async function sourceKey(): Promise<string> {
   const tracked = (await run("git", "-C", root, "ls-files", "-co", "--exclude-standard"))
     .split("\n")
-    .filter((name) => /^(node|operator|proto\/gen)\//.test(name) && !name.endsWith(".test.ts"));
+    .filter((name) => /^(node|operator|proto\/gen)\//.test(name) && !/\.test\.ts$|\/testing\//.test(name));
   const files = [
     ...tracked,
     "Dockerfile",
