@@ -3,7 +3,6 @@ import { randomBytes, randomUUID } from "node:crypto";
 import { hostname } from "node:os";
 import { AccountCopies } from "./account-copies.ts";
 import { labels } from "./api/group.ts";
-import { memberOf } from "./clusters/decide/action.ts";
 import { accountKinds, CrdRevision, problemOfDefinitions } from "./clusters/definitions.ts";
 import { Memory } from "./clusters/memory.ts";
 import { type PassPorts, pass } from "./clusters/pass.ts";
@@ -37,8 +36,9 @@ import { LeaderElection } from "./runtime/leader-election.ts";
 import { createMetrics } from "./runtime/metrics.ts";
 import { Reflector } from "./runtime/reflector.ts";
 import { registerSnapshotMetrics } from "./runtime/snapshot-metrics.ts";
+import { unfollowedRetryMs, type Watched } from "./runtime/watched.ts";
 import { WorkQueue } from "./runtime/work-queue.ts";
-import { type Place, Scope, unfollowedRetryMs, type Watched } from "./scope.ts";
+import { type Place, Scope } from "./scope.ts";
 import type { OperatorSettings } from "./settings.ts";
 import { SnapshotController } from "./snapshots/controller.ts";
 
@@ -185,10 +185,9 @@ export async function runOperator(
         readFresh: (namespace, name) => readFresh(client, namespace, name),
         readRemains: (namespace, name) => readRemains(client, namespace, name),
         tell: (cluster, event) => void recorder.tell(kinds.cluster, cluster, event),
-        onAction: ({ metadata: { namespace, name: cluster } }, action, result) => {
-          const { kind, why } = action;
+        onAction: ({ metadata: { namespace, name: cluster } }, { kind, why, member }, result) => {
           metrics.action(kind, result);
-          log.info("action", { namespace, cluster, member: memberOf(action), kind, why, result });
+          log.info("action", { namespace, cluster, member, kind, why, result });
         },
       };
       const takingSnapshots = snapshots.run(

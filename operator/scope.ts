@@ -1,22 +1,11 @@
 // The operator's copies of objects, by namespace. A namespace of --namespaces that is missing or forbidden affects only
 // itself: its objects wait, and the operator stays ready for the others. Tested in operator.test.ts.
 import type { AccountCopies } from "./account-copies.ts";
-import type { KubeObject, Resource } from "./kube/objects.ts";
 import { type Clock, pause } from "./lib/clock.ts";
 import type { Logger } from "./lib/log.ts";
-import type { Reflector } from "./runtime/reflector.ts";
+import type { Watched } from "./runtime/watched.ts";
 
-/** An object in a namespace that is not followed is looked at again after this time. */
-export const unfollowedRetryMs = 2_000;
 const reportMs = 1_000;
-
-/** The copy of one kind. `namespace` is undefined for a copy of all namespaces. */
-export interface Watched {
-  readonly resource: Resource;
-  readonly namespace: string | undefined;
-  readonly name: string;
-  readonly reflector: Reflector<KubeObject>;
-}
 
 /** One namespace of --namespaces, or all namespaces. */
 export interface Place {

@@ -14,7 +14,7 @@ import type { Observation } from "../model/observation.ts";
 import { reportsWithoutCluster, writeAccountStatuses } from "./account-status.ts";
 import { type ActPorts, perform } from "./act.ts";
 import { deleteBinding } from "./bindings.ts";
-import { type Action, isAboutCertificates, isGrave, subjectOf } from "./decide/action.ts";
+import { type Action, isAboutCertificates, isGrave, memberOf, subjectOf } from "./decide/action.ts";
 import { decide } from "./decide/decide.ts";
 import type { Decision, Step } from "./decide/decision.ts";
 import { statusWithoutCluster } from "./decide/defragment.ts";
@@ -34,8 +34,10 @@ export interface PassPorts extends ObservePorts, ActPorts {
     cluster: Cluster,
     event: { type: "Normal" | "Warning"; reason: string; message: string },
   ) => void;
-  readonly onAction: (cluster: Cluster, action: Action, result: "success" | "error") => void;
+  readonly onAction: (cluster: Cluster, action: ActionSummary, result: "success" | "error") => void;
 }
+
+type ActionSummary = Pick<Action, "kind" | "why"> & { readonly member: string | undefined };
 
 const refusedMs = 1_000;
 const refusedByOthersMs = 10_000;
@@ -82,9 +84,10 @@ export async function pass(ports: PassPorts, namespace: string, name: string): P
 }
 
 async function act(ports: PassPorts, observation: Observation, action: Action): Promise<number> {
+  const summary = { kind: action.kind, why: action.why, member: memberOf(action) };
   try {
     const outcome = await perform(ports, observation, action);
-    ports.onAction(observation.cluster, action, "success");
+    ports.onAction(observation.cluster, summary, "success");
     ports.memory.refuse(observation.cluster, subjectOf(action), undefined);
     if (action.kind === "ChangeAccounts") {
       const { accounts: _, ...status } = observation.cluster.status ?? {};
@@ -109,7 +112,7 @@ async function act(ports: PassPorts, observation: Observation, action: Action): 
     }
     return refusedMs;
   } catch (error) {
-    ports.onAction(observation.cluster, action, "error");
+    ports.onAction(observation.cluster, summary, "error");
     const refusal = tellRefusal(ports, observation, action, error);
     if (isAboutCertificates(action) && refusal !== "Known") {
       const message = `${action.why}: ${describeError(error)}`;

@@ -2,7 +2,6 @@
 // is also kept in an annotation of every member's PVC, where it stays with the data.
 import { accountsMax, restoredMax } from "../api/cluster-status.ts";
 import { noteOf } from "./certificates.ts";
-import type { VolumeFact } from "./observation.ts";
 
 export interface VolumeRecord {
   /** status.quotaBackendBytes; absent on clusters that have etcd's default. */
@@ -49,8 +48,14 @@ function areNotes(list: unknown, countMax: number): list is readonly string[] {
   return Array.isArray(list) && list.length <= countMax && list.every(isNote);
 }
 
+interface RecordingVolume {
+  readonly record?: VolumeRecord;
+  readonly isQuarantined: boolean;
+  readonly isTerminating: boolean;
+}
+
 /** Returns the records of the volumes that are in use. Those of quarantined volumes are out of date. */
-export function recordsOf(volumes: readonly VolumeFact[]): readonly VolumeRecord[] {
+export function recordsOf(volumes: readonly RecordingVolume[]): readonly VolumeRecord[] {
   return volumes.flatMap(({ record, isQuarantined, isTerminating }) =>
     record === undefined || isQuarantined || isTerminating ? [] : [record],
   );

@@ -8,8 +8,8 @@ import type { Clock, Random } from "../lib/clock.ts";
 import type { Logger } from "../lib/log.ts";
 import { runController } from "../runtime/controller.ts";
 import { Reflector } from "../runtime/reflector.ts";
+import { unfollowedRetryMs, type Watched } from "../runtime/watched.ts";
 import { WorkQueue } from "../runtime/work-queue.ts";
-import { unfollowedRetryMs, type Watched } from "../scope.ts";
 import { restorePass, type SnapshotPorts, schedulePass, snapshotPass } from "./pass.ts";
 
 const workers = 2;

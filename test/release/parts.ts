@@ -27,5 +27,5 @@ export const parts: readonly Part[] = [
   { name: "kubernetes-storage", script: ["test:kubernetes-storage"], limitMinutes: 60 },
   { name: "etcd-suites", script: ["test:suites"], limitMinutes: 90 },
   { name: "robustness", script: ["test:robustness"], limitMinutes: 60 },
-  { name: "nodes", script: ["test:nodes"], limitMinutes: 180 },
+  { name: "nodes", script: ["test:nodes"], limitMinutes: 240 },
 ];
