@@ -1,6 +1,7 @@
 // Keeps an artifact as an object in a store that speaks S3. A small one is written in one request. A larger one is sent
 // in parts, which become the object in one step at the end. Both ways fail when the object exists already. The rights
-// to get, put and delete objects are enough except for `list`; other steps that need more rights are skipped when the server refuses them.
+// to get, put and delete objects are enough except for `list`; other steps that need more rights are skipped when the
+// server refuses them.
 
 import { createHash } from "node:crypto";
 import type { Readable } from "node:stream";

@@ -82,6 +82,37 @@ for (const [what, recorded] of [
   }
 }
 
+for (const order of [
+  [...beforeUsers, "etcdlikemembers"],
+  ["etcdlikemembers", ...beforeUsers],
+]) {
+  test(`a cluster that was stopped for the move starts again as itself, with ${order[0]} first`, async () => {
+    const run = new Run({
+      spec: { auth: { enabled: true }, storage: { size: "1Gi", reclaimPolicy: "Retain" } },
+    });
+    const recorded = () => {
+      const { clusterId, quotaBackendBytes, accessFrom, members = [] } = run.cluster().status ?? {};
+      return { clusterId, quotaBackendBytes, accessFrom, members: members.map(({ name }) => name) };
+    };
+    await run.until(() => run.isReady());
+    const before = recorded();
+    run.set({ replicas: 0 });
+    await run.until(() => run.world.podNames().length === 0);
+
+    const bringBack = takeAway(run.world.api);
+    run.world.tick(60);
+    for (const plural of order) {
+      await bringBack(plural);
+      await run.passFor(3);
+    }
+    assert.deepEqual(run.world.podNames(), []);
+    run.set({ replicas: 3 });
+    await run.until(() => run.isReady());
+    assert.deepEqual(recorded(), before);
+    assert.equal(run.world.formations, 1);
+  });
+}
+
 test("users and roles are still the operator's after a move, and none is deleted before its object is back", async () => {
   const run = new Run({
     spec: { auth: { enabled: true }, storage: { size: "1Gi", reclaimPolicy: "Retain" } },
