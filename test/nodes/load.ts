@@ -36,9 +36,13 @@ const attemptTimeoutMs = 1_000;
 const pauseMs = 20;
 const failuresMax = 3;
 
+let loadsStarted = 0;
+
 export class ClientLoad {
   readonly #endpoints: () => Promise<readonly string[]>;
   readonly #access: () => Promise<Access | undefined>;
+  /** Each load has keys of its own, so that those of an earlier one cannot hide a lost write. */
+  readonly #prefix = `load/${loadsStarted++}/`;
   #used: Access | undefined;
   readonly #acknowledged: string[] = [];
   #known: readonly string[] = [];
@@ -81,7 +85,7 @@ export class ClientLoad {
     this.#clients.clear();
   }
 
-  /** Stops, and reads back what was acknowledged. */
+  /** Stops, and reads back what was acknowledged. Rejects when a key cannot be read for a minute. */
   async verify(): Promise<LoadReport> {
     this.#isStopping = true;
     await this.#running;
@@ -93,7 +97,9 @@ export class ClientLoad {
         create(RangeRequestSchema, { key: Buffer.from(key), countOnly: true }),
       );
       const answer = await this.#somehow("/etcdserverpb.KV/Range", request, 60_000);
-      if (answer === undefined || fromBinary(RangeResponseSchema, answer).count !== 1n) missing.push(key);
+      if (answer === undefined)
+        throw new Error(`no member served a read of ${key}: ${this.#attempts.at(-1)}`);
+      if (fromBinary(RangeResponseSchema, answer).count !== 1n) missing.push(key);
     }
     return {
       acknowledged: this.#acknowledged.length,
@@ -121,7 +127,7 @@ export class ClientLoad {
   async #write(): Promise<void> {
     let lastMs = performance.now();
     for (let i = 0; !this.#isStopping; i++) {
-      const key = `load/${i}`;
+      const key = `${this.#prefix}${i}`;
       const request = create(PutRequestSchema, { key: Buffer.from(key), value: Buffer.from(String(i)) });
       this.#attempts = [];
       const answer = await this.#somehow(
