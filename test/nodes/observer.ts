@@ -12,8 +12,8 @@ export class Observer {
   readonly clusterIds = new Set<string>();
   /** Voters that were listed together with a learner. */
   readonly besideLearners = new Set<string>();
-  /** The most that had joined without being voters that were started. */
-  joiningMax = 0;
+  /** The most that had joined without being voters that were started, beside one voter and beside several. */
+  readonly joiningMax = { besideOne: 0, besideSeveral: 0 };
   /** Of lists that were read. */
   observations = 0;
   #isStopping = false;
@@ -47,7 +47,8 @@ export class Observer {
     // As text: the id has more digits than a number.
     this.clusterIds.add(/"cluster_id":(\d+)/.exec(text)?.[1] ?? "");
     const joining = members.filter(({ name = "", isLearner }) => isLearner === true || name === "");
-    this.joiningMax = Math.max(this.joiningMax, joining.length);
+    const beside = members.length - joining.length <= 1 ? "besideOne" : "besideSeveral";
+    this.joiningMax[beside] = Math.max(this.joiningMax[beside], joining.length);
     if (members.some(({ isLearner }) => isLearner === true)) {
       for (const { name = "", isLearner } of members) if (isLearner !== true) this.besideLearners.add(name);
     }

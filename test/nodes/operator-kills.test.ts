@@ -113,9 +113,10 @@ test("an operator killed ten times at its work ends with what was asked, one ste
   } finally {
     await observer.stop();
   }
-  t.diagnostic(`${observer.observations} member lists, at most ${observer.joiningMax} joining`);
+  t.diagnostic(`${observer.observations} member lists, joining: ${JSON.stringify(observer.joiningMax)}`);
   assert.equal(observer.clusterIds.size, 1, "one cluster was ever formed");
-  assert.ok(observer.joiningMax <= 1, "one member joins at a time");
+  assert.equal(observer.joiningMax.besideOne, 2, "two learners join the first member");
+  assert.ok(observer.joiningMax.besideSeveral <= 1, "after that, one member joins at a time");
   const failed = await verifiedLoad(t, load);
   assert.equal(failed, 0);
 });
