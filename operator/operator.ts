@@ -15,7 +15,6 @@ import {
   readRemains,
 } from "./clusters/readers.ts";
 import { SecretReader } from "./clusters/secret-reader.ts";
-import { clusterFigures, scheduleFigures, snapshotFigures } from "./figures.ts";
 import type { ApiAccess } from "./kube/access.ts";
 import type { KubeClient } from "./kube/client.ts";
 import { type KubeObject, kinds, type Resource, resourcePath } from "./kube/objects.ts";
@@ -26,6 +25,7 @@ import { realClock } from "./lib/real-clock.ts";
 import { GrpcMembers } from "./member/grpc-members.ts";
 import type { Cluster } from "./model/objects.ts";
 import type { Schedule, Snapshot } from "./model/snapshot-objects.ts";
+import { clusterMetricValues, scheduleMetricValues, snapshotMetricValues } from "./object-metrics.ts";
 import { createPki } from "./pki/issuer.ts";
 import { registerClusterMetrics } from "./runtime/cluster-metrics.ts";
 import { runController } from "./runtime/controller.ts";
@@ -67,11 +67,11 @@ export async function runOperator(
     readyClusters: () => readyClusters(scope.accessible),
     certificates: () => certificatesOf(scope.accessible),
   });
-  registerClusterMetrics(metrics.registry, () => clustersOf(scope.accessible).map(clusterFigures));
+  registerClusterMetrics(metrics.registry, () => clustersOf(scope.accessible).map(clusterMetricValues));
   registerSnapshotMetrics(
     metrics.registry,
-    () => objectsOf<Schedule>(scope.accessible, kinds.schedule).map(scheduleFigures),
-    () => objectsOf<Snapshot>(scope.accessible, kinds.snapshot).map(snapshotFigures),
+    () => objectsOf<Schedule>(scope.accessible, kinds.schedule).map(scheduleMetricValues),
+    () => objectsOf<Snapshot>(scope.accessible, kinds.snapshot).map(snapshotMetricValues),
   );
   let answeredAtMs = clock.nowMs();
   const client = createTransport(access, {

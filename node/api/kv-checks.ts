@@ -1,8 +1,8 @@
 // Checks KV requests before anything else happens. The order of the checks is etcd's, so a request with two mistakes
 // gets the same error.
 
-import { KeyCover } from "../lib/key-cover.ts";
-import { type SortKey, sortKeyOf } from "../lib/sorted-map.ts";
+import { KeyCover } from "../lib/collections/key-cover.ts";
+import { type SortKey, sortKeyOf } from "../lib/collections/sorted-map.ts";
 import {
   type DeleteRangeRequest,
   type PutRequest,

@@ -7,8 +7,8 @@ import type { Applied } from "../core/apply/outcome.ts";
 import { recordsBytes, returnsFewRecords, txnRecordsBytes } from "../core/apply/response-records.ts";
 import { isReadOnly, isSerializable, rangeResponse } from "../core/apply/txn.ts";
 import type { Requester } from "../core/auth/requester.ts";
-import type { RangeAnswer, RevisionFailure } from "../core/mvcc/range.ts";
-import type { RangeStreamJob } from "../core/mvcc/range-stream.ts";
+import type { RangeAnswer, RevisionFailure } from "../core/mvcc/range/range.ts";
+import type { RangeStreamJob } from "../core/mvcc/range/range-stream.ts";
 import type { ReadOutcome } from "../core/replica/read-barrier.ts";
 import { must } from "../lib/assert.ts";
 import { codecs } from "../wire/codecs.ts";
@@ -29,17 +29,17 @@ import {
   SortTarget,
   type TxnRequest,
 } from "../wire/rpc.ts";
-import type { Admission, Repeatable } from "./admission.ts";
 import type { Answer, Call } from "./call.ts";
 import { ApiError, apiError } from "./errors.ts";
 import { checkDeleteRange, checkPut, checkRange, checkTxn } from "./kv-checks.ts";
-import { type LongRange, LongRanges } from "./long-ranges.ts";
+import type { Admission, Repeatable } from "./limits/admission.ts";
+import { checkQuota, putBytes, txnBytes } from "./limits/quota.ts";
+import { OverBudget } from "./limits/response-budget.ts";
+import { opsOfDelete, opsOfTxn } from "./limits/response-size.ts";
+import { SizeCheck } from "./limits/size-check.ts";
 import { type MemberApi, readSlice } from "./member-api.ts";
-import { checkQuota, putBytes, txnBytes } from "./quota.ts";
-import { OverBudget } from "./response-budget.ts";
-import { opsOfDelete, opsOfTxn } from "./response-size.ts";
-import { SizeCheck } from "./size-check.ts";
-import { SlowReads } from "./slow-reads.ts";
+import { type LongRange, LongRanges } from "./reads/long-ranges.ts";
+import { SlowReads } from "./reads/slow-reads.ts";
 
 type PutApplied = Extract<Applied, { readonly case: "put" }>;
 type DeleteApplied = Extract<Applied, { readonly case: "deleteRange" }>;

@@ -5,7 +5,7 @@ import type { Replica } from "../core/replica/replica.ts";
 import type { Clock } from "../lib/clock.ts";
 import type { LeaseId, NodeId } from "../lib/ids.ts";
 import { noNode } from "../lib/ids.ts";
-import { peerUrlOf } from "../lib/peer-url.ts";
+import { peerUrlOf } from "../lib/net/peer-url.ts";
 import { apiError } from "./errors.ts";
 
 type LeaseFailure = {

@@ -2,9 +2,9 @@
 
 import { nobody, type Requester } from "../core/auth/requester.ts";
 import type { ReadOutcome } from "../core/replica/read-barrier.ts";
+import { sortKeyOf } from "../lib/collections/sorted-map.ts";
 import { type Failpoints, failpoints } from "../lib/failpoints.ts";
 import { type LeaseId, leaseId } from "../lib/ids.ts";
-import { sortKeyOf } from "../lib/sorted-map.ts";
 import type {
   LeaseGrantRequest,
   LeaseGrantResponse,
@@ -20,8 +20,8 @@ import type {
 import type { Call } from "./call.ts";
 import { apiError } from "./errors.ts";
 import type { LeaderAsker, LeaderCalls } from "./leader-calls.ts";
+import { checkQuota, leaseBytes } from "./limits/quota.ts";
 import type { MemberApi } from "./member-api.ts";
-import { checkQuota, leaseBytes } from "./quota.ts";
 
 /** A keepalive of an expired lease waits this long for the revocation. It is etcd's request timeout. */
 const expiredWaitMs = 7000;

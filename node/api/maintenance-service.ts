@@ -22,9 +22,9 @@ import {
 import { alarmText } from "./alarm-text.ts";
 import type { Call } from "./call.ts";
 import { ApiError, apiError, apiErrors } from "./errors.ts";
-import { turnToHold } from "./hold-turn.ts";
 import { revisionError } from "./kv-service.ts";
 import { moveLeadership } from "./leadership.ts";
+import { turnToHold } from "./limits/hold-turn.ts";
 import { type MemberApi, readSlice } from "./member-api.ts";
 
 export class MaintenanceService {

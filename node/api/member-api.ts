@@ -9,10 +9,10 @@ import type { Clock } from "../lib/clock.ts";
 import type { Logger } from "../lib/log.ts";
 import type { Metrics } from "../lib/metrics.ts";
 import type { InternalRaftRequest, ResponseHeader } from "../wire/rpc.ts";
+import { Callers } from "./auth/callers.ts";
+import type { Tokens } from "./auth/tokens.ts";
 import type { Answer, Call } from "./call.ts";
-import { Callers } from "./callers.ts";
 import { apiError, responseDropped } from "./errors.ts";
-import type { Tokens } from "./tokens.ts";
 
 const logPollMs = 5;
 

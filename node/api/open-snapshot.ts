@@ -1,7 +1,7 @@
 // Opens a snapshot file while the member goes on serving. The file is for a client, or for a member that is too far
 // behind.
 
-import type { AppliedState } from "../core/replica/snapshotter.ts";
+import type { AppliedState } from "../core/replica/snapshot/snapshotter.ts";
 import { apiError } from "./errors.ts";
 import { type MemberApi, readSlice } from "./member-api.ts";
 import type { SnapshotFile, SnapshotFiles } from "./snapshot-port.ts";

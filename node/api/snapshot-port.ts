@@ -1,7 +1,7 @@
 // The port that turns a snapshot into an etcd snapshot file. The file is built while it is sent, so nobody waits for
 // the whole file, and it is never written to disk.
 
-import type { SnapshotSource } from "../core/replica/snapshot-source.ts";
+import type { SnapshotSource } from "../core/replica/snapshot/snapshot-source.ts";
 
 export interface SnapshotFiles {
   /**

@@ -4,14 +4,14 @@
 // The file is built while it is sent, at the speed at which the client takes it. Compactions remove their records
 // afterwards.
 
-import { formatDuration } from "../lib/duration.ts";
-import { humanBytes } from "../lib/human-bytes.ts";
 import type { Logger } from "../lib/log.ts";
+import { formatDuration } from "../lib/text/duration.ts";
+import { humanBytes } from "../lib/text/human-bytes.ts";
 import { codecs } from "../wire/codecs.ts";
 import type { SnapshotRequest, SnapshotResponse } from "../wire/rpc.ts";
 import type { Call } from "./call.ts";
 import { ApiError, apiError } from "./errors.ts";
-import { turnToHold } from "./hold-turn.ts";
+import { turnToHold } from "./limits/hold-turn.ts";
 import type { MemberApi } from "./member-api.ts";
 import { openSnapshot } from "./open-snapshot.ts";
 import type { SnapshotFile, SnapshotFiles } from "./snapshot-port.ts";

@@ -1,7 +1,7 @@
 // Computes the revisions of a restored store, and the hash that HashKV would give for it.
 
 import { type HashKv, HashKvJob } from "../core/mvcc/hash-kv.ts";
-import { Overlay } from "../core/mvcc/overlay.ts";
+import { Overlay } from "../core/mvcc/overlay/overlay.ts";
 import { Store } from "../core/mvcc/store.ts";
 import type { FatalError } from "../lib/fatal.ts";
 import { LmdbEngine } from "../storage/lmdb/engine.ts";

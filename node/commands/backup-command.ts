@@ -15,7 +15,7 @@ import { upload } from "../backup/upload.ts";
 import { digestFault, type Expected, fetchTo, type Verdict, verify } from "../backup/verify.ts";
 import type { Environment } from "../config/sources.ts";
 import type { Logger } from "../lib/log.ts";
-import { plainLine, plainText } from "../lib/plain-text.ts";
+import { plainLine, plainText } from "../lib/text/plain-text.ts";
 import {
   accessOf,
   count,

@@ -3,7 +3,7 @@
 import { existsSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { plainLine } from "../lib/plain-text.ts";
+import { plainLine } from "../lib/text/plain-text.ts";
 import { type OpenedSnapshot, withSnapshot } from "../migrate/open-snapshot.ts";
 
 /** Returns the output of a command that prints one text about a snapshot. A stale file is described, with a warning. */

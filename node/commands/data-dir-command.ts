@@ -2,7 +2,7 @@
 
 import { writeFileSync } from "node:fs";
 import type { Logger } from "../lib/log.ts";
-import { plainLine, plainText } from "../lib/plain-text.ts";
+import { plainLine, plainText } from "../lib/text/plain-text.ts";
 import { defragmentDataDir } from "../migrate/defragment.ts";
 import { endOfLog } from "../migrate/end-of-log.ts";
 import { exportDataDir } from "../migrate/export-data-dir.ts";

@@ -1,7 +1,7 @@
 // Reads the arguments of offline commands as etcdutl does: flags and other arguments may come in any order.
 
 import { parseBoolean, parseInteger, uint64 } from "../config/values.ts";
-import { plainLine } from "../lib/plain-text.ts";
+import { plainLine } from "../lib/text/plain-text.ts";
 
 export interface OfflineFlag {
   readonly kind: "string" | "uint" | "boolean";

@@ -3,7 +3,7 @@
 import { parseInitialCluster } from "../config/member-config.ts";
 import { parseUrls } from "../config/values.ts";
 import type { Logger } from "../lib/log.ts";
-import { plainLine } from "../lib/plain-text.ts";
+import { plainLine } from "../lib/text/plain-text.ts";
 import { restoreSnapshot } from "../migrate/snapshot-restore.ts";
 import { formatStatus, outputFormat, snapshotStatus } from "../migrate/snapshot-status.ts";
 import { describeSnapshot, refuseOwnStore } from "./bolt-file.ts";

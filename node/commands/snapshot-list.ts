@@ -1,7 +1,7 @@
 // Formats the output of `etcdlike snapshot list`.
 
 import { type ListedSnapshot, takenMsOf } from "../backup/catalog.ts";
-import { plainLine, plainText } from "../lib/plain-text.ts";
+import { plainLine, plainText } from "../lib/text/plain-text.ts";
 
 const headings = ["TAKEN", "CLUSTER", "REVISION", "BYTES", "VERSION", "VERIFIED", "SHA256", "FILE"];
 

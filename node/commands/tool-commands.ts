@@ -1,6 +1,6 @@
 // The commands `etcdlike hashkv|version|completion|migrate`, which people know from etcdutl and etcdctl.
 
-import { plainLine } from "../lib/plain-text.ts";
+import { plainLine } from "../lib/text/plain-text.ts";
 import { buildVersion, compatibleVersion } from "../lib/version.ts";
 import { formatHash, hashOfFile } from "../migrate/file-hash.ts";
 import { outputFormat } from "../migrate/snapshot-status.ts";

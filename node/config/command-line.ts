@@ -1,7 +1,7 @@
 // Decides what the process was asked to do. This is pure: the caller passes arguments, environment and a way to read
 // files, and gets a decision. Printing, logging and exiting are left to the caller.
 
-import { systemWords } from "../lib/system-words.ts";
+import { systemWords } from "../lib/text/system-errors.ts";
 import { buildVersion, compatibleVersion } from "../lib/version.ts";
 import { readConfigFile } from "./config-file.ts";
 import { environmentName } from "./flags.ts";

@@ -1,6 +1,6 @@
 // Turns settings into one typed configuration of a member, with etcd's checks and error texts.
 
-import { formatDuration } from "../lib/duration.ts";
+import { formatDuration } from "../lib/text/duration.ts";
 import { buildDiscovery, type Discovery } from "./discovery-config.ts";
 import type { FeatureGates } from "./feature-gates.ts";
 import { defaultOf, reader } from "./flag-reader.ts";

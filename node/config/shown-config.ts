@@ -1,6 +1,6 @@
 // The configuration as etcd logs its own when it starts: the same names, order and forms.
 
-import { formatDuration } from "../lib/duration.ts";
+import { formatDuration } from "../lib/text/duration.ts";
 import type { AutoCompaction, MemberConfig } from "./member-config.ts";
 import type { EndpointUrl } from "./values.ts";
 

@@ -1,6 +1,6 @@
 // The port between the state machines and the store: named buckets of byte keys and byte values. It has two halves.
 // `Backend` is what mvcc, lease, auth and membership read and write; they always see its latest state. `Engine` is what
-// a storage adapter (LMDB, memory) provides. The overlay (core/mvcc/overlay.ts) implements `Backend` on top of an
+// a storage adapter (LMDB, memory) provides. The overlay (core/mvcc/overlay/overlay.ts) implements `Backend` on top of an
 // `Engine`.
 
 /** etcd's buckets, in etcd's spelling. Our own indexes are in `ownBuckets`; hashes and snapshots leave them out. */

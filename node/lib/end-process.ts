@@ -3,7 +3,7 @@
 // these threads and collects nothing, so that the process would stay for ever, with its sockets open
 // (github.com/nodejs/node/issues/54918). A collection right before leaves them more room than they can still use.
 
-import { collectGarbage } from "./garbage.ts";
+import { collectGarbage } from "./memory/garbage.ts";
 
 export function endProcess(exitCode: number): never {
   collectGarbage();

@@ -2,9 +2,9 @@
 // 4,026. So all longer names that begin with the same 4,026 bytes share one record under that beginning, which keeps them in
 // order. Its value is a zero byte, with which no protobuf message begins, and the whole records in the form of `arena.ts`.
 
-import { packArena, packedRecords } from "./arena.ts";
 import type { Backend, BackendReader, Bucket } from "./backend.ts";
 import { compareBytes, concatBytes, equalBytes } from "./bytes.ts";
+import { packArena, packedRecords } from "./collections/arena.ts";
 
 /** This is bbolt's longest key. A longer name ends a real etcd. */
 export const nameBytesMax = 32_768;

@@ -6,7 +6,7 @@ import { createPrivateKey, createPublicKey, type KeyObject, X509Certificate } fr
 import { readFileSync } from "node:fs";
 import { createSecureContext, type SecureContext, type SecureContextOptions } from "node:tls";
 import { fileKindOf, insteadOf } from "./file-kind.ts";
-import { systemWords } from "./system-words.ts";
+import { systemWords } from "./text/system-errors.ts";
 
 export interface NamedFile {
   /** The name of the flag without dashes. */

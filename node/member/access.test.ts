@@ -3,11 +3,11 @@
 
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
-import { AuthService } from "../api/auth-service.ts";
+import { AuthService } from "../api/auth/auth-service.ts";
 import type { Call } from "../api/call.ts";
-import { ElectionService } from "../api/election-service.ts";
+import { ElectionService } from "../api/concurrency/election-service.ts";
+import { LockService } from "../api/concurrency/lock-service.ts";
 import { ApiError } from "../api/errors.ts";
-import { LockService } from "../api/lock-service.ts";
 import { answerOf, FakeCall } from "../api/testing/member.ts";
 import { WatchService } from "../api/watch-service.ts";
 import { root } from "../core/auth/requester.ts";

@@ -2,8 +2,8 @@
 
 import type { Replica } from "../core/replica/replica.ts";
 import { sizeFields } from "../core/replica/size-fields.ts";
-import { humanBytes } from "../lib/human-bytes.ts";
 import type { Logger } from "../lib/log.ts";
+import { humanBytes } from "../lib/text/human-bytes.ts";
 
 /**
  * Defragments the store if that frees at least `bytesMin`, as etcd does with --bootstrap-defrag-threshold-megabytes. etcd

@@ -4,7 +4,7 @@ import { rmSync } from "node:fs";
 import { isIPv6 } from "node:net";
 import type { MemberConfig } from "../config/member-config.ts";
 import type { EndpointUrl } from "../config/values.ts";
-import { hostPort, type ListenAddress } from "../lib/ip-address.ts";
+import { hostPort, type ListenAddress } from "../lib/net/ip-address.ts";
 
 /**
  * Returns the address to bind for a URL, one of `all` that the member listens on. The file of a unix socket that an

@@ -1,8 +1,8 @@
 // Tells metrics how long the write-ahead log takes, and the log of the member when its disk is slow.
 
-import { formatDuration } from "../lib/duration.ts";
 import type { Logger } from "../lib/log.ts";
 import type { Metrics } from "../lib/metrics.ts";
+import { formatDuration } from "../lib/text/duration.ts";
 import type { LogMetrics } from "../storage/wal/worker-log-store.ts";
 
 /** A sync that takes longer than this is logged, as by etcd. */

@@ -27,9 +27,9 @@ import {
 } from "../storage/wal/open-log.ts";
 import { snapName } from "../storage/wal/snap-file.ts";
 import type { Entry } from "../wire/raft.ts";
-import { beginMember, firstEntries, hasBegun } from "./bootstrap.ts";
-import { findCluster } from "./find-cluster.ts";
-import { checkOwnCluster } from "./running-cluster.ts";
+import { beginMember, firstEntries, hasBegun } from "./peers/bootstrap.ts";
+import { findCluster } from "./peers/find-cluster.ts";
+import { checkOwnCluster } from "./peers/running-cluster.ts";
 
 export interface MemberData {
   readonly opened: OpenedLog;

@@ -1,29 +1,29 @@
 // Creates the services of a member. They know no transport: the gRPC server and the JSON gateway call them.
 
 import { randomBytes } from "node:crypto";
-import { Admission } from "../api/admission.ts";
-import { AuthService } from "../api/auth-service.ts";
+import { AuthService } from "../api/auth/auth-service.ts";
+import type { Passwords } from "../api/auth/tokens.ts";
 import { ClusterService } from "../api/cluster-service.ts";
+import { ElectionService } from "../api/concurrency/election-service.ts";
+import { LockService } from "../api/concurrency/lock-service.ts";
 import { DowngradeService } from "../api/downgrade-service.ts";
-import { ElectionService } from "../api/election-service.ts";
 import { KvService } from "../api/kv-service.ts";
 import { LeaderAsker } from "../api/leader-calls.ts";
 import { LeaseService } from "../api/lease-service.ts";
-import { LockService } from "../api/lock-service.ts";
+import { Admission } from "../api/limits/admission.ts";
 import { MaintenanceService } from "../api/maintenance-service.ts";
 import type { MemberApi } from "../api/member-api.ts";
 import type { SnapshotFiles } from "../api/snapshot-port.ts";
 import { SnapshotService } from "../api/snapshot-service.ts";
-import type { Passwords } from "../api/tokens.ts";
 import { WatchService } from "../api/watch-service.ts";
 import type { MemberConfig } from "../config/member-config.ts";
-import { collectYoungGarbage } from "../lib/garbage.ts";
 import type { Logger } from "../lib/log.ts";
+import { collectYoungGarbage } from "../lib/memory/garbage.ts";
 import { sha1 } from "../lib/sha1.ts";
 import type { MemberServices } from "../network/grpc/member-routes.ts";
 import type { PeerCalls } from "../network/peer/peer-calls.ts";
 import { realClock } from "../observe/real-clock.ts";
-import { responseBudgets } from "./memory-budget.ts";
+import { responseBudgets } from "./memory/memory-budget.ts";
 
 export interface ServicesOptions {
   readonly api: MemberApi;

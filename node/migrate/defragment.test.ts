@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { mkdirSync, readFileSync } from "node:fs";
 import { test } from "node:test";
-import { Overlay } from "../core/mvcc/overlay.ts";
+import { Overlay } from "../core/mvcc/overlay/overlay.ts";
 import { textOf, utf8 } from "../lib/bytes.ts";
 import { silentLogger } from "../lib/log.ts";
 import { scratchFolder } from "../lib/testing/scratch.ts";

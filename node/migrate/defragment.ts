@@ -2,7 +2,7 @@
 // of the key index that a killed member has left outside their places, so that earlier versions can open the store.
 
 import { existsSync } from "node:fs";
-import { Overlay } from "../core/mvcc/overlay.ts";
+import { Overlay } from "../core/mvcc/overlay/overlay.ts";
 import type { DefragmentOutcome } from "../lib/backend.ts";
 import type { FatalError } from "../lib/fatal.ts";
 import type { Logger } from "../lib/log.ts";

@@ -2,12 +2,12 @@
 // records stay as they are. At most one flush is in memory, whatever the size of the file.
 
 import { Lessor } from "../core/lease/lessor.ts";
-import { Overlay } from "../core/mvcc/overlay.ts";
+import { Overlay } from "../core/mvcc/overlay/overlay.ts";
 import { RecordImport } from "../core/mvcc/record-import.ts";
 import { type Backend, type Bucket, type Engine, etcdBuckets } from "../lib/backend.ts";
 import { textOf } from "../lib/bytes.ts";
-import { GarbageLimit } from "../lib/garbage.ts";
-import { fitToMemory, mebibyte } from "../lib/memory-limit.ts";
+import { GarbageLimit } from "../lib/memory/garbage.ts";
+import { fitToMemory, mebibyte } from "../lib/memory/memory-limit.ts";
 import { isNamedBucket, setNamed } from "../lib/named-records.ts";
 import type { BoltReader, BoltRecord } from "../storage/bbolt/reader.ts";
 

@@ -6,7 +6,7 @@ import { existsSync, statSync } from "node:fs";
 import { constants, inflateRawSync } from "node:zlib";
 import { fileKindOf, headBytes, insteadOf } from "../lib/file-kind.ts";
 import { silentLogger } from "../lib/log.ts";
-import { systemWords } from "../lib/system-words.ts";
+import { systemWords } from "../lib/text/system-errors.ts";
 import { BoltError } from "../storage/bbolt/format.ts";
 import { BoltReader, hasBoltMagic, notBoltReason } from "../storage/bbolt/reader.ts";
 import { type FileRange, openRange, StoredSnapshot } from "../storage/bbolt/snapshot-file.ts";

@@ -2,7 +2,7 @@
 
 import { Worker } from "node:worker_threads";
 import { FatalError } from "../lib/fatal.ts";
-import { smallCodeRange } from "../lib/garbage.ts";
+import { smallCodeRange } from "../lib/memory/garbage.ts";
 import { siblingModule } from "../lib/sibling-module.ts";
 import type { ReceivedWorkerAnswer, ReceivedWorkerData } from "./received-worker.ts";
 

@@ -4,7 +4,7 @@ import { keyOfRecord } from "../core/mvcc/records.ts";
 import { isTombstoneKey, mainOf, recordKeyBytes } from "../core/mvcc/revision.ts";
 import { textOf, utf8 } from "../lib/bytes.ts";
 import { updateCrc32c } from "../lib/crc32c.ts";
-import { plainLine } from "../lib/plain-text.ts";
+import { plainLine } from "../lib/text/plain-text.ts";
 import { BoltReader, type ByteSource } from "../storage/bbolt/reader.ts";
 
 export interface SnapshotStatus {

@@ -4,7 +4,7 @@
 import { existsSync, writeFileSync } from "node:fs";
 import { endProcess } from "../lib/end-process.ts";
 import { exitCodes, FatalError } from "../lib/fatal.ts";
-import { plainText } from "../lib/plain-text.ts";
+import { plainText } from "../lib/text/plain-text.ts";
 import { timestamp } from "./logger.ts";
 import { loadKoffi } from "./system-library.ts";
 import { writeAll } from "./write-all.ts";

@@ -6,7 +6,7 @@ import { basename } from "node:path";
 import { type Level, pino } from "pino";
 import { hexId } from "../lib/ids.ts";
 import type { LogFields, Logger } from "../lib/log.ts";
-import { plainLine, plainText } from "../lib/plain-text.ts";
+import { plainLine, plainText } from "../lib/text/plain-text.ts";
 import { JournalOutput } from "./journal.ts";
 import { type LogOutput, StreamOutput, withoutWaiting } from "./log-output.ts";
 import { RotatingFile, type Rotation } from "./rotating-file.ts";

@@ -4,8 +4,8 @@
 import { availableParallelism } from "node:os";
 import { PerformanceObserver, performance } from "node:perf_hooks";
 import { getHeapStatistics } from "node:v8";
-import { addressSpaceLimitBytes } from "../lib/address-space.ts";
-import { readKernelFile } from "../lib/kernel-file.ts";
+import { addressSpaceLimitBytes } from "../lib/memory/address-space.ts";
+import { readKernelFile } from "../lib/memory/kernel-file.ts";
 import type { Family, NamedSample, Sample } from "./instruments.ts";
 
 /** Go's quantiles are those of so many collections. */

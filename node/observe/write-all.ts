@@ -1,7 +1,7 @@
 // Writes output synchronously, so that it is complete even if the process exits right after it.
 
 import { writeSync } from "node:fs";
-import { plainText } from "../lib/plain-text.ts";
+import { plainText } from "../lib/text/plain-text.ts";
 
 const retryMs = 10;
 

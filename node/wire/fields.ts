@@ -1,14 +1,14 @@
 // Building blocks of the hand-written encoders: they compute the sizes of single fields and write them. Tags take one
 // byte, so field numbers go up to 15.
 
-import { Slab } from "../lib/slab.ts";
+import { Slab } from "../lib/collections/slab.ts";
 import { numberSize, writeNumber } from "./int64.ts";
 
 /** The length of the prefix that gRPC puts in front of every message. */
 export const frameHeadBytes = 5;
 
 /** Messages of at least this size get room for the prefix; copying smaller ones is cheaper than separate buffers. */
-const roomyMessageBytesMin = 16 * 1024;
+const framedMessageBytesMin = 16 * 1024;
 
 const slab = new Slab();
 
@@ -17,15 +17,15 @@ const slab = new Slab();
  * memory. A large one has room for the gRPC prefix in front of it, so that the transport can send it without a copy.
  */
 export function newMessage(size: number): Uint8Array {
-  if (size < roomyMessageBytesMin) return slab.take(size);
+  if (size < framedMessageBytesMin) return slab.take(size);
   return new Uint8Array(new ArrayBuffer(frameHeadBytes + size), frameHeadBytes);
 }
 
 /** Returns the whole buffer of a message from `newMessage`, with the room in front, or undefined when it has none. */
-export function roomOf(message: Uint8Array): Uint8Array | undefined {
+export function frameBufferOf(message: Uint8Array): Uint8Array | undefined {
   const { buffer, byteOffset, length } = message;
   const hasRoom = byteOffset === frameHeadBytes && buffer.byteLength === frameHeadBytes + length;
-  return hasRoom && length >= roomyMessageBytesMin ? new Uint8Array(buffer) : undefined;
+  return hasRoom && length >= framedMessageBytesMin ? new Uint8Array(buffer) : undefined;
 }
 
 /** The tag byte of an integer, bool or enum field. */

@@ -2,8 +2,8 @@
 // operation and a header. Values and bytes are the same as those of the generic codec.
 
 import { emptyBytes, equalBytes } from "../lib/bytes.ts";
-import { bytesOfString } from "../lib/go-string.ts";
-import { Slab } from "../lib/slab.ts";
+import { Slab } from "../lib/collections/slab.ts";
+import { bytesOfString } from "../lib/text/go-string.ts";
 import { entryNestingLevelsMax } from "./codec.ts";
 import {
   bytesFieldSizeUnlessEmpty,

@@ -2,7 +2,7 @@
 // varint of more than ten bytes and an illegal tag are errors; unknown fields are skipped. It must accept all that
 // etcd does, because etcd copies the unknown fields of a client's message into the Raft log.
 
-import { stringOfBytes } from "../lib/go-string.ts";
+import { stringOfBytes } from "../lib/text/go-string.ts";
 import { WireError } from "./error.ts";
 import { bigInt64, bigUint64, saturatedInt64, saturatedUint64 } from "./int64.ts";
 

@@ -2,7 +2,7 @@
 // written, so one pass suffices. Fields are prepended in falling number order and come out in rising order.
 
 import { assert } from "../lib/assert.ts";
-import { bytesOfString } from "../lib/go-string.ts";
+import { bytesOfString } from "../lib/text/go-string.ts";
 import { newMessage } from "./fields.ts";
 import { highHalf, lowHalf, varintSize, writeVarint } from "./int64.ts";
 

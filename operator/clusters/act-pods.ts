@@ -2,7 +2,7 @@
 import { apiVersion, labels } from "../api/group.ts";
 import { ApiError, fieldManager, isStatus, type KubeClient } from "../kube/client.ts";
 import { type KubeObject, kinds, resourcePath } from "../kube/objects.ts";
-import { type CountedPod, hasRoomWithout } from "../kube/quota-room.ts";
+import { type CountedPod, hasRoomWithout } from "../kube/quota-headroom.ts";
 import { refusalOf } from "../kube/refusal.ts";
 import type { Observation } from "../model/observation.ts";
 import { podLabels, podOf } from "../render/pod.ts";

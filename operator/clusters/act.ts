@@ -18,17 +18,17 @@ import { type AuthChange, passwordKeyOf, rootUser } from "../model/accounts.ts";
 import type { Observation, Orphan } from "../model/observation.ts";
 import { memberLabelsOf, ownerOf } from "../model/owner.ts";
 import { volumeClaimOf, volumeOwnersOf } from "../render/volume.ts";
+import { actOnCertificates, type CertificatePorts } from "./act-certificates.ts";
 import { defragment, defragObject, writeDefrag } from "./act-defragment.ts";
 import { applyObject, createObject } from "./act-objects.ts";
 import { createPod, tryPod } from "./act-pods.ts";
 import { deleteBinding, writeBinding } from "./bindings.ts";
 import { type Action, isAboutCertificates } from "./decide/action.ts";
 import { endpointOf } from "./endpoint.ts";
-import { type IssuePorts, issue } from "./issue.ts";
 import { makeSecret } from "./passwords.ts";
 import { create, done, ifThere, type Outcome, patch, remove, resize } from "./requests.ts";
 
-export interface ActPorts extends IssuePorts {
+export interface ActPorts extends CertificatePorts {
   readonly members: Members;
   /** A random one. */
   readonly makePassword: () => string;
@@ -36,7 +36,7 @@ export interface ActPorts extends IssuePorts {
 
 export async function perform(ports: ActPorts, observation: Observation, action: Action): Promise<Outcome> {
   if (isAboutCertificates(action)) {
-    const isDone = await issue(ports, observation, action);
+    const isDone = await actOnCertificates(ports, observation, action);
     return isDone ? done : { kind: "NotYet", message: "the Secret has changed" };
   }
   const { client } = ports;

@@ -2,18 +2,18 @@
 
 import { memberFinalizer } from "../api/group.ts";
 import type { KubeClient } from "../kube/client.ts";
-import { findUnmetNeed } from "../kube/needs.ts";
 import { type KubeObject, kinds } from "../kube/objects.ts";
+import { findBrokenReference } from "../kube/references.ts";
 import { lastWarningOf } from "../kube/warnings.ts";
 import { must } from "../lib/assert.ts";
 import type { Clock } from "../lib/clock.ts";
 import { type Answer, type Endpoint, MemberError, type Members } from "../member/port.ts";
 import { bindingType } from "../model/bindings.ts";
-import type { UnmetNeed } from "../model/needs.ts";
 import type { Cluster, Member } from "../model/objects.ts";
 import type { Observation, PodFact, Probe, Roster, Settings, VolumeFact } from "../model/observation.ts";
+import type { BrokenReference } from "../model/references.ts";
 import { hasTls, operatorSecretNameOf } from "../model/tls-names.ts";
-import { needsOf } from "../render/artifact.ts";
+import { referencesOf } from "../render/artifact.ts";
 import { bindingsOf } from "./bindings.ts";
 import type { CrdRevision } from "./definitions.ts";
 import { endpointOf } from "./endpoint.ts";
@@ -135,12 +135,12 @@ export async function observe(ports: ObservePorts, state: ClusterState): Promise
     }),
   };
   const hashes = await hashesOf(ports, observation);
-  const unmetNeed = await unmetNeedOf(ports, observation);
+  const brokenReference = await brokenReferenceOf(ports, observation);
   return {
     ...observation,
     ...(hashes === undefined ? {} : { hashes }),
     refusals: ports.memory.refusalsOf(cluster),
-    ...(unmetNeed === undefined ? {} : { unmetNeed }),
+    ...(brokenReference === undefined ? {} : { brokenReference }),
     objects: { ...observation.objects, ...(await unlabelledObjects(ports.client, observation)) },
   };
 }
@@ -193,17 +193,17 @@ async function volumesOf(
 }
 
 /** Returns what is missing for a first member that is about to be started with a snapshot. */
-async function unmetNeedOf(
+async function brokenReferenceOf(
   { client }: ObservePorts,
   { cluster, members, pods }: Observation,
-): Promise<UnmetNeed | undefined> {
+): Promise<BrokenReference | undefined> {
   const seed = members.find(({ metadata, spec }) => {
     const isStarted = pods.some(({ name }) => name === metadata.name);
     return spec.restoreFrom?.source !== undefined && spec.clusterId === undefined && !isStarted;
   });
   const source = seed?.spec.restoreFrom?.source;
   if (source === undefined) return undefined;
-  return findUnmetNeed(client, cluster.metadata.namespace, needsOf(source));
+  return findBrokenReference(client, cluster.metadata.namespace, referencesOf(source));
 }
 
 /** Only others hold its object back: the operator has put away everything else. */

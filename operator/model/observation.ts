@@ -7,8 +7,8 @@ import type { AuthState, PasswordFact } from "./accounts.ts";
 import type { Bindings } from "./bindings.ts";
 import type { SecretFact } from "./certificates.ts";
 import type { ExitReason } from "./exits.ts";
-import type { UnmetNeed } from "./needs.ts";
 import type { Cluster, Defrag, Member, Role, User } from "./objects.ts";
+import type { BrokenReference } from "./references.ts";
 import type { Restore, Snapshot } from "./snapshot-objects.ts";
 import type { VolumeRecord } from "./volume-record.ts";
 
@@ -65,7 +65,7 @@ export interface Observation {
   /** The schema revision of the installed CRDs; undefined when it could not be read. */
   readonly crdRevision?: number | undefined;
   /** Why the snapshot that the first member begins with is out of reach. */
-  readonly unmetNeed?: UnmetNeed;
+  readonly brokenReference?: BrokenReference;
   /** The actions that were refused and have not been done since, oldest first. */
   readonly refusals?: readonly RefusedAction[];
 }

@@ -2,8 +2,8 @@
 import type { ArtifactSource, Destination, RestoreOrigin } from "../api/artifact.ts";
 import { labels } from "../api/group.ts";
 import type { Json } from "../api/schema.ts";
-import type { Needs } from "../model/needs.ts";
 import type { Settings } from "../model/observation.ts";
+import type { References } from "../model/references.ts";
 import type { Snapshot } from "../model/snapshot-objects.ts";
 
 type JsonObject = { readonly [key: string]: Json };
@@ -89,7 +89,7 @@ export function problemOfIdentity(
 }
 
 /** Returns the objects that have to exist before a Pod is made that reaches the artifact. */
-export function needsOf({ s3, pvc }: ArtifactSource): Needs {
+export function referencesOf({ s3, pvc }: ArtifactSource): References {
   if (s3 === undefined) {
     return { secrets: [], claims: [{ name: pvc?.claimName ?? "", foreignLabel: labels.member }] };
   }

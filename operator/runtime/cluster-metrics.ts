@@ -1,7 +1,7 @@
 // Reports the state of the clusters as gauges. When a cluster is gone, its series are gone, too.
 import { Gauge, type Registry } from "prom-client";
 
-export interface ClusterFigures {
+export interface ClusterMetricValues {
   readonly namespace: string;
   readonly name: string;
   readonly desiredMembers: number;
@@ -13,10 +13,10 @@ export interface ClusterFigures {
   }[];
 }
 
-export function registerClusterMetrics(registry: Registry, read: () => readonly ClusterFigures[]): void {
+export function registerClusterMetrics(registry: Registry, read: () => readonly ClusterMetricValues[]): void {
   const registers = [registry];
   const labelNames = ["namespace", "cluster"] as const;
-  const perCluster = (name: string, help: string, figureOf: (figures: ClusterFigures) => number) =>
+  const perCluster = (name: string, help: string, figureOf: (figures: ClusterMetricValues) => number) =>
     new Gauge({
       name,
       help,

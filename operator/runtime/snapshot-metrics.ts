@@ -1,7 +1,7 @@
 // Reports the state of backups as gauges. When a snapshot or schedule is gone, its series are gone, too.
 import { Gauge, type Registry } from "prom-client";
 
-export interface ScheduleFigures {
+export interface ScheduleMetricValues {
   readonly namespace: string;
   readonly name: string;
   readonly cluster: string;
@@ -10,7 +10,7 @@ export interface ScheduleFigures {
   readonly lastSuccessSeconds: number;
 }
 
-export interface SnapshotFigures {
+export interface SnapshotMetricValues {
   readonly namespace: string;
   readonly name: string;
   readonly cluster: string;
@@ -20,11 +20,11 @@ export interface SnapshotFigures {
 
 export function registerSnapshotMetrics(
   registry: Registry,
-  schedules: () => readonly ScheduleFigures[],
-  snapshots: () => readonly SnapshotFigures[],
+  schedules: () => readonly ScheduleMetricValues[],
+  snapshots: () => readonly SnapshotMetricValues[],
 ): void {
   const registers = [registry];
-  const perSchedule = (name: string, help: string, figureOf: (figures: ScheduleFigures) => number) =>
+  const perSchedule = (name: string, help: string, figureOf: (figures: ScheduleMetricValues) => number) =>
     new Gauge({
       name,
       help,

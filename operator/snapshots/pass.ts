@@ -4,8 +4,8 @@
 import type { ArtifactSource } from "../api/artifact.ts";
 import { group, labels, snapshotFinalizer } from "../api/group.ts";
 import { fieldManager, isStatus, type KubeClient, patchTypes } from "../kube/client.ts";
-import { findUnmetNeed, type Needs } from "../kube/needs.ts";
 import { type KubeObject, kinds, type Resource, resourcePath } from "../kube/objects.ts";
+import { findBrokenReference, type References } from "../kube/references.ts";
 import { refusalOf, refusalOfPod } from "../kube/refusal.ts";
 import { lastWarningOf } from "../kube/warnings.ts";
 import { canonical } from "../lib/canonical.ts";
@@ -17,7 +17,7 @@ import { restoreOriginToWrite, snapshotOriginToWrite } from "../model/origin.ts"
 import type { JobFact, Restore, Schedule, Snapshot } from "../model/snapshot-objects.ts";
 import { clientSecretNameOf, hasTls } from "../model/tls-names.ts";
 import { agentJobOf, jobNameOf, restoreJobNameOf } from "../render/agent-job.ts";
-import { needsOf, problemOfIdentity, sourceOf, uriOf } from "../render/artifact.ts";
+import { problemOfIdentity, referencesOf, sourceOf, uriOf } from "../render/artifact.ts";
 import { problemOfImage } from "../render/image.ts";
 import { inspectJobOf } from "../render/inspect-job.ts";
 import {
@@ -140,9 +140,9 @@ async function findObstacle(
   const identity = problemOfIdentity(source, settings);
   if (identity !== undefined)
     return { reason: "ServiceAccountNotAllowed", message: identity, mayCome: false };
-  const { secrets, claims } = needsOf(source);
-  const need = await findUnmetNeed(client, namespace, {
-    secrets: [...secrets, ...loginNeedOf(cluster)],
+  const { secrets, claims } = referencesOf(source);
+  const need = await findBrokenReference(client, namespace, {
+    secrets: [...secrets, ...loginReferenceOf(cluster)],
     claims,
   });
   if (need === undefined) return undefined;
@@ -165,7 +165,7 @@ async function jobsFor(
 }
 
 /** The login to the cluster's members is no other cluster's. */
-function loginNeedOf(cluster: Cluster | undefined): Needs["secrets"] {
+function loginReferenceOf(cluster: Cluster | undefined): References["secrets"] {
   const place = cluster === undefined ? undefined : loginPlaceOf(cluster);
   if (cluster === undefined || place === undefined) return [];
   const { name, uid } = cluster.metadata;

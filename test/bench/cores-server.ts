@@ -12,7 +12,7 @@ import type { Answer } from "../../node/api/call.ts";
 import { FakeCall } from "../../node/api/testing/member.ts";
 import { SimpleTokens } from "../../node/core/auth/simple-tokens.ts";
 import { must } from "../../node/lib/assert.ts";
-import { configureCollector } from "../../node/lib/garbage.ts";
+import { configureCollector } from "../../node/lib/memory/garbage.ts";
 import { noLogin } from "../../node/member/login/jwt-login.ts";
 import { callerParts } from "../../node/member/testing/caller-parts.ts";
 import { startOneMember } from "../../node/member/testing/one-member.ts";

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { chmod, open, readdir, readFile, stat, truncate } from "node:fs/promises";
 import { type TestContext, test } from "node:test";
-import { savedSnapshot } from "../../node/core/replica/snapshotter.ts";
+import { savedSnapshot } from "../../node/core/replica/snapshot/snapshotter.ts";
 import { exitCodes } from "../../node/lib/fatal.ts";
 import { eventually } from "../../node/lib/testing/eventually.ts";
 import { freePort, scratchFolder } from "../../node/lib/testing/scratch.ts";

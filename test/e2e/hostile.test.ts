@@ -2,8 +2,8 @@
 // connections, watches and leases. After each the member serves somebody honest, and at the end it is still the same
 // process.
 //
-// What the parts do alone is tested beside them: node/network/grpc/hostile*.test.ts (frames, messages), node/member/hostile-http.test.ts
-// (HTTP routes), node/network/peer/hostile.test.ts (peer port), node/member/hostile-peer.test.ts (Raft), node/network/tls/hostile.test.ts (TLS),
+// What the parts do alone is tested beside them: node/network/grpc/hostile*.test.ts (frames, messages), node/member/clients/hostile-http.test.ts
+// (HTTP routes), node/network/peer/hostile.test.ts (peer port), node/member/peers/hostile-peer.test.ts (Raft), node/network/tls/hostile.test.ts (TLS),
 // test/conformance (edges of values).
 import assert from "node:assert/strict";
 import { once } from "node:events";

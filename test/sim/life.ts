@@ -2,10 +2,10 @@
 // disk and the image of the store go in, and what is left of them comes out.
 
 import { encodeMember } from "../../node/core/membership/member.ts";
-import { Overlay } from "../../node/core/mvcc/overlay.ts";
+import { Overlay } from "../../node/core/mvcc/overlay/overlay.ts";
 import { readDurableState } from "../../node/core/replica/durable-state.ts";
 import type { LogAppend, LogContents, LogSnapshot, LogStore } from "../../node/core/replica/log-store.ts";
-import type { ProposalDone } from "../../node/core/replica/proposals.ts";
+import type { ProposalDone } from "../../node/core/replica/proposals/proposals.ts";
 import { Replica } from "../../node/core/replica/replica.ts";
 import { assert } from "../../node/lib/assert.ts";
 import type { Engine } from "../../node/lib/backend.ts";

@@ -2,7 +2,7 @@
 // that are always on hide what the others find) and the sizes at which the member runs, most of them tiny, so that
 // segments are cut, snapshots saved, layers full and compactions sliced within a few thousand events.
 
-import type { AutoCompaction } from "../../node/core/replica/auto-compactor.ts";
+import type { AutoCompaction } from "../../node/core/replica/leader/auto-compactor.ts";
 import type { Random } from "../../node/lib/random.ts";
 
 export const faultNames = [

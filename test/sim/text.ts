@@ -1,7 +1,7 @@
 // Answers as texts, so that the member's and the model's can be compared and traced.
 
 import type { Outcome } from "../../node/core/apply/outcome.ts";
-import type { RangeOutcome } from "../../node/core/mvcc/range.ts";
+import type { RangeOutcome } from "../../node/core/mvcc/range/range.ts";
 import { assert } from "../../node/lib/assert.ts";
 import { textOf } from "../../node/lib/bytes.ts";
 import { decodeKeyValue } from "../../node/wire/hot-kv.ts";

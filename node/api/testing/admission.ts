@@ -2,8 +2,8 @@
 
 import type { Clock } from "../../lib/clock.ts";
 import { silentLogger } from "../../lib/log.ts";
-import { Admission } from "../admission.ts";
-import { type BudgetLimits, ResponseBudget } from "../response-budget.ts";
+import { Admission } from "../limits/admission.ts";
+import { type BudgetLimits, ResponseBudget } from "../limits/response-budget.ts";
 
 /** Both budgets get the same limits. By default there is no reserve, and a lone response gets no more than the pool. */
 export function admissionOf(clock: Clock, wanted: Partial<BudgetLimits> = {}): Admission {

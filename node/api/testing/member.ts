@@ -4,10 +4,10 @@ import type { Replica } from "../../core/replica/replica.ts";
 import type { Clock, Timer } from "../../lib/clock.ts";
 import { silentLogger } from "../../lib/log.ts";
 import { silentMetrics } from "../../lib/metrics.ts";
+import type { Tokens } from "../auth/tokens.ts";
 import type { Answer, Call } from "../call.ts";
 import type { ApiError } from "../errors.ts";
 import { MemberApi } from "../member-api.ts";
-import type { Tokens } from "../tokens.ts";
 
 /**
  * Returns a MemberApi for a replica that has only what the tested service uses. Without an `applier`, authentication is

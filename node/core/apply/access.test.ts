@@ -9,7 +9,7 @@ import { codecs } from "../../wire/codecs.ts";
 import { type InternalRaftRequest, PermissionType } from "../../wire/rpc.ts";
 import { Lessor } from "../lease/lessor.ts";
 import { Members } from "../membership/members.ts";
-import { Overlay } from "../mvcc/overlay.ts";
+import { Overlay } from "../mvcc/overlay/overlay.ts";
 import { Store } from "../mvcc/store.ts";
 import { WatchHub } from "../watch/watch-hub.ts";
 import { Applier, type Operations } from "./applier.ts";

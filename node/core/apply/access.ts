@@ -1,6 +1,6 @@
 // Decides what a user may do. This is the one place that says which keys a request touches and which rights it needs,
 // both for entries as they are applied and for reads that do not go through the log. It only looks at the request
-// itself, in the form in which it will be carried out. api/access-rules.ts has the rules for calls that are not
+// itself, in the form in which it will be carried out. api/auth/access-rules.ts has the rules for calls that are not
 // entries. The matrix of all calls there tests both.
 
 import { type LeaseId, noLease } from "../../lib/ids.ts";

@@ -17,7 +17,7 @@ import {
 } from "../../wire/rpc.ts";
 import { Lessor } from "../lease/lessor.ts";
 import { Members } from "../membership/members.ts";
-import { Overlay } from "../mvcc/overlay.ts";
+import { Overlay } from "../mvcc/overlay/overlay.ts";
 import { Store } from "../mvcc/store.ts";
 import { WatchHub } from "../watch/watch-hub.ts";
 import { Applier } from "./applier.ts";

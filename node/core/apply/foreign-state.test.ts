@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { utf8 } from "../../lib/bytes.ts";
 import { FatalError } from "../../lib/fatal.ts";
 import { MemoryEngine } from "../../storage/testing/memory-engine.ts";
-import { Overlay } from "../mvcc/overlay.ts";
+import { Overlay } from "../mvcc/overlay/overlay.ts";
 import { refuseForeignState } from "./foreign-state.ts";
 
 function refusalOf(key: string, value: Uint8Array): string {

@@ -6,7 +6,7 @@ import { silentMetrics } from "../../lib/metrics.ts";
 import { MemoryEngine } from "../../storage/testing/memory-engine.ts";
 import { codecs } from "../../wire/codecs.ts";
 import { CompareResult, CompareTarget } from "../../wire/rpc.ts";
-import { Overlay } from "../mvcc/overlay.ts";
+import { Overlay } from "../mvcc/overlay/overlay.ts";
 import { Store } from "../mvcc/store.ts";
 import { readLongTxn } from "./long-reads.ts";
 

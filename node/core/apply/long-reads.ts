@@ -4,8 +4,8 @@
 import type { Metrics } from "../../lib/metrics.ts";
 import { decodeKeyValue } from "../../wire/hot-kv.ts";
 import type { Compare, OutgoingResponseOp, OutgoingTxnResponse, TxnRequest } from "../../wire/rpc.ts";
-import type { FixedView } from "../mvcc/fixed-view.ts";
-import type { SliceLimits } from "../mvcc/range.ts";
+import type { FixedView } from "../mvcc/range/fixed-view.ts";
+import type { SliceLimits } from "../mvcc/range/range.ts";
 import { comparesOf } from "./long-requests.ts";
 import { countOps } from "./op-counts.ts";
 import { TurnBudget, turnRecordsDefault } from "./turn-budget.ts";

@@ -18,8 +18,8 @@ import {
 } from "../../wire/rpc.ts";
 import { Lessor } from "../lease/lessor.ts";
 import { Members } from "../membership/members.ts";
-import { Overlay } from "../mvcc/overlay.ts";
-import { unlimited } from "../mvcc/range.ts";
+import { Overlay } from "../mvcc/overlay/overlay.ts";
+import { unlimited } from "../mvcc/range/range.ts";
 import { mainOf } from "../mvcc/revision.ts";
 import { Store } from "../mvcc/store.ts";
 import { wholeRecords } from "../mvcc/unfinished.ts";

@@ -24,7 +24,7 @@ import type {
 } from "../../wire/rpc.ts";
 import type { Lessor } from "../lease/lessor.ts";
 import { LowestKeys } from "../lease/lowest-keys.ts";
-import { recordOverheadBytes } from "../mvcc/range.ts";
+import { recordOverheadBytes } from "../mvcc/range/range.ts";
 import { recordKey } from "../mvcc/revision.ts";
 import type { Store } from "../mvcc/store.ts";
 import type { WriteTxn } from "../mvcc/write-txn.ts";

@@ -1,7 +1,7 @@
 // Counts the records in the responses to transactions and deletions, which is where their memory goes.
 
 import type { OutgoingResponseOp, OutgoingTxnResponse, TxnRequest } from "../../wire/rpc.ts";
-import { recordOverheadBytes } from "../mvcc/range.ts";
+import { recordOverheadBytes } from "../mvcc/range/range.ts";
 
 /**
  * Says whether the response to a transaction holds at most `countMax` records. Both branches count, because it is not

@@ -2,7 +2,7 @@
 // reads go on. One budget covers the entries and the records that they touch, because a thousand entries that touch a
 // thousand records each take as long as one entry that touches a million.
 
-import type { SliceLimits } from "../mvcc/range.ts";
+import type { SliceLimits } from "../mvcc/range/range.ts";
 
 /** This many records take a few milliseconds. */
 export const turnRecordsDefault = 1000;

@@ -4,9 +4,9 @@
 
 import { must, never } from "../../lib/assert.ts";
 import { compareBytes, emptyBytes } from "../../lib/bytes.ts";
+import { KeyCover } from "../../lib/collections/key-cover.ts";
+import { sortKeyOf } from "../../lib/collections/sorted-map.ts";
 import { type LeaseId, noLease, noNode } from "../../lib/ids.ts";
-import { KeyCover } from "../../lib/key-cover.ts";
-import { sortKeyOf } from "../../lib/sorted-map.ts";
 import { codecs } from "../../wire/codecs.ts";
 import { decodeKeyValue } from "../../wire/hot-kv.ts";
 import {
@@ -25,8 +25,8 @@ import {
   type ResponseHeader,
   type TxnRequest,
 } from "../../wire/rpc.ts";
-import { endOf, type RangeAnswer, type RangeOutcome, type RangeRequest } from "../mvcc/range.ts";
-import type { Version } from "../mvcc/version.ts";
+import type { Version } from "../mvcc/index/version.ts";
+import { endOf, type RangeAnswer, type RangeOutcome, type RangeRequest } from "../mvcc/range/range.ts";
 import type { WriteTxn } from "../mvcc/write-txn.ts";
 
 /** The state that is checked before a transaction runs. */

@@ -3,9 +3,9 @@
 
 import type { Backend } from "../../lib/backend.ts";
 import { emptyBytes, utf8 } from "../../lib/bytes.ts";
-import { bytesOfString, stringOfBytes } from "../../lib/go-string.ts";
+import { sortKeyOf } from "../../lib/collections/sorted-map.ts";
 import { etcdRecordsOf, getNamed, type NamedBucket, setNamed } from "../../lib/named-records.ts";
-import { sortKeyOf } from "../../lib/sorted-map.ts";
+import { bytesOfString, stringOfBytes } from "../../lib/text/go-string.ts";
 import { codecs } from "../../wire/codecs.ts";
 import type { Role, User } from "../../wire/rpc.ts";
 

@@ -5,7 +5,7 @@ import { keyBytesMax } from "../../storage/lmdb/environment.ts";
 import { MemoryEngine } from "../../storage/testing/memory-engine.ts";
 import { codecs } from "../../wire/codecs.ts";
 import { type InternalRaftRequest, PermissionType } from "../../wire/rpc.ts";
-import { Overlay } from "../mvcc/overlay.ts";
+import { Overlay } from "../mvcc/overlay/overlay.ts";
 import { type AuthRefusal, AuthStore } from "./auth-store.ts";
 
 const addUser = (name: string, fields: object = {}): Partial<InternalRaftRequest> => ({

@@ -5,9 +5,9 @@
 
 import type { Backend } from "../../lib/backend.ts";
 import { compareBytes, emptyBytes, equalBytes } from "../../lib/bytes.ts";
-import { GoSort } from "../../lib/go-sort.ts";
-import { bytesOfString } from "../../lib/go-string.ts";
+import { GoSort } from "../../lib/collections/go-sort.ts";
 import { nameBytesMax } from "../../lib/named-records.ts";
+import { bytesOfString } from "../../lib/text/go-string.ts";
 import {
   type AuthRoleGrantPermissionRequest,
   type AuthRoleRevokePermissionRequest,

@@ -6,7 +6,7 @@ import { compareBytes, textOf, utf8 } from "../../lib/bytes.ts";
 import { type LeaseId, leaseId } from "../../lib/ids.ts";
 import { SeededRandom } from "../../lib/random.ts";
 import { MemoryEngine } from "../../storage/testing/memory-engine.ts";
-import { Overlay } from "../mvcc/overlay.ts";
+import { Overlay } from "../mvcc/overlay/overlay.ts";
 import { recordKey } from "../mvcc/revision.ts";
 import { Lessor } from "./lessor.ts";
 

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { textOf, utf8 } from "../../lib/bytes.ts";
 import { type LeaseId, leaseId } from "../../lib/ids.ts";
 import { MemoryEngine } from "../../storage/testing/memory-engine.ts";
-import { Overlay } from "../mvcc/overlay.ts";
+import { Overlay } from "../mvcc/overlay/overlay.ts";
 import { recordKey } from "../mvcc/revision.ts";
 import { Lessor, type LessorOptions } from "./lessor.ts";
 import { decodeLease, encodeLease, leaseKey } from "./record.ts";

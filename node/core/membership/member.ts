@@ -2,8 +2,8 @@
 // membership change, and on the peer endpoint `/members`. The bytes equal those of etcd, because members compare hashes
 // over the store and over bootstrap entries.
 
-import { escapedByte } from "../../lib/go-string.ts";
 import { type NodeId, nodeId } from "../../lib/ids.ts";
+import { escapedByte } from "../../lib/text/go-string.ts";
 
 export interface Member {
   readonly id: NodeId;

@@ -9,10 +9,11 @@ import { assert, must } from "../../lib/assert.ts";
 import type { Backend } from "../../lib/backend.ts";
 import { utf8 } from "../../lib/bytes.ts";
 import { type HashKv, HashKvJob } from "./hash-kv.ts";
-import type { KeyPlace } from "./index-key.ts";
-import { findPlace, headOf, type KeyIndex, olderVersionAt, versionsBelow } from "./key-index.ts";
+import type { KeyPlace } from "./index/index-key.ts";
+import { findPlace, headOf, type KeyIndex, olderVersionAt, versionsBelow } from "./index/key-index.ts";
+import type { RecordId } from "./index/version.ts";
 import type { Pins } from "./pins.ts";
-import type { SliceLimits } from "./range.ts";
+import type { SliceLimits } from "./range/range.ts";
 import { keyOfRecord } from "./records.ts";
 import {
   assertRecordKey,
@@ -23,7 +24,6 @@ import {
   revisionValue,
   subOf,
 } from "./revision.ts";
-import type { RecordId } from "./version.ts";
 
 const scheduledKey = utf8("scheduledCompactRev");
 const finishedKey = utf8("finishedCompactRev");

@@ -8,7 +8,7 @@ import { assert, must } from "../../lib/assert.ts";
 import { type Backend, type Bucket, etcdBucketsByName } from "../../lib/backend.ts";
 import { emptyBytes, equalBytes, utf8 } from "../../lib/bytes.ts";
 import { joinCrc32c, updateCrc32c } from "../../lib/crc32c.ts";
-import type { SliceLimits } from "./range.ts";
+import type { SliceLimits } from "./range/range.ts";
 import { mainOf, type Revision, recordKey, subOf } from "./revision.ts";
 import { SmallBuckets } from "./small-buckets.ts";
 

@@ -5,7 +5,7 @@ import { updateCrc32c } from "../../lib/crc32c.ts";
 import { noLease } from "../../lib/ids.ts";
 import { MemoryEngine } from "../../storage/testing/memory-engine.ts";
 import type { HashKv } from "./hash-kv.ts";
-import { Overlay } from "./overlay.ts";
+import { Overlay } from "./overlay/overlay.ts";
 import { Store } from "./store.ts";
 import type { WriteTxn } from "./write-txn.ts";
 

@@ -11,11 +11,11 @@ import { assert, must } from "../../lib/assert.ts";
 import type { BackendReader } from "../../lib/backend.ts";
 import { emptyBytes, successor, utf8 } from "../../lib/bytes.ts";
 import { updateCrc32c } from "../../lib/crc32c.ts";
-import { findPlace, versionAt } from "./key-index.ts";
-import type { SliceLimits } from "./range.ts";
+import { findPlace, versionAt } from "./index/key-index.ts";
+import { VersionWalk } from "./index/version-walk.ts";
+import type { SliceLimits } from "./range/range.ts";
 import { keyOfRecord } from "./records.ts";
 import { assertRecordKey, isTombstoneKey, mainOf, type Revision, recordKey, subOf } from "./revision.ts";
-import { VersionWalk } from "./version-walk.ts";
 
 export interface HashKv {
   readonly hash: number;

@@ -2,7 +2,7 @@
 
 import type { BackendReader } from "../../lib/backend.ts";
 import type { NumberedEvent, RevisionEvents, WatchEvent, WatchHistory } from "../watch/watch-event.ts";
-import { liveVersionAt } from "./key-index.ts";
+import { liveVersionAt } from "./index/key-index.ts";
 import { Pins } from "./pins.ts";
 import { deleteEventKv, keyOfRecord, recordAt } from "./records.ts";
 import { assertRecordKey, isTombstoneKey, mainOf, type Revision, recordKey, subOf } from "./revision.ts";

@@ -6,7 +6,7 @@ import type { Backend } from "../../lib/backend.ts";
 import { emptyBytes, utf8 } from "../../lib/bytes.ts";
 import { type LeaseId, noLease } from "../../lib/ids.ts";
 import { KeyValueScan } from "../../wire/hot-kv.ts";
-import { headOf, KeyIndex } from "./key-index.ts";
+import { headOf, KeyIndex } from "./index/key-index.ts";
 import {
   isTombstoneKey,
   mainOf,

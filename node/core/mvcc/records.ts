@@ -5,8 +5,8 @@ import type { BackendReader } from "../../lib/backend.ts";
 import { emptyBytes } from "../../lib/bytes.ts";
 import { noLease } from "../../lib/ids.ts";
 import { encodeKeyValue, KeyValueScan } from "../../wire/hot-kv.ts";
+import type { RecordId } from "./index/version.ts";
 import { type Revision, recordKey } from "./revision.ts";
-import type { RecordId } from "./version.ts";
 
 const keyTag = 0x0a;
 

@@ -2,7 +2,7 @@
 // bytes sub, big-endian, and a trailing 't' for a tombstone.
 
 import { assert } from "../../lib/assert.ts";
-import { keySlab, Scratch } from "../../lib/slab.ts";
+import { keySlab, Scratch } from "../../lib/collections/slab.ts";
 
 /** The main revision. Each transaction that changes something gets a new one. A new store is at revision 1. */
 export type Revision = number;

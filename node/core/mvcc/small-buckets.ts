@@ -4,7 +4,7 @@
 import { type Backend, type Bucket, type FrozenReader, smallBucketsByName } from "../../lib/backend.ts";
 import { emptyBytes, successor } from "../../lib/bytes.ts";
 import { etcdRecordsOf } from "../../lib/named-records.ts";
-import type { SliceLimits } from "./range.ts";
+import type { SliceLimits } from "./range/range.ts";
 
 /** The visitor may keep both arrays but must not change them. */
 export type RecordVisitor = (bucket: Bucket, key: Uint8Array, value: Uint8Array) => void;

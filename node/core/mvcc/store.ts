@@ -10,15 +10,17 @@ import type { Backend } from "../../lib/backend.ts";
 import { emptyBytes } from "../../lib/bytes.ts";
 import type { WatchHistory } from "../watch/watch-event.ts";
 import { Compaction } from "./compaction.ts";
-import { CountMemo } from "./count-memo.ts";
-import { FixedView } from "./fixed-view.ts";
 import { HashAllJob } from "./hash-all.ts";
 import { bucketCrc, type HashKv, HashKvJob } from "./hash-kv.ts";
 import { StoreHistory } from "./history.ts";
-import { KeyCounts } from "./key-counts.ts";
-import { KeyIndex, liveVersionAt } from "./key-index.ts";
-import { KeyTotal } from "./key-total.ts";
+import { KeyCounts } from "./index/key-counts.ts";
+import { KeyIndex, liveVersionAt } from "./index/key-index.ts";
+import { KeyTotal } from "./index/key-total.ts";
+import type { Version } from "./index/version.ts";
+import type { WalkRange } from "./index/version-walk.ts";
 import { Pins } from "./pins.ts";
+import { CountMemo } from "./range/count-memo.ts";
+import { FixedView } from "./range/fixed-view.ts";
 import {
   endOf,
   RangeJob,
@@ -27,15 +29,13 @@ import {
   type RangeView,
   type RevisionFailure,
   unlimited,
-} from "./range.ts";
-import { RangeCheck } from "./range-check.ts";
-import { RangeCount } from "./range-count.ts";
-import { rangeOne } from "./range-one.ts";
-import { RangeStreamJob } from "./range-stream.ts";
+} from "./range/range.ts";
+import { RangeCheck } from "./range/range-check.ts";
+import { RangeCount } from "./range/range-count.ts";
+import { rangeOne } from "./range/range-one.ts";
+import { RangeStreamJob } from "./range/range-stream.ts";
 import { assertRecordKey, mainOf, type Revision, recordKey, subOf } from "./revision.ts";
 import { readUnfinished } from "./unfinished.ts";
-import type { Version } from "./version.ts";
-import type { WalkRange } from "./version-walk.ts";
 import { type LeaseAttachments, type TxnCounts, type TxnHost, type TxnStart, WriteTxn } from "./write-txn.ts";
 
 export interface StoreOptions {

@@ -9,14 +9,14 @@ import { type LeaseId, noLease } from "../../lib/ids.ts";
 import { decodeKeyValue, keyValueSize, writeKeyValue } from "../../wire/hot-kv.ts";
 import type { KeyValue } from "../../wire/rpc.ts";
 import type { WatchEvent } from "../watch/watch-event.ts";
-import type { KeyPlace } from "./index-key.ts";
-import { findPlace, headOf, type KeyIndex, liveVersionAt } from "./key-index.ts";
-import { endOf, type RangeJob, type RangeOutcome, type RangeRequest, unlimited } from "./range.ts";
-import { RangeDeletion } from "./range-deletion.ts";
+import type { KeyPlace } from "./index/index-key.ts";
+import { findPlace, headOf, type KeyIndex, liveVersionAt } from "./index/key-index.ts";
+import type { Version } from "./index/version.ts";
+import { endOf, type RangeJob, type RangeOutcome, type RangeRequest, unlimited } from "./range/range.ts";
+import { RangeDeletion } from "./range/range-deletion.ts";
 import { deleteEventKv, keyOfRecord, recordAt } from "./records.ts";
 import { type Revision, recordKey, revisionMax, scratchRecordKey } from "./revision.ts";
 import { forgetUnfinished, noteUnfinished } from "./unfinished.ts";
-import type { Version } from "./version.ts";
 
 /**
  * Receives which version of which key is attached to which lease. `recordKey` is the version's key in the bucket `key`.

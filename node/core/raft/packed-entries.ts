@@ -2,7 +2,7 @@
 // them. As objects they would outlive V8's young generation, and only a collection of the whole heap would free them.
 // Tested with the storage that uses it.
 
-import { Slab } from "../../lib/slab.ts";
+import { Slab } from "../../lib/collections/slab.ts";
 import type { Entry } from "../../wire/raft.ts";
 
 const blockBytes = 64 * 1024;

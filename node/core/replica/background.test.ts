@@ -5,7 +5,7 @@ import { noLease } from "../../lib/ids.ts";
 import { silentLogger } from "../../lib/log.ts";
 import { silentMetrics } from "../../lib/metrics.ts";
 import { MemoryEngine } from "../../storage/testing/memory-engine.ts";
-import { Overlay } from "../mvcc/overlay.ts";
+import { Overlay } from "../mvcc/overlay/overlay.ts";
 import { Store } from "../mvcc/store.ts";
 import type { WatchHub } from "../watch/watch-hub.ts";
 import { Background } from "./background.ts";

@@ -3,9 +3,9 @@
 
 import type { EngineSize } from "../../lib/backend.ts";
 import type { Clock } from "../../lib/clock.ts";
-import { formatDuration } from "../../lib/duration.ts";
 import type { Logger } from "../../lib/log.ts";
 import type { Metrics } from "../../lib/metrics.ts";
+import { formatDuration } from "../../lib/text/duration.ts";
 import type { CompactionProgress } from "../mvcc/compaction.ts";
 import type { Store } from "../mvcc/store.ts";
 import type { WatchHub } from "../watch/watch-hub.ts";

@@ -1,7 +1,7 @@
 // Gives the free space in the store's file back to the disk, and tells log and metrics how it went.
 
 import type { DefragmentOutcome } from "../../lib/backend.ts";
-import { formatDuration } from "../../lib/duration.ts";
+import { formatDuration } from "../../lib/text/duration.ts";
 import type { ReplicaOptions } from "./options.ts";
 import { sizeFields } from "./size-fields.ts";
 

@@ -5,9 +5,9 @@
 
 import { assert } from "../../lib/assert.ts";
 import type { Clock, Timer } from "../../lib/clock.ts";
-import type { Overlay } from "../mvcc/overlay.ts";
+import type { Overlay } from "../mvcc/overlay/overlay.ts";
 import { writeDurableState } from "./durable-state.ts";
-import type { AppliedState } from "./snapshotter.ts";
+import type { AppliedState } from "./snapshot/snapshotter.ts";
 
 export interface FlusherOptions {
   readonly overlay: Overlay;

@@ -6,7 +6,7 @@ import { hexId } from "../../lib/ids.ts";
 import type { Logger } from "../../lib/log.ts";
 import type { Message } from "../../wire/raft.ts";
 import type { RawNode } from "../raft/raw-node.ts";
-import { problemOfProposal } from "./proposal-check.ts";
+import { problemOfProposal } from "./proposals/proposal-check.ts";
 
 export interface InboxOptions {
   readonly rawNode: RawNode;

@@ -15,7 +15,7 @@ import { raftCodecs } from "../../wire/raft-codec.ts";
 import { confChangeOf, idOf, type MembershipChange } from "../membership/change.ts";
 import type { Member } from "../membership/member.ts";
 import { Members } from "../membership/members.ts";
-import { Overlay } from "../mvcc/overlay.ts";
+import { Overlay } from "../mvcc/overlay/overlay.ts";
 import type { LogContents, LogSnapshot, LogStore } from "./log-store.ts";
 import { Replica } from "./replica.ts";
 import { quietOptions } from "./testing/options.ts";

@@ -8,8 +8,8 @@ import type { Metrics } from "../../lib/metrics.ts";
 import type { Random } from "../../lib/random.ts";
 import type { Entry, EntryType, Message } from "../../wire/raft.ts";
 import type { SimpleTokens } from "../auth/simple-tokens.ts";
-import type { PostponingOptions } from "../mvcc/postponed-index.ts";
-import type { AutoCompaction } from "./auto-compactor.ts";
+import type { PostponingOptions } from "../mvcc/index/postponed-index.ts";
+import type { AutoCompaction } from "./leader/auto-compactor.ts";
 import type { LogContents, LogStore } from "./log-store.ts";
 
 /** The other members as the replica needs them. Nothing here blocks, and any message may get lost. */

@@ -3,10 +3,10 @@
 
 import type { NodeId } from "../../lib/ids.ts";
 import type { ApplyLoop } from "./apply-loop.ts";
-import { GoneLeader } from "./gone-leader.ts";
+import { GoneLeader } from "./leader/gone-leader.ts";
 import type { ReplicaOptions } from "./options.ts";
 import type { RaftLoop } from "./raft-loop.ts";
-import { SnapshotReports } from "./snapshot-reports.ts";
+import { SnapshotReports } from "./snapshot/snapshot-reports.ts";
 
 export interface PeerReportsParts {
   readonly applyLoop: ApplyLoop;

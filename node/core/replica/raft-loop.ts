@@ -12,16 +12,16 @@ import { RawNode } from "../raft/raw-node.ts";
 import type { Ready, SoftState } from "../raft/ready.ts";
 import { Acknowledgements, areAcknowledgements } from "./acknowledgements.ts";
 import type { ApplyLoop } from "./apply-loop.ts";
-import { hastenFirstElection } from "./first-election.ts";
-import { LateHeartbeats } from "./late-heartbeats.ts";
+import { hastenFirstElection } from "./leader/first-election.ts";
+import { LateHeartbeats } from "./leader/late-heartbeats.ts";
+import { StalledLeader } from "./leader/stalled-leader.ts";
 import { type ReplicaOptions, requestTimeoutMs } from "./options.ts";
+import type { RequestIds } from "./proposals/request-ids.ts";
 import { raftLines } from "./raft-lines.ts";
 import { ReadBarrier, type ReadDone } from "./read-barrier.ts";
 import { readReports } from "./read-reports.ts";
 import type { Recovered } from "./recover.ts";
-import type { RequestIds } from "./request-ids.ts";
-import { StalledLeader } from "./stalled-leader.ts";
-import type { StoreInstallation } from "./store-installation.ts";
+import type { StoreInstallation } from "./snapshot/store-installation.ts";
 
 export interface RaftLoopParts {
   readonly recovered: Recovered;

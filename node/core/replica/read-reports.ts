@@ -1,8 +1,8 @@
 // Tells log and metrics about reads that wait long for their leader, in etcd's words.
 
-import { formatDuration } from "../../lib/duration.ts";
 import type { Logger } from "../../lib/log.ts";
 import type { Metrics } from "../../lib/metrics.ts";
+import { formatDuration } from "../../lib/text/duration.ts";
 
 export interface ReadReports {
   /** A round had no answer in time and starts again. The id is that of the round without an answer. */

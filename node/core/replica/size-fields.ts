@@ -1,7 +1,7 @@
 // How much room the store takes, as log lines say it.
 
 import type { EngineSize } from "../../lib/backend.ts";
-import { humanBytes } from "../../lib/human-bytes.ts";
+import { humanBytes } from "../../lib/text/human-bytes.ts";
 
 export function sizeFields({ sizeBytes, sizeInUseBytes }: EngineSize): Readonly<Record<string, unknown>> {
   return {

@@ -1,7 +1,7 @@
 // Logs a request that took long to apply, in etcd's words. The request and its response are put into words only then.
 
-import { formatDuration } from "../../lib/duration.ts";
 import type { LogFields } from "../../lib/log.ts";
+import { formatDuration } from "../../lib/text/duration.ts";
 import { codecs } from "../../wire/codecs.ts";
 import { deleteRangeResponseSize, putResponseSize } from "../../wire/hot-responses.ts";
 import { txnResponseSize } from "../../wire/hot-txn.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { AutoCompaction } from "./auto-compactor.ts";
+import type { AutoCompaction } from "./leader/auto-compactor.ts";
 import { HeldLog, leaderOfItself } from "./testing/held-replica.ts";
 import { TurnClock } from "./testing/turn-clock.ts";
 

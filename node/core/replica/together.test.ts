@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { utf8 } from "../../lib/bytes.ts";
 import { noLease } from "../../lib/ids.ts";
 import type { Outcome } from "../apply/outcome.ts";
-import type { Operation } from "./proposer.ts";
+import type { Operation } from "./proposals/proposer.ts";
 import { HeldLog, leaderOfItself } from "./testing/held-replica.ts";
 import { TurnClock } from "./testing/turn-clock.ts";
 

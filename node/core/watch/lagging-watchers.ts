@@ -44,7 +44,7 @@ export class LaggingWatchers {
   /** The watchers that can go on now: their streams have room, and no large revision is read for them. */
   *ready(): Generator<Watcher> {
     for (const [stream, watchers] of this.#streams) {
-      if (!stream.isRoomy) continue;
+      if (!stream.isWritable) continue;
       for (const watcher of watchers) if (!watcher.isTaken) yield watcher;
     }
   }

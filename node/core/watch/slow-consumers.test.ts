@@ -133,7 +133,7 @@ test("a consumer that does not read costs the others nothing, however many of it
   assert.equal(bed.hub.laggingCount, watchers + 1);
   // Counts how often the hub looks at the stream.
   let looks = 0;
-  Object.defineProperty(stuck, "isRoomy", {
+  Object.defineProperty(stuck, "isWritable", {
     get() {
       looks++;
       return false;

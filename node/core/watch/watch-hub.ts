@@ -91,7 +91,7 @@ export class WatchHub {
       requestProgress: (stream) => this.#requestProgress(stream),
       close: (stream) => this.#close(stream),
       becameReadable: (stream) => this.#readable.push(stream),
-      becameRoomy: () => this.#wantSync(),
+      becameWritable: () => this.#wantSync(),
       wantsPart: (watcher, reading) => {
         this.#large.want(reading, watcher);
         this.#wantSync();
@@ -429,7 +429,7 @@ export class WatchHub {
       watcher.stream.laggingCount++;
       this.#lagging.add(watcher);
     }
-    if (watcher.stream.isRoomy) this.#wantSync();
+    if (watcher.stream.isWritable) this.#wantSync();
   }
 
   #markSynced(watcher: Watcher, nextRevision: number): void {

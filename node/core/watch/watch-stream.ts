@@ -107,7 +107,7 @@ export interface WatchStreamHost {
   /** Called when a response is queued and the consumer was not told of any. */
   becameReadable(stream: WatchStream): void;
   /** Called when the queue has room again, so that lagging watchers can go on. */
-  becameRoomy(stream: WatchStream): void;
+  becameWritable(stream: WatchStream): void;
   /** Called when the consumer waits for the next part of a large revision. */
   wantsPart(watcher: Watcher, reading: RevisionReading): void;
   /** Called when the consumer has taken all parts of a large revision. */
@@ -198,7 +198,7 @@ export class WatchStream {
     this.takenCount++;
     const response = "events" in next ? this.#close(next) : next.response;
     this.#count(-("events" in next ? costOf(next.events) : next.cost));
-    if (this.laggingCount > 0 && this.isRoomy) this.#host.becameRoomy(this);
+    if (this.laggingCount > 0 && this.isWritable) this.#host.becameWritable(this);
     return response;
   }
 
@@ -212,7 +212,7 @@ export class WatchStream {
       this.#queuedBytes -= cost;
       this.#readingBytes -= cost;
       if (reading.isBegun) this.#moveCancelUp(watcher.id);
-      if (this.laggingCount > 0 && this.isRoomy) this.#host.becameRoomy(this);
+      if (this.laggingCount > 0 && this.isWritable) this.#host.becameWritable(this);
       return this.next();
     }
     const part = reading.take();
@@ -222,7 +222,7 @@ export class WatchStream {
       this.#queuedBytes -= cost;
       this.#readingBytes -= cost;
       this.#host.readingDone(watcher, reading.revision);
-      if (this.laggingCount > 0 && this.isRoomy) this.#host.becameRoomy(this);
+      if (this.laggingCount > 0 && this.isWritable) this.#host.becameWritable(this);
       return part ?? this.next();
     }
     if (part === undefined) {
@@ -305,7 +305,7 @@ export class WatchStream {
   }
 
   /** For the hub: whether lagging watchers may go on. This takes half the budget, so that a round is worth its read. */
-  get isRoomy(): boolean {
+  get isWritable(): boolean {
     return this.#queuedBytes <= this.#room / 2;
   }
 

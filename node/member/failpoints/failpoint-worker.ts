@@ -6,7 +6,7 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import { parentPort, workerData } from "node:worker_threads";
 import { must } from "../../lib/assert.ts";
 import { FailpointMemory, type FailpointName } from "../../lib/failpoints.ts";
-import { createServer } from "../../lib/node-http.ts";
+import { createServer } from "../../lib/net/node-http.ts";
 import { FailpointRegistry } from "./registry.ts";
 
 export interface FailpointWorkerData {

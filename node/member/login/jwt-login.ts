@@ -2,8 +2,8 @@
 // issued at, and when it expires. No member keeps any, so tokens outlive restarts, and others may issue them with the
 // same key.
 
+import type { Login, Tokens } from "../../api/auth/tokens.ts";
 import { ApiError, apiError } from "../../api/errors.ts";
-import type { Login, Tokens } from "../../api/tokens.ts";
 import type { Requester } from "../../core/auth/requester.ts";
 import type { Signing } from "./signing.ts";
 

@@ -1,6 +1,6 @@
 // Sets up how users sign in, as `--auth-token` and related flags say.
 
-import type { Tokens } from "../../api/tokens.ts";
+import type { Tokens } from "../../api/auth/tokens.ts";
 import type { MemberConfig } from "../../config/member-config.ts";
 import { parseDurationMs } from "../../config/values.ts";
 import { SimpleTokens } from "../../core/auth/simple-tokens.ts";

@@ -2,11 +2,11 @@
 // heartbeats must leave on time meanwhile.
 
 import { availableParallelism } from "node:os";
+import type { Passwords } from "../../api/auth/tokens.ts";
 import type { Call } from "../../api/call.ts";
 import { ApiError, apiError } from "../../api/errors.ts";
-import type { Passwords } from "../../api/tokens.ts";
-import { bytesOfString } from "../../lib/go-string.ts";
 import type { Logger } from "../../lib/log.ts";
+import { bytesOfString } from "../../lib/text/go-string.ts";
 
 /** bcrypt ignores all further bytes, so two longer passwords could count as the same. */
 const passwordBytesMax = 72;

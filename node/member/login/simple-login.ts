@@ -2,7 +2,7 @@
 // the login's.
 
 import { randomInt } from "node:crypto";
-import type { Login, Tokens } from "../../api/tokens.ts";
+import type { Login, Tokens } from "../../api/auth/tokens.ts";
 import type { Requester } from "../../core/auth/requester.ts";
 import type { SimpleTokens } from "../../core/auth/simple-tokens.ts";
 

@@ -1,6 +1,6 @@
 // Makes the services that locks and elections need, for tests with one member.
 
-import type { CallerClientParts } from "../../api/caller-client.ts";
+import type { CallerClientParts } from "../../api/concurrency/caller-client.ts";
 import { KvService } from "../../api/kv-service.ts";
 import { LeaderAsker } from "../../api/leader-calls.ts";
 import { LeaseService } from "../../api/lease-service.ts";

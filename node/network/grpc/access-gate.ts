@@ -1,7 +1,7 @@
 // Refuses calls whose user may not make them while authentication is on. Who may call which method is decided in
-// api/access-rules.ts.
+// api/auth/access-rules.ts.
 
-import { accessRuleOf } from "../../api/access-rules.ts";
+import { accessRuleOf } from "../../api/auth/access-rules.ts";
 import { apiError } from "../../api/errors.ts";
 import type { MemberApi } from "../../api/member-api.ts";
 import { never } from "../../lib/assert.ts";

@@ -1,8 +1,8 @@
 // Code that calls of all kinds share: what they need of the server, how handlers learn that a call was cancelled, and
 // how messages become requests and responses become messages.
 
-import type { Admission } from "../../api/admission.ts";
 import { ApiError } from "../../api/errors.ts";
+import type { Admission } from "../../api/limits/admission.ts";
 import type { Pieces } from "../../wire/codec.ts";
 import { deflate, inflate, isKnownEncoding, unknownEncoding } from "./compression.ts";
 import type { Deadlines } from "./deadlines.ts";

@@ -3,7 +3,7 @@
 
 import { createServer, type ListenOptions, type Server, type Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
-import type { ListenAddress } from "../../lib/ip-address.ts";
+import type { ListenAddress } from "../../lib/net/ip-address.ts";
 
 /** The bytes that every HTTP/2 client sends first (RFC 9113, section 3.4). */
 const preface = Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", "latin1");

@@ -2,11 +2,11 @@
 // encoder left room in front of it.
 
 import type { Encoding } from "../../wire/codec.ts";
-import { frameHeadBytes, roomOf } from "../../wire/fields.ts";
+import { frameBufferOf, frameHeadBytes } from "../../wire/fields.ts";
 
 /** Returns a byte that says "not compressed", four bytes of length, and the message. */
 export function framed(message: Uint8Array): Buffer {
-  const room = roomOf(message);
+  const room = frameBufferOf(message);
   const frame =
     room === undefined
       ? Buffer.allocUnsafe(frameHeadBytes + message.length)

@@ -262,8 +262,8 @@ test("many large unfinished requests are held within a bound, and end one after 
     while (sent.size > 0 && !client.isClosed) {
       let isStuck = true;
       for (const [id, at] of sent) {
-        const connectionRoom = windowOf(client, 0) - connectionSent;
-        const length = Math.min(16_384, body.length - at, windowOf(client, id) - at, connectionRoom);
+        const connectionWindow = windowOf(client, 0) - connectionSent;
+        const length = Math.min(16_384, body.length - at, windowOf(client, id) - at, connectionWindow);
         if (length <= 0) continue;
         isStuck = false;
         client.data(id, body.subarray(at, at + length), at + length === body.length);

@@ -1,8 +1,8 @@
 // Serves requests over HTTP/2 that are not gRPC. They reach the same routes as requests over HTTP/1.1.
 
 import { Readable } from "node:stream";
-import type { ForwardedRequest, HttpResponse } from "../../lib/http-exchange.ts";
-import { remoteAddressOf } from "../../lib/ip-address.ts";
+import type { ForwardedRequest, HttpResponse } from "../../lib/net/http-exchange.ts";
+import { remoteAddressOf } from "../../lib/net/ip-address.ts";
 import type { Connection } from "./http2/connection.ts";
 import { ErrorCode } from "./http2/protocol.ts";
 import type { RequestHead } from "./http2/request-head.ts";
@@ -72,7 +72,7 @@ export class HttpExchange implements StreamOwner {
     this.#response?.destroy();
   }
 
-  onRoom(): void {
+  onDrain(): void {
     this.#response?.resume();
   }
 

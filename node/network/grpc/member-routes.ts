@@ -1,13 +1,13 @@
 // Binds each method of the etcd services to its handler. Methods that are not listed here answer UNIMPLEMENTED.
 
-import type { Admission } from "../../api/admission.ts";
-import type { AuthService } from "../../api/auth-service.ts";
+import type { AuthService } from "../../api/auth/auth-service.ts";
 import type { ClusterService } from "../../api/cluster-service.ts";
+import type { ElectionService } from "../../api/concurrency/election-service.ts";
+import type { LockService } from "../../api/concurrency/lock-service.ts";
 import type { DowngradeService } from "../../api/downgrade-service.ts";
-import type { ElectionService } from "../../api/election-service.ts";
 import type { KvService } from "../../api/kv-service.ts";
 import type { LeaseService } from "../../api/lease-service.ts";
-import type { LockService } from "../../api/lock-service.ts";
+import type { Admission } from "../../api/limits/admission.ts";
 import type { MaintenanceService } from "../../api/maintenance-service.ts";
 import type { SnapshotService } from "../../api/snapshot-service.ts";
 import type { WatchService } from "../../api/watch-service.ts";

@@ -1,8 +1,8 @@
 // Builds the line "request stats" for a call that took long, with etcd's fields. etcd counts and prints the calls of
 // KV, and has -1 for all others. This only runs for lines that are written.
 
-import { formatDuration } from "../../lib/duration.ts";
 import type { LogFields } from "../../lib/log.ts";
+import { formatDuration } from "../../lib/text/duration.ts";
 import { codecs } from "../../wire/codecs.ts";
 import { requestText } from "../../wire/request-text.ts";
 import type {

@@ -2,8 +2,8 @@
 // status numbers so that handlers need not. Tested over real sockets, by h2spec and with clients in three languages.
 
 import type { Socket } from "node:net";
-import type { Admission } from "../../api/admission.ts";
 import { ApiError, apiError } from "../../api/errors.ts";
+import type { Admission } from "../../api/limits/admission.ts";
 import type { LocalCalls } from "../../api/local-calls.ts";
 import type { Logger } from "../../lib/log.ts";
 import { trailersOnly } from "./answers.ts";

@@ -3,7 +3,7 @@
 
 import { type Call, MessagePiece } from "../../api/call.ts";
 import { ApiError, apiError } from "../../api/errors.ts";
-import { remoteAddressOf } from "../../lib/ip-address.ts";
+import { remoteAddressOf } from "../../lib/net/ip-address.ts";
 import { trailersOf, trailersOnly } from "./answers.ts";
 import {
   type CallHost,
@@ -186,7 +186,7 @@ export class StreamCall implements Call, StreamOwner, Mortal {
     if (!this.#isEnded) this.#end(isLate ? "DeadlineExceeded" : "Canceled");
   }
 
-  onRoom(): void {
+  onDrain(): void {
     const resume = this.#resume;
     this.#resume = undefined;
     resume?.();
@@ -315,7 +315,7 @@ export class StreamCall implements Call, StreamOwner, Mortal {
     this.#isCancelled = true;
     this.#listeners.notify();
     this.#reader?.finish();
-    this.onRoom();
+    this.onDrain();
     this.#iterator?.return?.().catch((error) => this.#fail(error));
   }
 

@@ -3,7 +3,7 @@
 
 import type { Answer, Call, Delivery } from "../../api/call.ts";
 import { ApiError, apiError } from "../../api/errors.ts";
-import { remoteAddressOf } from "../../lib/ip-address.ts";
+import { remoteAddressOf } from "../../lib/net/ip-address.ts";
 import { onePiece } from "../../wire/codec.ts";
 import { trailersOnly } from "./answers.ts";
 import {
@@ -239,7 +239,7 @@ export class UnaryCall implements Call, Answer<unknown>, StreamOwner, Mortal {
     if (!this.#isEnded) this.#end(isLate ? "DeadlineExceeded" : "Canceled");
   }
 
-  onRoom(): void {}
+  onDrain(): void {}
 
   onOverload(): void {
     this.fail(apiError("tooManyRequests"));

@@ -1,6 +1,6 @@
 // Answers of plain text, in the forms that Go's servers give them.
 
-import { type HttpResponse, wholeResponse } from "../../lib/http-exchange.ts";
+import { type HttpResponse, wholeResponse } from "../../lib/net/http-exchange.ts";
 import type { TextResponse } from "./health.ts";
 
 /** Returns an answer of plain text. An empty one has no content type. */

@@ -1,6 +1,6 @@
 // The paths of etcd's profiles. Of the profiles that Go has, those exist here that a Node process can fill.
 
-import { type HttpRequest, type HttpResponse, wholeResponse } from "../../lib/http-exchange.ts";
+import { type HttpRequest, type HttpResponse, wholeResponse } from "../../lib/net/http-exchange.ts";
 import { goError, queryOf } from "./answers.ts";
 import type { ProfilePort } from "./status-port.ts";
 

@@ -2,7 +2,7 @@
 
 import { posix } from "node:path";
 import { Readable } from "node:stream";
-import type { HttpRequest, HttpResponse } from "../../lib/http-exchange.ts";
+import type { HttpRequest, HttpResponse } from "../../lib/net/http-exchange.ts";
 
 type Asked = Pick<HttpRequest, "method" | "path">;
 

@@ -1,7 +1,7 @@
 // The paths of etcd's HTTP server beside the JSON gateway: health, version, variables and metrics, in etcd's words.
 
-import { type HttpRequest, type HttpResponse, wholeResponse } from "../../lib/http-exchange.ts";
 import type { Logger } from "../../lib/log.ts";
+import { type HttpRequest, type HttpResponse, wholeResponse } from "../../lib/net/http-exchange.ts";
 import { buildVersion, compatibleVersion } from "../../lib/version.ts";
 import { goError, queryOf, textResponse } from "./answers.ts";
 import { answerChecks, answerHealth, type CheckType, checkNames } from "./health.ts";

@@ -8,9 +8,9 @@
 import type { Server as HttpServer, IncomingMessage, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import { type Duplex, pipeline, Readable } from "node:stream";
-import type { ForwardedRequest, HttpRequest, HttpResponse } from "../../lib/http-exchange.ts";
-import { remoteAddressOf } from "../../lib/ip-address.ts";
-import { createServer, METHODS } from "../../lib/node-http.ts";
+import type { ForwardedRequest, HttpRequest, HttpResponse } from "../../lib/net/http-exchange.ts";
+import { remoteAddressOf } from "../../lib/net/ip-address.ts";
+import { createServer, METHODS } from "../../lib/net/node-http.ts";
 import { goError, textResponse } from "./answers.ts";
 import type { Gateway } from "./gateway/gateway.ts";
 import { GatewaySockets } from "./gateway/websockets.ts";

@@ -1,7 +1,7 @@
 // Keeps bytes in the order in which they arrive, wherever the network cuts them.
 
 import { assert, must } from "../../lib/assert.ts";
-import { Slab } from "../../lib/slab.ts";
+import { Slab } from "../../lib/collections/slab.ts";
 
 const two32 = 2 ** 32;
 

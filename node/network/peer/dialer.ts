@@ -2,8 +2,8 @@
 
 import type { ClientRequest, Agent as HttpAgent } from "node:http";
 import type { Socket } from "node:net";
-import { Agent, request } from "../../lib/node-http.ts";
-import { invalidScheme } from "../../lib/peer-url.ts";
+import { Agent, request } from "../../lib/net/node-http.ts";
+import { invalidScheme } from "../../lib/net/peer-url.ts";
 import { watchForStall } from "./stall.ts";
 
 /** Opens the connection to a peer URL instead of plain TCP. This is how TLS is added. */

@@ -2,7 +2,7 @@
 
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { hexId } from "../../lib/ids.ts";
-import { remoteAddressOf } from "../../lib/ip-address.ts";
+import { remoteAddressOf } from "../../lib/net/ip-address.ts";
 import { compatibleVersion } from "../../lib/version.ts";
 import { WireError } from "../../wire/error.ts";
 import type { Message } from "../../wire/raft.ts";

@@ -3,8 +3,8 @@
 
 import type { IncomingMessage, Server, ServerResponse } from "node:http";
 import type { AddressInfo, Socket } from "node:net";
-import type { ListenAddress } from "../../lib/ip-address.ts";
-import { createServer } from "../../lib/node-http.ts";
+import type { ListenAddress } from "../../lib/net/ip-address.ts";
+import { createServer } from "../../lib/net/node-http.ts";
 import { answerNotFound } from "./answers.ts";
 import { memberRoutes, promotePrefix, servePromote } from "./member-routes.ts";
 import type { MemberPort } from "./port.ts";

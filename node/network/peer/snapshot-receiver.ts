@@ -4,9 +4,9 @@
 
 import { createHash } from "node:crypto";
 import type { IncomingMessage, ServerResponse } from "node:http";
-import { humanBytes } from "../../lib/human-bytes.ts";
 import { hexId } from "../../lib/ids.ts";
-import { remoteAddressOf } from "../../lib/ip-address.ts";
+import { remoteAddressOf } from "../../lib/net/ip-address.ts";
+import { humanBytes } from "../../lib/text/human-bytes.ts";
 import { WireError } from "../../wire/error.ts";
 import type { Message } from "../../wire/raft.ts";
 import { raftCodecs } from "../../wire/raft-codec.ts";

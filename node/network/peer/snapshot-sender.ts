@@ -2,8 +2,8 @@
 // trailer has the SHA-256 of the file. etcd ignores it; a member of our kind installs only a file that matches.
 
 import type { ClientRequest } from "node:http";
-import { humanBytes } from "../../lib/human-bytes.ts";
 import { hexId, type NodeId } from "../../lib/ids.ts";
+import { humanBytes } from "../../lib/text/human-bytes.ts";
 import type { Message } from "../../wire/raft.ts";
 import { answerOf } from "./call.ts";
 import { introduction } from "./compatibility.ts";

@@ -1,7 +1,7 @@
 // Chooses one of a peer's URLs: the same one until it fails, then the next.
 
 import { must } from "../../lib/assert.ts";
-import { peerUrlOf } from "../../lib/peer-url.ts";
+import { peerUrlOf } from "../../lib/net/peer-url.ts";
 
 export class UrlPicker {
   #urls: readonly URL[];

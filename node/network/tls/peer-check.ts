@@ -3,7 +3,7 @@
 
 import { isIP } from "node:net";
 import type { TLSSocket } from "node:tls";
-import { remoteAddressOf } from "../../lib/ip-address.ts";
+import { remoteAddressOf } from "../../lib/net/ip-address.ts";
 import type { Alert } from "./alert.ts";
 import type { Credentials } from "./credentials.ts";
 import { type Certificate, readCertificate } from "./go/certificate.ts";

@@ -3,8 +3,8 @@
 
 import { createServer, type Server, type Socket } from "node:net";
 import { TLSSocket } from "node:tls";
-import { remoteAddressOf } from "../../lib/ip-address.ts";
 import type { Logger } from "../../lib/log.ts";
+import { remoteAddressOf } from "../../lib/net/ip-address.ts";
 import { AlertRecords, explainTlsError } from "./alert.ts";
 import type { Credentials } from "./credentials.ts";
 import { HandshakeGate } from "./handshake-gate.ts";

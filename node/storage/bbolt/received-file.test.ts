@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readdirSync, readFileSync, statSync } from "node:fs";
 import { test } from "node:test";
 import { scratchFolder } from "../../lib/testing/scratch.ts";
-import { spareBytes } from "../room.ts";
+import { spareBytes } from "../free-space.ts";
 import { ReceivedFile } from "./received-file.ts";
 
 const mebibyte = 1024 * 1024;

@@ -2,7 +2,7 @@
 // log, even if its size was not announced.
 
 import { type FileHandle, open, unlink } from "node:fs/promises";
-import { checkRoom, type FreeBytesOf, freeBytesOf } from "../room.ts";
+import { checkFreeSpace, type FreeBytesOf, freeBytesOf } from "../free-space.ts";
 
 /**
  * What arrives is gathered up to this size. A write for each piece of the network (64 KiB) would wake another thread
@@ -37,7 +37,7 @@ export class ReceivedFile {
     announcedBytes: number | undefined,
     freeOf: FreeBytesOf = freeBytesOf,
   ): Promise<ReceivedFile> {
-    await checkRoom(folder, { what, wantedBytes: 2 * (announcedBytes ?? 0) }, freeOf);
+    await checkFreeSpace(folder, { what, wantedBytes: 2 * (announcedBytes ?? 0) }, freeOf);
     const path = `${folder}/${name}`;
     return new ReceivedFile(folder, path, await open(path, "wx", 0o600), freeOf);
   }
@@ -61,7 +61,7 @@ export class ReceivedFile {
     this.#uncheckedBytes += count;
     if (this.#uncheckedBytes < lookEveryBytes) return;
     this.#uncheckedBytes = 0;
-    await checkRoom(this.#folder, { what, wantedBytes: 0 }, this.#freeOf);
+    await checkFreeSpace(this.#folder, { what, wantedBytes: 0 }, this.#freeOf);
   }
 
   /** Closes the complete file. Rejects when the store that is built from it would not fit on the disk. */
@@ -71,7 +71,11 @@ export class ReceivedFile {
     } finally {
       await this.#handle.close();
     }
-    await checkRoom(this.#folder, { what: `the store of ${what}`, wantedBytes: this.#bytes }, this.#freeOf);
+    await checkFreeSpace(
+      this.#folder,
+      { what: `the store of ${what}`, wantedBytes: this.#bytes },
+      this.#freeOf,
+    );
   }
 
   async abort(): Promise<void> {

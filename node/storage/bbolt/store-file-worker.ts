@@ -5,19 +5,19 @@
 
 import { createHash } from "node:crypto";
 import { parentPort, workerData } from "node:worker_threads";
-import { packedRecords } from "../../lib/arena.ts";
 import { assert, must } from "../../lib/assert.ts";
 import { type Bucket, etcdBucketsByName } from "../../lib/backend.ts";
 import { compareBytes, emptyBytes, successor } from "../../lib/bytes.ts";
+import { packedRecords } from "../../lib/collections/arena.ts";
 import type { FatalDetails, FatalReason } from "../../lib/fatal.ts";
-import { GarbageLimit } from "../../lib/garbage.ts";
+import { GarbageLimit } from "../../lib/memory/garbage.ts";
 import { type DiskFile, nodeDisk } from "../disk.ts";
-import type { Meta } from "../lmdb/data-file.ts";
 import { trailerBytes } from "../lmdb/envelope.ts";
 import { fatalOfPage, fatalOfStoreError } from "../lmdb/errors.ts";
-import { valueOfNode } from "../lmdb/node-value.ts";
-import { PageFault } from "../lmdb/page.ts";
-import { BucketTree, TreeFile, type TreeWalk } from "../lmdb/tree.ts";
+import type { Meta } from "../lmdb/pages/data-file.ts";
+import { valueOfNode } from "../lmdb/pages/node-value.ts";
+import { PageFault } from "../lmdb/pages/page.ts";
+import { BucketTree, TreeFile, type TreeWalk } from "../lmdb/pages/tree.ts";
 import { defaultPageBytes } from "./format.ts";
 import { PageCounter } from "./page-counter.ts";
 import { BoltWriter, firstPages } from "./writer.ts";

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { type TestContext, test } from "node:test";
-import { packArena } from "../../lib/arena.ts";
 import type { EngineOperation } from "../../lib/backend.ts";
 import { concatBytes, textOf, utf8 } from "../../lib/bytes.ts";
+import { packArena } from "../../lib/collections/arena.ts";
 import type { FatalError } from "../../lib/fatal.ts";
 import { SeededRandom } from "../../lib/random.ts";
 import { nodeDisk } from "../disk.ts";

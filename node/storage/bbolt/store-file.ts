@@ -7,7 +7,7 @@ import { Worker } from "node:worker_threads";
 import type { SnapshotFile, SnapshotFiles } from "../../api/snapshot-port.ts";
 import { must } from "../../lib/assert.ts";
 import { FatalError } from "../../lib/fatal.ts";
-import { smallYoungGeneration } from "../../lib/garbage.ts";
+import { smallYoungGeneration } from "../../lib/memory/garbage.ts";
 import { siblingModule } from "../../lib/sibling-module.ts";
 import { type DiskFile, nodeDisk } from "../disk.ts";
 import type { StorePages } from "../lmdb/engine.ts";

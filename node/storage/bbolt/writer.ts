@@ -8,7 +8,7 @@
 
 import { assert, must } from "../../lib/assert.ts";
 import { compareBytes, utf8 } from "../../lib/bytes.ts";
-import { Slab } from "../../lib/slab.ts";
+import { Slab } from "../../lib/collections/slab.ts";
 import {
   bucketFlag,
   bucketHeaderBytes,

@@ -1,8 +1,8 @@
 // Tells which steps of a compaction a flush makes durable. Only failpoints ask for it.
 
-import { ArenaReader } from "../../lib/arena.ts";
 import { buckets } from "../../lib/backend.ts";
 import { utf8 } from "../../lib/bytes.ts";
+import { ArenaReader } from "../../lib/collections/arena.ts";
 
 /** In the order in which they belong to one compaction, as etcd's failpoints name them. */
 export const compactionStepNames = ["CommitScheduledCompact", "CommitBatch", "SetFinishedCompact"] as const;

@@ -5,7 +5,7 @@ import { utf8 } from "../../lib/bytes.ts";
 import { FatalError } from "../../lib/fatal.ts";
 import { flushed, put, recordsOf } from "../testing/engine-contract.ts";
 import { fatalOfFailedWrite, fatalOfStoreError } from "./errors.ts";
-import { pageBytes } from "./page-size.ts";
+import { pageBytes } from "./pages/page-size.ts";
 import { probeStore } from "./probe.ts";
 import { closed, newMemberPath, openEngine } from "./testing/test-store.ts";
 

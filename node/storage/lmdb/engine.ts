@@ -3,7 +3,6 @@
 // stop the caller; each flush is sent to it as one block of bytes. The engine does not know what the records mean. It is
 // tested by the engine contract, by damaging files, and by reading every store that a test leaves behind.
 
-import { packArena } from "../../lib/arena.ts";
 import { assert, must } from "../../lib/assert.ts";
 import {
   type Bucket,
@@ -16,19 +15,20 @@ import {
   type KeyRange,
   type StoreGeneration,
 } from "../../lib/backend.ts";
+import { packArena } from "../../lib/collections/arena.ts";
 import { failpoints } from "../../lib/failpoints.ts";
 import { FatalError } from "../../lib/fatal.ts";
 import { withoutSyncs } from "../disk.ts";
-import { readDataFile } from "./data-file.ts";
-import { Defragmentation, type DefragmentationEnd } from "./defragmentation.ts";
+import { Defragmentation, type DefragmentationEnd } from "./defragment/defragmentation.ts";
+import { MaintenanceOverhead } from "./defragment/maintenance-overhead.ts";
+import { reserveBytes } from "./defragment/recorded-flushes.ts";
 import { dataFileName, Environment } from "./environment.ts";
 import { availableBytesAt, fatalOfFailedWrite } from "./errors.ts";
 import { LmdbGeneration, liveGeneration } from "./generation.ts";
-import { MaintenanceOverhead } from "./maintenance-overhead.ts";
-import { OverflowRoom } from "./overflow-room.ts";
-import { pageBytes } from "./page-size.ts";
+import { readDataFile } from "./pages/data-file.ts";
+import { OverflowWaste } from "./pages/overflow-waste.ts";
+import { pageBytes } from "./pages/page-size.ts";
 import { type HeldPages, StoreReader } from "./reader.ts";
-import { reserveBytes } from "./recorded-flushes.ts";
 import { runningDisk } from "./running-disk.ts";
 import { reportedSize } from "./size.ts";
 import { type StoreDisk, StoreFolder } from "./store-folder.ts";
@@ -392,5 +392,5 @@ function orFatal<T>(path: string, work: () => T): T {
 
 function sizeOf(disk: StoreDisk, { file, environment }: OpenStore): EngineSize {
   const { fileBytes } = readDataFile(disk, file);
-  return reportedSize(fileBytes, environment.readPageUse(), new OverflowRoom(environment, fileBytes));
+  return reportedSize(fileBytes, environment.readPageUse(), new OverflowWaste(environment, fileBytes));
 }

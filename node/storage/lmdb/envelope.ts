@@ -8,9 +8,9 @@
 // another length. The flags are reserved for compression and encryption; 0 is the only value so far.
 
 import { crc32 } from "node:zlib";
-import { roomBytes } from "../../lib/arena.ts";
 import { type Bucket, buckets } from "../../lib/backend.ts";
 import { utf8 } from "../../lib/bytes.ts";
+import { roomBytes } from "../../lib/collections/arena.ts";
 import { crcTables, updateCrc } from "../../lib/crc-tables.ts";
 
 /** Changes that wait for a flush have this much room after each value. */

@@ -18,7 +18,7 @@ import { assert } from "../../lib/assert.ts";
 import { type Bucket, buckets } from "../../lib/backend.ts";
 import { emptyBytes } from "../../lib/bytes.ts";
 import { checkGrowth, isAddressSpaceLimited, mapBytesFor, prepareFiles } from "./mapping.ts";
-import { pageBytes } from "./page-size.ts";
+import { pageBytes } from "./pages/page-size.ts";
 
 /** LMDB accepts keys up to this size, with our page size. */
 export const keyBytesMax = 4026;

@@ -3,8 +3,8 @@
 import { statfsSync } from "node:fs";
 import type { Bucket } from "../../lib/backend.ts";
 import { FatalError, type FatalReason, fatalOfSystemError } from "../../lib/fatal.ts";
-import type { PageFault } from "./page.ts";
-import { pageBytes } from "./page-size.ts";
+import type { PageFault } from "./pages/page.ts";
+import { pageBytes } from "./pages/page-size.ts";
 
 const noSpace = 28; // ENOSPC
 const quotaExceeded = 122; // EDQUOT

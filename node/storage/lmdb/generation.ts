@@ -2,9 +2,9 @@
 
 import type { StoreGeneration } from "../../lib/backend.ts";
 import { FatalError } from "../../lib/fatal.ts";
-import { extendDataFile, readDataFile } from "./data-file.ts";
 import { dataFileName, Environment, lockFileName } from "./environment.ts";
-import { faultOfFreeList } from "./free-list.ts";
+import { extendDataFile, readDataFile } from "./pages/data-file.ts";
+import { faultOfFreeList } from "./pages/free-list.ts";
 import { probeStore } from "./probe.ts";
 import type { StoreDisk, StoreFolder } from "./store-folder.ts";
 

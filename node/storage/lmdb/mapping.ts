@@ -12,11 +12,11 @@ import {
   truncateSync,
   writeFileSync,
 } from "node:fs";
-import { addressSpaceInUseBytes, addressSpaceLimitBytes } from "../../lib/address-space.ts";
 import { FatalError } from "../../lib/fatal.ts";
-import { humanBytes } from "../../lib/human-bytes.ts";
-import { readKernelFile } from "../../lib/kernel-file.ts";
-import { pageBytes } from "./page-size.ts";
+import { addressSpaceInUseBytes, addressSpaceLimitBytes } from "../../lib/memory/address-space.ts";
+import { readKernelFile } from "../../lib/memory/kernel-file.ts";
+import { humanBytes } from "../../lib/text/human-bytes.ts";
+import { pageBytes } from "./pages/page-size.ts";
 
 const gibibyte = 2 ** 30;
 

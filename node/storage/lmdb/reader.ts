@@ -7,10 +7,9 @@
 import { assert, must } from "../../lib/assert.ts";
 import { type BackendReader, type Bucket, buckets, type Cursor, type KeyRange } from "../../lib/backend.ts";
 import { compareBytes, emptyBytes } from "../../lib/bytes.ts";
+import { Slab } from "../../lib/collections/slab.ts";
 import { FatalError } from "../../lib/fatal.ts";
-import { Slab } from "../../lib/slab.ts";
 import type { Disk } from "../disk.ts";
-import { type Meta, readDataFile } from "./data-file.ts";
 import { faultOf, seedOf, trailerBytes } from "./envelope.ts";
 import type {
   Database,
@@ -20,9 +19,10 @@ import type {
   ReadTransaction,
 } from "./environment.ts";
 import { fatalOfPage, fatalOfRecord, fatalOfStoreError } from "./errors.ts";
-import { valueOfNode } from "./node-value.ts";
-import { type Page, PageFault } from "./page.ts";
-import { BucketTree, TreeFile, type TreeWalk } from "./tree.ts";
+import { type Meta, readDataFile } from "./pages/data-file.ts";
+import { valueOfNode } from "./pages/node-value.ts";
+import { type Page, PageFault } from "./pages/page.ts";
+import { BucketTree, TreeFile, type TreeWalk } from "./pages/tree.ts";
 
 const { copy } = Buffer.prototype;
 

@@ -2,8 +2,8 @@
 
 import type { EngineSize } from "../../lib/backend.ts";
 import type { PageUse } from "./environment.ts";
-import type { OverflowRoom } from "./overflow-room.ts";
-import { pageBytes } from "./page-size.ts";
+import type { OverflowWaste } from "./pages/overflow-waste.ts";
+import { pageBytes } from "./pages/page-size.ts";
 
 /**
  * The number of pages in a store's file before its first record. The reported sizes leave out these pages and the first
@@ -12,8 +12,8 @@ import { pageBytes } from "./page-size.ts";
  */
 export const emptyStorePages = 8;
 
-export function reportedSize(fileBytes: number, use: PageUse, room: OverflowRoom): EngineSize {
-  const packed = (bytes: number): number => atLeastOnePage(Math.round(bytes * (1 - room.share)));
+export function reportedSize(fileBytes: number, use: PageUse, waste: OverflowWaste): EngineSize {
+  const packed = (bytes: number): number => atLeastOnePage(Math.round(bytes * (1 - waste.share)));
   const sizeBytes = packed(fileBytes - (emptyStorePages + use.bucketsWithPages) * pageBytes);
   const sizeInUseBytes = packed((use.pages - use.bucketsWithPages) * pageBytes);
   return { sizeBytes, sizeInUseBytes: Math.min(sizeInUseBytes, sizeBytes) };

@@ -5,9 +5,9 @@ import type { EngineSize } from "../../lib/backend.ts";
 import { failpoints } from "../../lib/failpoints.ts";
 import { nodeDisk } from "../disk.ts";
 import { compactionSteps } from "./compaction-steps.ts";
-import { extendDataFile, readDataFile } from "./data-file.ts";
 import { dataFileName, type Environment } from "./environment.ts";
-import { OverflowRoom } from "./overflow-room.ts";
+import { extendDataFile, readDataFile } from "./pages/data-file.ts";
+import { OverflowWaste } from "./pages/overflow-waste.ts";
 import { reportedSize } from "./size.ts";
 import { FormatKeeper } from "./store-format.ts";
 import { StoreWriter } from "./writer.ts";
@@ -23,14 +23,14 @@ export interface FlushedStore {
 export class StoreFlusher {
   readonly #file: string;
   readonly #writer: StoreWriter;
-  readonly #room: OverflowRoom;
+  readonly #waste: OverflowWaste;
   readonly #format: FormatKeeper;
 
   /** Only one flusher of a folder may be in use. */
   constructor(folder: string, environment: Environment) {
     this.#file = `${folder}/${dataFileName}`;
     this.#writer = new StoreWriter(environment);
-    this.#room = new OverflowRoom(environment, readDataFile(nodeDisk, this.#file).fileBytes);
+    this.#waste = new OverflowWaste(environment, readDataFile(nodeDisk, this.#file).fileBytes);
     this.#format = new FormatKeeper(nodeDisk, folder);
   }
 
@@ -47,8 +47,8 @@ export class StoreFlusher {
     this.#format.afterFlush(hasPostponed);
     for (const step of steps) points?.reach(`compactAfter${step}`);
     const dataFile = readDataFile(nodeDisk, this.#file);
-    this.#room.wrote(this.#writer.overflow, dataFile.fileBytes);
-    const size = reportedSize(dataFile.fileBytes, pageUse, this.#room);
+    this.#waste.wrote(this.#writer.overflow, dataFile.fileBytes);
+    const size = reportedSize(dataFile.fileBytes, pageUse, this.#waste);
     extendDataFile(nodeDisk, this.#file, dataFile);
     return { size, fillMs, writeMs };
   }

@@ -4,7 +4,7 @@
 import { Worker } from "node:worker_threads";
 import { must } from "../../lib/assert.ts";
 import { FatalError } from "../../lib/fatal.ts";
-import { smallYoungGeneration } from "../../lib/garbage.ts";
+import { smallYoungGeneration } from "../../lib/memory/garbage.ts";
 import { siblingModule } from "../../lib/sibling-module.ts";
 import type {
   FromStoreWorker,

@@ -1,13 +1,13 @@
 // Writes flushes into an environment, each in one durable transaction. The store and defragmentation workers use it.
 
-import { ArenaReader } from "../../lib/arena.ts";
 import { assert } from "../../lib/assert.ts";
 import { buckets } from "../../lib/backend.ts";
 import { compareBytes } from "../../lib/bytes.ts";
+import { ArenaReader } from "../../lib/collections/arena.ts";
 import { failpoints } from "../../lib/failpoints.ts";
 import { seal, seedOf, trailerBytes } from "./envelope.ts";
 import { type Database, type Environment, keyBytesMax, lastKeyOf, type PageUse } from "./environment.ts";
-import { type OverflowPages, overflowPagesOf } from "./overflow-room.ts";
+import { type OverflowPages, overflowPagesOf } from "./pages/overflow-waste.ts";
 
 /** Values up to this size have no pages of their own. */
 const overflowBytesMin = 4000;
@@ -23,7 +23,7 @@ export class StoreWriter {
   #lastRevisionKey: Uint8Array;
 
   #overflowCount = 0;
-  #overflowRoomBytes = 0;
+  #overflowWasteBytes = 0;
   /** The time that the last flush took to put its operations into pages. */
   fillMs = 0;
 
@@ -39,7 +39,7 @@ export class StoreWriter {
   write(arena: Uint8Array): PageUse {
     let use: PageUse = { pages: 0, bucketsWithPages: 0, overflowPages: 0 };
     this.#overflowCount = 0;
-    this.#overflowRoomBytes = 0;
+    this.#overflowWasteBytes = 0;
     const points = failpoints.active;
     points?.reach("beforeStartDBTxn");
     this.#environment.write(() => {
@@ -58,7 +58,7 @@ export class StoreWriter {
 
   /** The pages that large values of the last flush have got for themselves. */
   get overflow(): OverflowPages {
-    return { count: this.#overflowCount, roomBytes: this.#overflowRoomBytes };
+    return { count: this.#overflowCount, roomBytes: this.#overflowWasteBytes };
   }
 
   #apply(reader: ArenaReader): void {
@@ -95,7 +95,7 @@ export class StoreWriter {
       if (bucketNumber === appendBucketNumber && value.length > overflowBytesMin) {
         const { count, roomBytes } = overflowPagesOf(key.length, value.length);
         this.#overflowCount += count;
-        this.#overflowRoomBytes += roomBytes;
+        this.#overflowWasteBytes += roomBytes;
       }
     }
     // This copy keeps the arena from living as long as the writer.

@@ -13,8 +13,8 @@ import {
   type StoreGeneration,
 } from "../../lib/backend.ts";
 import { compareBytes, utf8 } from "../../lib/bytes.ts";
+import { sortKeyOf } from "../../lib/collections/sorted-map.ts";
 import { type Random, SeededRandom } from "../../lib/random.ts";
-import { sortKeyOf } from "../../lib/sorted-map.ts";
 
 export interface EngineUnderTest {
   readonly engine: Engine;

@@ -7,7 +7,7 @@ import { failpoints } from "../../lib/failpoints.ts";
 import { type FatalDetails, FatalError, type FatalReason } from "../../lib/fatal.ts";
 import { raftCodecs } from "../../wire/raft-codec.ts";
 import type { Disk } from "../disk.ts";
-import { BatchFigures, type WrittenBatch } from "./batch-figures.ts";
+import { BatchStats, type WrittenBatch } from "./batch-stats.ts";
 import { commandKinds, type QueueMemory, QueueReceiver } from "./log-queue.ts";
 import { installSnapshot, type LogOptions, saveSnapshot, walOptions } from "./open-log.ts";
 import type { SnapTimes } from "./snap-file.ts";
@@ -19,7 +19,7 @@ export interface LogWorkerData {
   readonly memory: QueueMemory;
   /** Each thread leaves the end of the log here for the other. */
   readonly endMemory: WalEndMemory;
-  readonly figuresMemory: SharedArrayBuffer;
+  readonly statsMemory: SharedArrayBuffer;
   readonly memberDir: string;
   readonly walDir: string | undefined;
   readonly segmentBytes: number;
@@ -35,7 +35,7 @@ export interface LargeCommand {
 }
 
 export type LogAnswer =
-  /** The `request` of a batch that is done, whose figures are in BatchFigures. */
+  /** The `request` of a batch that is done, whose stats are in BatchStats. */
   | number
   | (WrittenBatch & {
       readonly kind: "done";
@@ -77,7 +77,7 @@ class LogLoop {
   readonly #port: MessagePort;
   readonly #wal: Wal;
   readonly #end: WalEnd;
-  readonly #figures: BatchFigures;
+  readonly #stats: BatchStats;
   /** The newest request of the batch; 0 when there is none. */
   #request = 0;
   #snapTimes: SnapTimes | undefined;
@@ -90,7 +90,7 @@ class LogLoop {
     this.#port = port;
     this.#wal = new Wal(walOptions(this.#options), data.position);
     this.#end = new WalEnd(data.endMemory);
-    this.#figures = new BatchFigures(data.figuresMemory);
+    this.#stats = new BatchStats(data.statsMemory);
   }
 
   run(post: (answer: LogAnswer) => void): void {
@@ -119,7 +119,7 @@ class LogLoop {
       points?.reach("raftAfterSave");
       const snapTimes = this.#snapTimes;
       const batch = { bytes, writeSeconds, syncSeconds };
-      if (snapTimes === undefined && this.#figures.put(batch)) post(this.#request);
+      if (snapTimes === undefined && this.#stats.put(batch)) post(this.#request);
       else post({ kind: "done", request: this.#request, bytes, writeSeconds, syncSeconds, snapTimes });
       this.#wal.prepare();
     }

@@ -5,7 +5,7 @@
 import type { LogAppend } from "../../core/replica/log-store.ts";
 import { raftCodecs } from "../../wire/raft-codec.ts";
 import { type Disk, fatalOfDisk } from "../disk.ts";
-import type { WrittenBatch } from "./batch-figures.ts";
+import type { WrittenBatch } from "./batch-stats.ts";
 import { recordTypes } from "./frame.ts";
 import { FrameBuffer } from "./frame-buffer.ts";
 import { segmentName } from "./segments.ts";

@@ -11,13 +11,13 @@ import type { LogAppend, LogSnapshot, LogStore } from "../../core/replica/log-st
 import { assert } from "../../lib/assert.ts";
 import { failpoints } from "../../lib/failpoints.ts";
 import { FatalError } from "../../lib/fatal.ts";
-import { smallYoungGeneration } from "../../lib/garbage.ts";
+import { smallYoungGeneration } from "../../lib/memory/garbage.ts";
 import { siblingModule } from "../../lib/sibling-module.ts";
 import type { Entry, HardState } from "../../wire/raft.ts";
 import { raftCodecs, type SizedCodec } from "../../wire/raft-codec.ts";
 import { writeEntryHead } from "../../wire/raft-write.ts";
 import { type Disk, nodeDisk, withoutSyncs } from "../disk.ts";
-import { BatchFigures, type WrittenBatch } from "./batch-figures.ts";
+import { BatchStats, type WrittenBatch } from "./batch-stats.ts";
 import type { LargeCommand, LogAnswer, LogWorkerData } from "./log-loop.ts";
 import { commandKinds, createQueueMemory, QueueSender } from "./log-queue.ts";
 import { walDirectory } from "./open-log.ts";
@@ -81,7 +81,7 @@ export class WorkerLogStore implements LogStore {
   readonly #queue: QueueSender;
   readonly #worker: Worker;
   readonly #small: SmallAppends;
-  readonly #figures = new BatchFigures();
+  readonly #stats = new BatchStats();
   #wakeTimer: NodeJS.Timeout | undefined;
   /** The commands that do not fit into the ring yet, in order. */
   #waiting: Waiting[] = [];
@@ -100,11 +100,11 @@ export class WorkerLogStore implements LogStore {
     const { memberDir, walDir, position, segmentBytes = defaultSegmentBytes } = options;
     this.#small = new SmallAppends(disk, walDirectory(options));
     const { endMemory } = this.#small;
-    const figuresMemory = this.#figures.memory;
+    const statsMemory = this.#stats.memory;
     const worker = this.#startWorker({
       memory,
       endMemory,
-      figuresMemory,
+      statsMemory,
       memberDir,
       walDir,
       segmentBytes,
@@ -301,7 +301,7 @@ export class WorkerLogStore implements LogStore {
 
   #onAnswer(answer: LogAnswer): void {
     if (this.#hasFailed) return;
-    if (typeof answer === "number") this.#onDone(answer, this.#figures.take());
+    if (typeof answer === "number") this.#onDone(answer, this.#stats.take());
     else if (answer.kind === "done") this.#onDone(answer.request, answer);
     else if (answer.kind === "fatal")
       this.#fail(new FatalError(answer.reason, answer.message, answer.details));

@@ -22,10 +22,10 @@ import { stepAtIgnoredFence, stepToFence } from "./fence.ts";
 import { stepToGrow } from "./grow.ts";
 import { reasonToReplace } from "./healing.ts";
 import { learnersOf, newName } from "./joining.ts";
-import { obstacleToPod, withNeeds } from "./needs.ts";
 import { selectsByOther, stepBeforePeerService, stepsToObjects } from "./objects.ts";
 import { stepOf } from "./operations.ts";
 import { stepsToOwn } from "./orphans.ts";
+import { obstacleToPod, withPodPreconditions } from "./pod-preconditions.ts";
 import { stepBeforeLargerQuota, stepBeforeQuota } from "./quota.ts";
 import { stepsToRecord, withRestored } from "./record.ts";
 import { Postponed, refusalOfStep } from "./refused.ts";
@@ -53,7 +53,7 @@ export function decide(observed: Observation): Decision {
     return hash;
   };
   const postponed = new Postponed(view);
-  const step = withNeeds(view, nextStep(view, { templateHash }, postponed));
+  const step = withPodPreconditions(view, nextStep(view, { templateHash }, postponed));
   // Members are healed first, even if users cannot be changed.
   const isFree = postponed.isFree(step) && !observation.cluster.spec.paused;
   const accounts = isFree ? postponed.firstOf(stepsToAccounts(view)) : undefined;
@@ -227,7 +227,7 @@ function stepToPods(view: View, operation: Operation | undefined): Step | undefi
 /** Until a restore stops the members of before, they serve: while it is held up, they get their Pods as ever. */
 function stepWhilePreparing(view: View, operation: Operation, step: Step): Step | undefined {
   if (operation.isPreparing !== true || view.observation.cluster.spec.replicas === 0) return undefined;
-  const next = withNeeds(view, step);
+  const next = withPodPreconditions(view, step);
   const needsSomebody = next.kind === "Wait" && next.reason !== "Waiting";
   if (!needsSomebody && refusalOfStep(view, next) === undefined) return undefined;
   const members = view.members.filter(({ name }) => name !== operation.member);

@@ -13,13 +13,13 @@ export interface StoreSizes {
 export function reasonToSkip(rule: DefragRule, sizes: StoreSizes): string | undefined {
   if (rule.all) return undefined;
   const freeBytes = Math.max(0, sizes.dbSizeBytes - sizes.dbInUseBytes);
-  const isRoomy = rule.freeSpaceAbove !== undefined && freeBytes >= amountOf(rule.freeSpaceAbove);
+  const exceedsFreeSpace = rule.freeSpaceAbove !== undefined && freeBytes >= amountOf(rule.freeSpaceAbove);
   const isFull =
     rule.quotaUsageAbove !== undefined &&
     sizes.dbQuotaBytes > 0 &&
     sizes.dbSizeBytes * 100 >= sizes.dbQuotaBytes * Number.parseInt(rule.quotaUsageAbove, 10);
   const figures = `${freeBytes} bytes of ${sizes.dbSizeBytes} are free, the quota is ${sizes.dbQuotaBytes}`;
-  if (!isRoomy && !isFull) return `it is below what the rule asks for: ${figures}`;
+  if (!exceedsFreeSpace && !isFull) return `it is below what the rule asks for: ${figures}`;
   if (freeBytes < amountOf(rule.minReclaim)) return `it would free less than ${rule.minReclaim}: ${figures}`;
   return undefined;
 }

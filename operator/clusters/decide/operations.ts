@@ -26,7 +26,7 @@ import {
   stepToVoter,
 } from "./joining.ts";
 import { stepAtLostSeed } from "./lost-seed.ts";
-import { obstacleToPod } from "./needs.ts";
+import { obstacleToPod } from "./pod-preconditions.ts";
 import { refusalOfStep } from "./refused.ts";
 import { stepOfRestore } from "./restore.ts";
 import {

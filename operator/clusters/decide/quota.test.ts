@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { amountOf } from "../../lib/quantity.ts";
-import { fitOf, quotaBytesFor } from "../../model/disk-room.ts";
+import { fitOf, quotaBytesFor } from "../../model/disk-space.ts";
 import type { VolumeFact } from "../../model/observation.ts";
 import { podOf } from "../../render/pod.ts";
 import { decide } from "./decide.ts";

@@ -2,7 +2,7 @@
 import type { ClusterStatus } from "../../api/cluster-status.ts";
 import type { ClusterVerdictOf } from "../../api/reasons.ts";
 import { amountOf } from "../../lib/quantity.ts";
-import { fitOf, quotaBytesFor, quotaBytesMaxOf } from "../../model/disk-room.ts";
+import { fitOf, quotaBytesFor, quotaBytesMaxOf } from "../../model/disk-space.ts";
 import type { Observation } from "../../model/observation.ts";
 import { recordsOf } from "../../model/volume-record.ts";
 import { isUsable } from "../../model/volumes.ts";

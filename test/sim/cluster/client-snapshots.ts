@@ -3,7 +3,7 @@
 
 import { isTombstoneKey, mainOf } from "../../../node/core/mvcc/revision.ts";
 import type { Replica } from "../../../node/core/replica/replica.ts";
-import type { SnapshotSource } from "../../../node/core/replica/snapshot-source.ts";
+import type { SnapshotSource } from "../../../node/core/replica/snapshot/snapshot-source.ts";
 import { must } from "../../../node/lib/assert.ts";
 import { textOf } from "../../../node/lib/bytes.ts";
 import { hexId } from "../../../node/lib/ids.ts";

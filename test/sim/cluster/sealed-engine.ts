@@ -3,9 +3,9 @@
 
 import type { Bucket, Cursor, Engine, EngineOperation, KeyRange } from "../../../node/lib/backend.ts";
 import { emptyBytes } from "../../../node/lib/bytes.ts";
+import type { SortedMap } from "../../../node/lib/collections/sorted-map.ts";
 import { FatalError } from "../../../node/lib/fatal.ts";
 import type { Random } from "../../../node/lib/random.ts";
-import type { SortedMap } from "../../../node/lib/sorted-map.ts";
 import { faultOf, seal, seedOf, trailerBytes } from "../../../node/storage/lmdb/envelope.ts";
 import type { MemoryImage } from "../../../node/storage/testing/memory-engine.ts";
 import { EngineWrapper } from "../defects.ts";

@@ -3,18 +3,18 @@
 
 import { Lessor } from "../../../node/core/lease/lessor.ts";
 import { encodeV2Document } from "../../../node/core/membership/v2-document.ts";
-import { Overlay } from "../../../node/core/mvcc/overlay.ts";
-import { unlimited } from "../../../node/core/mvcc/range.ts";
+import { Overlay } from "../../../node/core/mvcc/overlay/overlay.ts";
+import { unlimited } from "../../../node/core/mvcc/range/range.ts";
 import { RecordImport } from "../../../node/core/mvcc/record-import.ts";
 import { writeDurableState } from "../../../node/core/replica/durable-state.ts";
 import type { LogAppend, LogContents, LogSnapshot, LogStore } from "../../../node/core/replica/log-store.ts";
 import { Replica } from "../../../node/core/replica/replica.ts";
-import type { SnapshotSource } from "../../../node/core/replica/snapshot-source.ts";
-import { packedRecords } from "../../../node/lib/arena.ts";
+import type { SnapshotSource } from "../../../node/core/replica/snapshot/snapshot-source.ts";
 import { assert, must } from "../../../node/lib/assert.ts";
 import type { BackendReader, Engine } from "../../../node/lib/backend.ts";
 import { utf8 } from "../../../node/lib/bytes.ts";
 import type { Clock, Timer } from "../../../node/lib/clock.ts";
+import { packedRecords } from "../../../node/lib/collections/arena.ts";
 import type { FatalError } from "../../../node/lib/fatal.ts";
 import type { NodeId } from "../../../node/lib/ids.ts";
 import { silentLogger } from "../../../node/lib/log.ts";

@@ -1,6 +1,6 @@
 // What a snapshot holds of the bucket `key`, read as a real member reads it: from the flushed store, a part at a time.
 
-import type { SnapshotSource } from "../../../node/core/replica/snapshot-source.ts";
+import type { SnapshotSource } from "../../../node/core/replica/snapshot/snapshot-source.ts";
 import type { BackendReader } from "../../../node/lib/backend.ts";
 import { emptyBytes, successor } from "../../../node/lib/bytes.ts";
 

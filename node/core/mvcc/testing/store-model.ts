@@ -2,11 +2,11 @@
 // store with it.
 
 import { compareBytes, equalBytes } from "../../../lib/bytes.ts";
+import { goSorted } from "../../../lib/collections/go-sort.ts";
 import { updateCrc32c } from "../../../lib/crc32c.ts";
-import { goSorted } from "../../../lib/go-sort.ts";
 import { type LeaseId, noLease } from "../../../lib/ids.ts";
 import { encodeKeyValue } from "../../../wire/hot-kv.ts";
-import { type RangeRequest, sortOrders, sortTargets } from "../range.ts";
+import { type RangeRequest, sortOrders, sortTargets } from "../range/range.ts";
 import { recordKey } from "../revision.ts";
 
 export interface ModelVersion {

@@ -2,7 +2,7 @@
 // and answers out through the sender. A client that breaks the rules of the connection is told so here, with a GOAWAY.
 
 import type { Socket } from "node:net";
-import { hostPort, remoteAddressOf } from "../../../lib/ip-address.ts";
+import { hostPort, remoteAddressOf } from "../../../lib/net/ip-address.ts";
 import type { Flushable, FlushQueue } from "./flush-queue.ts";
 import { FrameReader } from "./frame-reader.ts";
 import { Keepalive, type KeepaliveOptions } from "./keepalive.ts";
@@ -218,7 +218,7 @@ export class Connection implements Flushable {
   ): boolean {
     if (!this.isOpen) return true;
     const { sender } = this;
-    const at = sender.unaryRoom(streamId, stream?.sendWindow ?? sender.initialWindow, messageBytes);
+    const at = sender.reserveUnary(streamId, stream?.sendWindow ?? sender.initialWindow, messageBytes);
     if (at < 0) return false;
     encoding.writeTo(sender.output.target, at, message);
     if (stream !== undefined) this.#onSent(stream);

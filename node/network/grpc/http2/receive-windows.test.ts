@@ -6,7 +6,7 @@ import { ReceiveWindows, streamWindowBytes } from "./receive-windows.ts";
 import { Stream } from "./stream.ts";
 
 const nothing = (): void => {};
-const owner = { onData: nothing, onEnd: nothing, onReset: nothing, onRoom: nothing, onOverload: nothing };
+const owner = { onData: nothing, onEnd: nothing, onReset: nothing, onDrain: nothing, onOverload: nothing };
 
 interface Upload {
   readonly stream: Stream;

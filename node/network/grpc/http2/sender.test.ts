@@ -10,7 +10,7 @@ function openStream(): Stream {
   const nothing = (): void => {};
   return new Stream({
     id: 1,
-    owner: { onData: nothing, onEnd: nothing, onReset: nothing, onRoom: nothing, onOverload: nothing },
+    owner: { onData: nothing, onEnd: nothing, onReset: nothing, onDrain: nothing, onOverload: nothing },
     isRemoteOpen: false,
     sendWindow: windowBytes,
     bodyBytes: undefined,

@@ -103,7 +103,7 @@ export class Sender {
 
   /** Writes a whole gRPC answer with one message. Returns false when the windows have no room for it. */
   unary(streamId: number, streamWindow: number, message: Uint8Array): boolean {
-    const at = this.unaryRoom(streamId, streamWindow, message.length);
+    const at = this.reserveUnary(streamId, streamWindow, message.length);
     if (at < 0) return false;
     this.output.target.set(message, at);
     return true;
@@ -114,7 +114,7 @@ export class Sender {
    * offset, before anything else is sent. Returns -1 when there is no room. Almost every unary call is answered here,
    * and needs no stream.
    */
-  unaryRoom(streamId: number, streamWindow: number, messageBytes: number): number {
+  reserveUnary(streamId: number, streamWindow: number, messageBytes: number): number {
     const bodyBytes = messageHeadBytes + messageBytes;
     if (!this.#maySendAtOnce(bodyBytes, streamWindow)) return -1;
     this.#window -= bodyBytes;
@@ -153,8 +153,8 @@ export class Sender {
 
   /** True when a body fits into one frame and both windows, and no other stream waits for its turn. */
   #maySendAtOnce(bodyBytes: number, streamWindow: number): boolean {
-    const isRoomy = bodyBytes <= this.#window && bodyBytes <= streamWindow && bodyBytes <= frameBytesMax;
-    return isRoomy && !this.isCongested && this.#first === this.#scheduled.length;
+    const isWritable = bodyBytes <= this.#window && bodyBytes <= streamWindow && bodyBytes <= frameBytesMax;
+    return isWritable && !this.isCongested && this.#first === this.#scheduled.length;
   }
 
   /** Queues body bytes, which must not be changed until they were sent. */
@@ -270,7 +270,7 @@ export class Sender {
     if (isEnd) this.#options.onSent(stream);
     else if (isLast) this.#finish(stream, trailers);
     else if (stream.queuedBytes <= lowWaterBytes && stream.queuedBytes + length > lowWaterBytes) {
-      stream.owner.onRoom();
+      stream.owner.onDrain();
     }
   }
 

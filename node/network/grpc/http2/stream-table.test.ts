@@ -4,7 +4,7 @@ import { SeededRandom } from "../../../lib/random.ts";
 import { Stream, type StreamOwner } from "./stream.ts";
 import { StreamTable } from "./stream-table.ts";
 
-const owner: StreamOwner = { onData() {}, onEnd() {}, onReset() {}, onRoom() {}, onOverload() {} };
+const owner: StreamOwner = { onData() {}, onEnd() {}, onReset() {}, onDrain() {}, onOverload() {} };
 
 function streamOf(id: number): Stream {
   return new Stream({

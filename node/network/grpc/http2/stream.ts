@@ -12,7 +12,7 @@ export interface StreamOwner {
   /** Called when the client has reset the stream or the connection is closed. Nothing more can be sent. */
   onReset(): void;
   /** Called when no more than `lowWaterBytes` are left in the queue. */
-  onRoom(): void;
+  onDrain(): void;
   /** Called when the connection holds more unread bytes than it may. The stream must release its bytes and end. */
   onOverload(): void;
 }

@@ -2,7 +2,7 @@
 
 import { Readable } from "node:stream";
 import { ApiError, type ErrorCode, errorCodes } from "../../../api/errors.ts";
-import { type HttpResponse, wholeResponse } from "../../../lib/http-exchange.ts";
+import { type HttpResponse, wholeResponse } from "../../../lib/net/http-exchange.ts";
 import { htmlSafe } from "../../../wire/json-response.ts";
 import { JsonError } from "../../../wire/json-scanner.ts";
 

@@ -8,7 +8,7 @@ import { Readable } from "node:stream";
 import { timeoutUnitMs } from "../../../api/call.ts";
 import { ApiError } from "../../../api/errors.ts";
 import type { LocalCall, LocalCalls } from "../../../api/local-calls.ts";
-import { type HttpRequest, type HttpResponse, wholeResponse } from "../../../lib/http-exchange.ts";
+import { type HttpRequest, type HttpResponse, wholeResponse } from "../../../lib/net/http-exchange.ts";
 import { jsonMessageOf } from "../../../wire/json-fields.ts";
 import { JsonText } from "../../../wire/json-response.ts";
 import { JsonError } from "../../../wire/json-scanner.ts";

@@ -6,8 +6,8 @@ import type { IncomingMessage } from "node:http";
 import type { Socket } from "node:net";
 import { type Duplex, Readable } from "node:stream";
 import { type WebSocket, WebSocketServer } from "ws";
-import type { HttpRequest } from "../../../lib/http-exchange.ts";
-import { remoteAddressOf } from "../../../lib/ip-address.ts";
+import type { HttpRequest } from "../../../lib/net/http-exchange.ts";
+import { remoteAddressOf } from "../../../lib/net/ip-address.ts";
 import { askedOver1, type Guard } from "../guard.ts";
 import type { Gateway } from "./gateway.ts";
 

@@ -1,0 +1,59 @@
+// Says who may call each method of each service. While authentication is on, nobody may call a method that is not
+// listed here. A matrix made from the descriptors of the services tests this.
+
+import { AlarmAction, type AlarmRequest } from "../../wire/rpc.ts";
+import { services } from "../../wire/services.ts";
+
+export type AccessRule =
+  | "everybody"
+  /** Any user who has signed in. */
+  | "user"
+  | "root"
+  /** It depends on the request. Either the handler checks it, or the entry is checked when it is applied. */
+  | "request";
+
+const { kv, watch, lease, cluster, maintenance, auth, lock, election, health } = services;
+
+const rules: ReadonlyMap<string, AccessRule> = new Map<string, AccessRule>([
+  [kv.range.path, "request"],
+  [kv.rangeStream.path, "request"],
+  [kv.put.path, "request"],
+  [kv.deleteRange.path, "request"],
+  [kv.txn.path, "request"],
+  [kv.compact.path, "root"],
+  [watch.watch.path, "request"],
+  [lease.leaseGrant.path, "user"],
+  [lease.leaseRevoke.path, "request"],
+  [lease.leaseKeepAlive.path, "request"],
+  [lease.leaseTimeToLive.path, "request"],
+  [lease.leaseLeases.path, "request"],
+  [cluster.memberList.path, "user"],
+  [cluster.memberAdd.path, "root"],
+  [cluster.memberRemove.path, "root"],
+  [cluster.memberUpdate.path, "root"],
+  [cluster.memberPromote.path, "root"],
+  [maintenance.status.path, "user"],
+  [maintenance.hash.path, "root"],
+  [maintenance.hashKV.path, "root"],
+  [maintenance.snapshot.path, "root"],
+  [maintenance.defragment.path, "root"],
+  [maintenance.moveLeader.path, "root"],
+  [maintenance.downgrade.path, "root"],
+  [auth.authenticate.path, "everybody"],
+  ...Object.values(auth)
+    .filter(({ path }) => path !== auth.authenticate.path)
+    .map(({ path }): [string, AccessRule] => [path, "request"]),
+  ...[...Object.values(lock), ...Object.values(election)].map(({ path }): [string, AccessRule] => [
+    path,
+    "request",
+  ]),
+  ...Object.values(health).map(({ path }): [string, AccessRule] => [path, "everybody"]),
+]);
+
+/** Returns the rule for a call, or undefined when nobody may make it. */
+export function accessRuleOf(path: string, request: unknown): AccessRule | undefined {
+  if (path === maintenance.alarm.path) {
+    return (request as AlarmRequest).action === AlarmAction.GET ? "user" : "root";
+  }
+  return rules.get(path);
+}

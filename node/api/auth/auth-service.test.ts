@@ -1,0 +1,102 @@
+import assert from "node:assert/strict";
+import { after, before, test } from "node:test";
+import { nobody } from "../../core/auth/requester.ts";
+import { SimpleTokens } from "../../core/auth/simple-tokens.ts";
+import { textOf } from "../../lib/bytes.ts";
+import { SimpleLogin } from "../../member/login/simple-login.ts";
+import { type OneMember, startOneMember } from "../../member/testing/one-member.ts";
+import { codecs } from "../../wire/codecs.ts";
+import { FakeCall } from "../testing/member.ts";
+import { AuthService } from "./auth-service.ts";
+import type { Passwords } from "./tokens.ts";
+
+let member: OneMember;
+let service: AuthService;
+/** Runs while a password is compared. */
+let meanwhile = async (): Promise<void> => {};
+let compared = 0;
+
+const passwords: Passwords = {
+  hash: async (password) => `hash of ${password}`,
+  async matches(password, hash) {
+    compared++;
+    await meanwhile();
+    return hash !== undefined && textOf(hash) === `hash of ${password}`;
+  },
+};
+
+const call = new FakeCall();
+const userAdd = (fields: object) => service.userAdd(codecs.AuthUserAddRequest.create(fields), call);
+
+before(async () => {
+  const simpleTokens = new SimpleTokens({ ttlMs: 60_000, nowMs: () => 0 });
+  const tokens = new SimpleLogin(simpleTokens);
+  member = await startOneMember({ tokens, simpleTokens, usesCertificates: false });
+  service = new AuthService(member.api, passwords);
+  await userAdd({ name: "root", password: "secret" });
+  await userAdd({ name: "ada", password: "first" });
+  await userAdd({ name: "cn", options: { noPassword: true } });
+});
+
+after(() => member.stop());
+
+test("without authentication there is nothing to sign in to", async () => {
+  await assert.rejects(service.authenticate({ name: "root", password: "secret" }, call), /is not enabled/);
+  assert.equal(compared, 0);
+});
+
+test("what is stored of a password is its hash", () => {
+  const { records } = member.api.replica.applier.auth;
+  assert.equal(textOf(records.user("root")?.password ?? new Uint8Array()), "hash of secret");
+});
+
+test("a login is for who knows the password", async () => {
+  await service.userGrantRole({ user: "root", role: "root" }, call);
+  await service.enable({}, call);
+  const { token, header } = await service.authenticate({ name: "root", password: "secret" }, call);
+  assert.match(token, /^[a-zA-Z]{16}\.\d+$/);
+  assert.equal(header?.revision, 1);
+  call.metadata.set("token", token);
+  assert.equal((await service.status({}, call)).enabled, true);
+  for (const [name, password, text] of [
+    ["root", "other", /invalid user ID or password/],
+    ["eve", "", /invalid user ID or password/],
+    ["cn", "", /password was given for no password user/],
+  ] as const) {
+    await assert.rejects(service.authenticate({ name, password }, call), text);
+  }
+});
+
+test("a password that was changed while it was compared is not good any more", async () => {
+  const change = (password: string) =>
+    service.userChangePassword({ name: "ada", password, hashedPassword: "" }, call);
+  meanwhile = async () => {
+    meanwhile = async () => {};
+    await change("second");
+  };
+  await assert.rejects(
+    service.authenticate({ name: "ada", password: "first" }, call),
+    /invalid user ID or password/,
+  );
+  meanwhile = async () => {
+    meanwhile = async () => {};
+    await service.roleAdd({ name: "new" }, call);
+  };
+  assert.notEqual((await service.authenticate({ name: "ada", password: "second" }, call)).token, "");
+});
+
+test("a hash is made only for who may give a password", async () => {
+  await assert.rejects(
+    service.userAdd(codecs.AuthUserAddRequest.create({ name: "eve", password: "a" }), new FakeCall()),
+    /user name is empty/,
+  );
+  assert.equal(member.api.callers.whoIs(new FakeCall()), nobody);
+});
+
+test("a user without a password gets none, and the one that was sent stays out of the Raft log", async (t) => {
+  const propose = t.mock.method(member.api, "propose");
+  await userAdd({ name: "both", password: "sent", hashedPassword: "!", options: { noPassword: true } });
+  const { password, hashedPassword } = propose.mock.calls[0]?.arguments[0].authUserAdd ?? {};
+  assert.deepEqual([password, hashedPassword], ["", ""]);
+  assert.equal(member.api.replica.applier.auth.records.user("both")?.password.length, 0);
+});

@@ -1,0 +1,236 @@
+// Serves users, roles and logins. Passwords are hashed and compared here before anything is proposed, so the log and
+// the other members only see hashes. Whether the caller may make a change is decided when the change is applied.
+
+import type { AuthStore } from "../../core/auth/auth-store.ts";
+import { nobody, type Requester, root } from "../../core/auth/requester.ts";
+import { emptyBytes } from "../../lib/bytes.ts";
+import { nameBytesMax } from "../../lib/named-records.ts";
+import { bytesOfString } from "../../lib/text/go-string.ts";
+import {
+  type AuthDisableRequest,
+  type AuthDisableResponse,
+  type AuthEnableRequest,
+  type AuthEnableResponse,
+  type AuthenticateRequest,
+  type AuthenticateResponse,
+  type AuthRoleAddRequest,
+  type AuthRoleAddResponse,
+  type AuthRoleDeleteRequest,
+  type AuthRoleDeleteResponse,
+  type AuthRoleGetRequest,
+  type AuthRoleGetResponse,
+  type AuthRoleGrantPermissionRequest,
+  type AuthRoleGrantPermissionResponse,
+  type AuthRoleListRequest,
+  type AuthRoleListResponse,
+  type AuthRoleRevokePermissionRequest,
+  type AuthRoleRevokePermissionResponse,
+  type AuthStatusRequest,
+  type AuthStatusResponse,
+  type AuthUserAddRequest,
+  type AuthUserAddResponse,
+  type AuthUserChangePasswordRequest,
+  type AuthUserChangePasswordResponse,
+  type AuthUserDeleteRequest,
+  type AuthUserDeleteResponse,
+  type AuthUserGetRequest,
+  type AuthUserGetResponse,
+  type AuthUserGrantRoleRequest,
+  type AuthUserGrantRoleResponse,
+  type AuthUserListRequest,
+  type AuthUserListResponse,
+  type AuthUserRevokeRoleRequest,
+  type AuthUserRevokeRoleResponse,
+  type InternalRaftRequest,
+  type Permission,
+  PermissionType,
+  type ResponseHeader,
+} from "../../wire/rpc.ts";
+import type { Call } from "../call.ts";
+import { apiError } from "../errors.ts";
+import type { MemberApi } from "../member-api.ts";
+import type { Passwords } from "./tokens.ts";
+
+/** The permission that is shown for the role root, whatever is stored for it. */
+const rootPermission: Permission = {
+  permType: PermissionType.READWRITE,
+  key: emptyBytes,
+  rangeEnd: Uint8Array.of(0),
+};
+
+/**
+ * The number of attempts of a login. It starts again when users or roles have changed meanwhile, and each attempt
+ * compares the password, which is expensive.
+ */
+const loginAttemptsMax = 8;
+
+type Request = Partial<Omit<InternalRaftRequest, "header" | "ID">>;
+
+interface Headed {
+  readonly header: ResponseHeader;
+}
+
+export class AuthService {
+  readonly #api: MemberApi;
+  readonly #passwords: Passwords;
+
+  constructor(api: MemberApi, passwords: Passwords) {
+    this.#api = api;
+    this.#passwords = passwords;
+  }
+
+  async status(request: AuthStatusRequest, call: Call): Promise<AuthStatusResponse> {
+    const { isEnabled, revision } = await this.#read({ authStatus: request }, call);
+    return { header: this.#header(), enabled: isEnabled, authRevision: revision };
+  }
+
+  /**
+   * Signs a user in. The password must be right at the revision at which the login is applied. If users or roles have
+   * changed since the check, the login starts again.
+   */
+  async authenticate({ name, password }: AuthenticateRequest, call: Call): Promise<AuthenticateResponse> {
+    await this.#api.readBarrier();
+    const { tokens } = this.#api.options;
+    for (let attempt = 0; attempt < loginAttemptsMax; attempt++) {
+      const checked = await this.#checkPassword(name, password, call);
+      const login = { name, password: "", simpleToken: tokens.newPrefix() };
+      const { revision, applied } = await this.#api.propose({ authenticate: login }, "authenticate", nobody);
+      if (applied.authRevision !== checked) continue;
+      return { header: this.#api.header(revision), token: tokens.issue({ ...applied, username: name }) };
+    }
+    throw apiError("authOldRevision");
+  }
+
+  enable(request: AuthEnableRequest, call: Call): Promise<AuthEnableResponse> {
+    return this.#change({ authEnable: request }, call);
+  }
+
+  disable(request: AuthDisableRequest, call: Call): Promise<AuthDisableResponse> {
+    return this.#change({ authDisable: request }, call);
+  }
+
+  async userAdd(request: AuthUserAddRequest, call: Call): Promise<AuthUserAddResponse> {
+    checkName(request);
+    const hasPassword = request.options?.noPassword !== true;
+    // An unused password stays out of the Raft log: it is a secret, and members of release 0.1.0 exit on such an entry.
+    const hashed = hasPassword
+      ? await this.#hashed(request, { authUserAdd: request }, call)
+      : { password: "", hashedPassword: "" };
+    return this.#change({ authUserAdd: { ...request, ...hashed } }, call);
+  }
+
+  async userGet(request: AuthUserGetRequest, call: Call): Promise<AuthUserGetResponse> {
+    const user = (await this.#read({ authUserGet: request }, call)).records.user(request.name);
+    if (user === undefined) throw apiError("userNotFound");
+    return { header: this.#header(), roles: user.roles };
+  }
+
+  async userList(request: AuthUserListRequest, call: Call): Promise<AuthUserListResponse> {
+    const { records } = await this.#read({ authUserList: request }, call);
+    return { header: this.#header(), users: records.userNames() };
+  }
+
+  userDelete(request: AuthUserDeleteRequest, call: Call): Promise<AuthUserDeleteResponse> {
+    return this.#change({ authUserDelete: request }, call);
+  }
+
+  async userChangePassword(
+    request: AuthUserChangePasswordRequest,
+    call: Call,
+  ): Promise<AuthUserChangePasswordResponse> {
+    // A client that sends no password may send its own hash.
+    const hashed =
+      request.password === ""
+        ? request
+        : await this.#hashed(request, { authUserChangePassword: request }, call);
+    return this.#change({ authUserChangePassword: { ...request, ...hashed } }, call);
+  }
+
+  userGrantRole(request: AuthUserGrantRoleRequest, call: Call): Promise<AuthUserGrantRoleResponse> {
+    return this.#change({ authUserGrantRole: request }, call);
+  }
+
+  userRevokeRole(request: AuthUserRevokeRoleRequest, call: Call): Promise<AuthUserRevokeRoleResponse> {
+    return this.#change({ authUserRevokeRole: request }, call);
+  }
+
+  async roleAdd(request: AuthRoleAddRequest, call: Call): Promise<AuthRoleAddResponse> {
+    checkName(request);
+    return this.#change({ authRoleAdd: request }, call);
+  }
+
+  async roleGet(request: AuthRoleGetRequest, call: Call): Promise<AuthRoleGetResponse> {
+    const role = (await this.#read({ authRoleGet: request }, call)).records.role(request.role);
+    if (role === undefined) throw apiError("roleNotFound");
+    return { header: this.#header(), perm: request.role === root ? [rootPermission] : role.keyPermission };
+  }
+
+  async roleList(request: AuthRoleListRequest, call: Call): Promise<AuthRoleListResponse> {
+    const { records } = await this.#read({ authRoleList: request }, call);
+    return { header: this.#header(), roles: records.roleNames() };
+  }
+
+  roleDelete(request: AuthRoleDeleteRequest, call: Call): Promise<AuthRoleDeleteResponse> {
+    return this.#change({ authRoleDelete: request }, call);
+  }
+
+  roleGrantPermission(
+    request: AuthRoleGrantPermissionRequest,
+    call: Call,
+  ): Promise<AuthRoleGrantPermissionResponse> {
+    return this.#change({ authRoleGrantPermission: request }, call);
+  }
+
+  roleRevokePermission(
+    request: AuthRoleRevokePermissionRequest,
+    call: Call,
+  ): Promise<AuthRoleRevokePermissionResponse> {
+    return this.#change({ authRoleRevokePermission: request }, call);
+  }
+
+  async #change(request: Request, call: Call): Promise<Headed> {
+    const who: Requester = this.#api.callers.whoIs(call);
+    const { revision } = await this.#api.propose(request, "authChange", who);
+    return { header: this.#api.header(revision) };
+  }
+
+  /** Returns the users and roles, including every change that was committed before this call. */
+  async #read(request: Request, call: Call): Promise<AuthStore> {
+    await this.#api.readBarrier();
+    this.#api.callers.require(request, call);
+    return this.#api.replica.applier.auth;
+  }
+
+  /** Checks the password, and returns the revision of users and roles at which it was right. */
+  async #checkPassword(name: string, password: string, call: Call): Promise<number> {
+    const { isEnabled, revision, records } = this.#api.replica.applier.auth;
+    if (!isEnabled) throw apiError("authNotEnabled");
+    const user = records.user(name);
+    if (user?.options?.noPassword === true) throw apiError("noPasswordUser");
+    const isRight = await this.#passwords.matches(password, user?.password, call);
+    if (!isRight) throw apiError("authFailed");
+    return revision;
+  }
+
+  /**
+   * Hashes a password. The caller's permission is checked first, because a hash costs far more than any other request.
+   */
+  async #hashed(
+    { password }: { readonly password: string },
+    request: Request,
+    call: Call,
+  ): Promise<{ readonly password: string; readonly hashedPassword: string }> {
+    await this.#read(request, call);
+    const hash = await this.#passwords.hash(password);
+    return { password: "", hashedPassword: btoa(hash) };
+  }
+
+  #header(): ResponseHeader {
+    return this.#api.header(this.#api.currentRevision);
+  }
+}
+
+/** Throws ApiError before the name gets into the log, where it would end every real etcd of the cluster. */
+function checkName({ name }: { readonly name: string }): void {
+  if (bytesOfString(name).length > nameBytesMax) throw apiError("nameTooLong");
+}

@@ -1,0 +1,145 @@
+// Identifies the user of a call by its token or certificate, and refuses what this user may not do by the rules of
+// core/apply/access.ts. Everything is allowed while authentication is off.
+
+import type { AuthRefusal, AuthStore } from "../../core/auth/auth-store.ts";
+import { nobody, type Requester } from "../../core/auth/requester.ts";
+import type { Replica } from "../../core/replica/replica.ts";
+import type { LeaseId } from "../../lib/ids.ts";
+import type { InternalRaftRequest } from "../../wire/rpc.ts";
+import type { Call } from "../call.ts";
+import { apiError } from "../errors.ts";
+import type { Tokens } from "./tokens.ts";
+
+export type Caller = Pick<Call, "metadata" | "commonName">;
+
+export interface CallersOptions {
+  readonly replica: Pick<Replica, "applier" | "appliedIndex">;
+  readonly tokens: Tokens;
+  /** `--client-cert-auth`: the common name of a client's certificate is a user. */
+  readonly usesCertificates: boolean;
+}
+
+export class Callers {
+  readonly #options: CallersOptions;
+
+  constructor(options: CallersOptions) {
+    this.#options = options;
+  }
+
+  get isAuthEnabled(): boolean {
+    return this.#auth.isEnabled;
+  }
+
+  /**
+   * Returns the user of a call. Returns `nobody` if the client shows neither token nor certificate, and while
+   * authentication is off. Throws ApiError for an invalid token.
+   */
+  whoIs(caller: Caller): Requester {
+    const { isEnabled, revision } = this.#auth;
+    if (!isEnabled) return nobody;
+    const token = tokenOf(caller);
+    if (token !== undefined) {
+      const who = this.#options.tokens.read(token, revision);
+      if (who === undefined) throw apiError("invalidAuthToken");
+      return who;
+    }
+    const { commonName } = caller;
+    if (commonName === undefined || !this.#options.usesCertificates) return nobody;
+    return { username: commonName, authRevision: revision };
+  }
+
+  /** Returns the same user as of now. It serves to clean up after a call whose token may have expired. */
+  afterwards({ username }: Requester): Requester {
+    return username === "" ? nobody : { username, authRevision: this.#auth.revision };
+  }
+
+  /** Says whether the token is so new that this member has not applied its log entry yet. */
+  isAhead(caller: Caller): boolean {
+    const token = this.#auth.isEnabled ? tokenOf(caller) : undefined;
+    if (token === undefined) return false;
+    const { tokens, replica } = this.#options;
+    return tokens.indexOf(token) > replica.appliedIndex;
+  }
+
+  /** Throws ApiError if the caller has not signed in. */
+  requireUser(caller: Caller): Requester {
+    const who = this.whoIs(caller);
+    if (this.#auth.isEnabled && who.authRevision === 0) throw apiError("userEmpty");
+    return who;
+  }
+
+  /** Throws ApiError unless the caller is root. */
+  requireRoot(caller: Caller): Requester {
+    const who = this.whoIs(caller);
+    refuse(this.#auth.refusalOfRoot(who));
+    return who;
+  }
+
+  /**
+   * Throws ApiError if the caller may not make the request. This is for requests that are answered at once from this
+   * member's state.
+   */
+  require(request: Partial<InternalRaftRequest>, caller: Caller): Requester {
+    const who = this.requirePermission(request, caller);
+    // A token from before a restore can have a revision above the store's, and would outlive a change of password.
+    if (request.range !== undefined || request.txn !== undefined) this.requireUnchanged(who);
+    return who;
+  }
+
+  /**
+   * Like `require`, but accepts a token whose auth revision is above this member's, as etcd does for watches and
+   * writes: this member may only be behind the one that issued it.
+   */
+  requirePermission(request: Partial<InternalRaftRequest>, caller: Caller): Requester {
+    if (!this.#auth.isEnabled) return nobody;
+    const who = this.whoIs(caller);
+    refuse(this.#options.replica.applier.access.refusalOf(request, who));
+    return who;
+  }
+
+  /** Throws ApiError if the caller lacks the right for any key that is attached to the lease. */
+  requireLease(id: LeaseId, action: "read" | "write", caller: Caller): Requester {
+    const who = this.requireUser(caller);
+    if (this.#auth.isEnabled) refuse(this.#options.replica.applier.access.refusalOfLease(id, action, who));
+    return who;
+  }
+
+  /**
+   * Prepares `requireLease` in slices, because the lease may have very many keys. Returns true after the last one. Throws
+   * ApiError for an invalid token.
+   */
+  prepareLease(id: LeaseId, action: "read" | "write", caller: Caller): boolean {
+    return (
+      !this.#auth.isEnabled ||
+      this.#options.replica.applier.access.prepareLease(id, action, this.whoIs(caller))
+    );
+  }
+
+  /** Throws ApiError if the caller lacks the right for any of these keys. */
+  requireKeys(keys: readonly Uint8Array[], action: "read" | "write", who: Requester): void {
+    if (this.#auth.refusalOfRoot(who) === undefined) return;
+    for (const key of keys) refuse(this.#auth.refusalOf(who, action, key));
+  }
+
+  /**
+   * Throws ApiError if users or roles have changed since `who` was identified, because `who` may have lost the right to
+   * see the response.
+   */
+  requireUnchanged({ authRevision }: Requester): void {
+    if (authRevision !== 0 && authRevision !== this.#auth.revision) throw apiError("authOldRevision");
+  }
+
+  get #auth(): AuthStore {
+    return this.#options.replica.applier.auth;
+  }
+}
+
+function refuse(refusal: AuthRefusal | undefined): void {
+  if (refusal !== undefined) throw apiError(refusal);
+}
+
+/** Returns the token of a call. gRPC clients send it as `token`, clients of the JSON gateway as `authorization`. */
+function tokenOf({ metadata }: Caller): string | undefined {
+  const text = metadata.get("token") ?? metadata.get("authorization");
+  return text?.startsWith("Bearer ") === true ? text.slice("Bearer ".length) : text;
+}

@@ -1,0 +1,44 @@
+// The ports for the tokens and passwords with which clients prove who they are.
+
+import type { Requester } from "../../core/auth/requester.ts";
+import type { Call } from "../call.ts";
+
+/** A login that this member has applied. */
+export interface Login {
+  readonly username: string;
+  readonly authRevision: number;
+  /** The token in the log, for the kind of tokens that members learn from the log. */
+  readonly token: string;
+}
+
+export interface Tokens {
+  /**
+   * Returns random text that goes into the log with a login. It is empty for signed tokens, which members verify
+   * without the log.
+   */
+  newPrefix(): string;
+  /** Returns the token for the client. Throws ApiError if this member can only verify tokens. */
+  issue(login: Login): string;
+  /**
+   * Returns the user of a token, or undefined if the token is not valid. `authRevision` is the current one. This runs
+   * for every request.
+   */
+  read(token: string, authRevision: number): Requester | undefined;
+  /** Returns the index of the log entry that created the token, or zero if none did. */
+  indexOf(token: string): number;
+}
+
+/** Hashes and compares passwords outside of the thread that serves requests. Both functions reject with ApiError. */
+export interface Passwords {
+  /** Returns the hash in bcrypt's text form. */
+  hash(password: string): Promise<string>;
+  /**
+   * Says whether the password matches. Without a hash, it takes the same time and returns false. Rejects when the client
+   * has gone before its turn.
+   */
+  matches(
+    password: string,
+    hash: Uint8Array | undefined,
+    client: Pick<Call, "isCancelled">,
+  ): Promise<boolean>;
+}

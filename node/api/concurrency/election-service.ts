@@ -1,0 +1,159 @@
+// Serves elections to clients that have no recipe of their own. The candidate whose key was created first leads until it
+// resigns or its lease ends. The key's value is what the leader proclaims.
+
+import { equalBytes } from "../../lib/bytes.ts";
+import type { LeaseId } from "../../lib/ids.ts";
+import { codecs } from "../../wire/codecs.ts";
+import type {
+  CampaignRequest,
+  CampaignResponse,
+  LeaderKey,
+  LeaderRequest,
+  LeaderResponse,
+  ProclaimRequest,
+  ProclaimResponse,
+  ResignRequest,
+  ResignResponse,
+  TxnResponse,
+} from "../../wire/rpc.ts";
+import { EventType } from "../../wire/rpc.ts";
+import type { Call } from "../call.ts";
+import { ApiError, apiError } from "../errors.ts";
+import { CallerClient, type CallerClientParts, withoutCodes } from "./caller-client.ts";
+import { createdAt, firstIn, KeyQueue, leaving, putOp, rangeOp, revisionOf } from "./key-queue.ts";
+import { QueueWaiters } from "./queue-waiters.ts";
+
+interface Candidate {
+  readonly lease: LeaseId;
+  readonly value: Uint8Array;
+}
+
+export class ElectionService {
+  readonly #parts: CallerClientParts;
+  readonly #waiters = new QueueWaiters();
+
+  constructor(parts: CallerClientParts) {
+    this.#parts = parts;
+  }
+
+  campaign({ name, lease, value }: CampaignRequest, call: Call): Promise<CampaignResponse> {
+    // The value is copied, so that the request can be freed while the candidate waits.
+    return withoutCodes(this.#campaign(new KeyQueue(name), { lease, value: value.slice() }, call));
+  }
+
+  proclaim(request: ProclaimRequest, call: Call): Promise<ProclaimResponse> {
+    return withoutCodes(this.#proclaim(request, call));
+  }
+
+  leader({ name }: LeaderRequest, call: Call): Promise<LeaderResponse> {
+    return withoutCodes(this.#leader(new KeyQueue(name), call));
+  }
+
+  resign(request: ResignRequest, call: Call): Promise<ResignResponse> {
+    return withoutCodes(this.#resign(request, call));
+  }
+
+  /** Sends every leader and every value that it proclaims. An error ends the stream without a status, as in etcd. */
+  async *observe({ name }: LeaderRequest, call: Call): AsyncGenerator<LeaderResponse> {
+    try {
+      yield* this.#observe(new KeyQueue(name), new CallerClient(this.#parts, call));
+    } catch (error) {
+      if (!(error instanceof ApiError)) throw error;
+    }
+  }
+
+  /** Fails the campaigns that wait, after removing their keys. */
+  stop(): void {
+    this.#waiters.stop();
+  }
+
+  async #campaign(queue: KeyQueue, { lease, value }: Candidate, call: Call): Promise<CampaignResponse> {
+    const client = new CallerClient(this.#parts, call);
+    const id = await client.leaseOr(lease);
+    const key = queue.keyOf(id);
+    const queued = await client.txn({
+      compare: [createdAt(key, 0)],
+      success: [putOp(key, value, id)],
+      failure: [rangeOp(codecs.RangeRequest.create({ key }))],
+    });
+    const before = firstIn(queued.responses[0]);
+    const rev = before?.createRevision ?? revisionOf(queued);
+    const leader: LeaderKey = { name: queue.name, key, rev, lease: id };
+    if (before !== undefined && !equalBytes(before.value, value)) await put(client, leader, value);
+    const place = { queue, key, createRevision: rev, isNew: queued.succeeded };
+    // etcd does not look again, and tells a candidate whose lease has ended that it leads.
+    if ((await this.#waiters.wait(client, place)) === undefined) throw apiError("electionNotLeader");
+    return { header: queued.header, leader };
+  }
+
+  async #proclaim({ leader, value }: ProclaimRequest, call: Call): Promise<ProclaimResponse> {
+    if (leader === undefined) throw apiError("leaderKeyMissing");
+    const client = new CallerClient(this.#parts, call);
+    const lease = await client.leaseOr(leader.lease);
+    const { header } = await put(client, { ...leader, lease }, value);
+    return { header };
+  }
+
+  async #leader(queue: KeyQueue, call: Call): Promise<LeaderResponse> {
+    const { header, kvs } = await new CallerClient(this.#parts, call).range(queue.first);
+    if (kvs[0] === undefined) throw apiError("electionNoLeader");
+    return { header, kv: kvs[0] };
+  }
+
+  async #resign({ leader }: ResignRequest, call: Call): Promise<ResignResponse> {
+    if (leader === undefined) throw apiError("leaderKeyMissing");
+    const { header } = await new CallerClient(this.#parts, call).txn(leaving(leader.key, leader.rev));
+    return { header };
+  }
+
+  async *#observe(queue: KeyQueue, client: CallerClient): AsyncGenerator<LeaderResponse> {
+    while (!client.isCancelled) {
+      const { header, kvs } = await client.range(queue.first);
+      const leader =
+        kvs[0] === undefined ? await this.#nextPut(client, queue, header.revision) : { header, kv: kvs[0] };
+      if (leader === undefined) continue;
+      yield leader;
+      yield* this.#proclaimed(client, leader.kv.key, leader.header.revision);
+    }
+  }
+
+  /** Waits for the first put after the revision. Returns undefined if the watch ends before. */
+  async #nextPut(client: CallerClient, queue: KeyQueue, revision: number) {
+    for await (const { events } of client.watch(queue.range, revision + 1)) {
+      for (const event of events) {
+        const { type, kv } = codecs.Event.decode(event);
+        if (type === EventType.PUT && kv !== undefined) {
+          return { header: this.#parts.api.header(kv.modRevision), kv };
+        }
+      }
+    }
+    return undefined;
+  }
+
+  /** Sends the values that the leader proclaims until its key is deleted. */
+  async *#proclaimed(
+    client: CallerClient,
+    key: Uint8Array,
+    revision: number,
+  ): AsyncGenerator<LeaderResponse> {
+    for await (const response of client.watch({ key }, revision + 1)) {
+      const header = this.#parts.api.header(response.revision);
+      for (const event of response.events) {
+        const { type, kv } = codecs.Event.decode(event);
+        if (type === EventType.DELETE) return;
+        yield { header, kv };
+      }
+    }
+  }
+}
+
+/** Throws ApiError if the key is not the leader's any more. */
+async function put(
+  client: CallerClient,
+  { key, rev, lease }: LeaderKey,
+  value: Uint8Array,
+): Promise<TxnResponse> {
+  const answer = await client.txn({ compare: [createdAt(key, rev)], success: [putOp(key, value, lease)] });
+  if (!answer.succeeded) throw apiError("electionNotLeader");
+  return answer;
+}

@@ -1,0 +1,59 @@
+// Serves locks to clients that have no recipe of their own. The holder of a lock owns a key. The lock is free again when
+// Unlock deletes the key or when its lease ends.
+
+import { emptyBytes } from "../../lib/bytes.ts";
+import type { LeaseId } from "../../lib/ids.ts";
+import { codecs } from "../../wire/codecs.ts";
+import type { LockRequest, LockResponse, UnlockRequest, UnlockResponse } from "../../wire/rpc.ts";
+import type { Call } from "../call.ts";
+import { apiError } from "../errors.ts";
+import { CallerClient, type CallerClientParts, withoutCodes } from "./caller-client.ts";
+import { createdAt, firstIn, KeyQueue, putOp, rangeOp, revisionOf } from "./key-queue.ts";
+import { QueueWaiters } from "./queue-waiters.ts";
+
+export class LockService {
+  readonly #parts: CallerClientParts;
+  readonly #waiters = new QueueWaiters();
+
+  constructor(parts: CallerClientParts) {
+    this.#parts = parts;
+  }
+
+  lock({ name, lease }: LockRequest, call: Call): Promise<LockResponse> {
+    return withoutCodes(this.#lock(new KeyQueue(name), lease, call));
+  }
+
+  unlock({ key }: UnlockRequest, call: Call): Promise<UnlockResponse> {
+    return withoutCodes(this.#unlock(key, call));
+  }
+
+  /** Fails the calls that wait for a lock, after removing their keys. */
+  stop(): void {
+    this.#waiters.stop();
+  }
+
+  async #lock(queue: KeyQueue, lease: LeaseId, call: Call): Promise<LockResponse> {
+    const client = new CallerClient(this.#parts, call);
+    const id = await client.leaseOr(lease);
+    const key = queue.keyOf(id);
+    const own = codecs.RangeRequest.create({ key });
+    const queued = await client.txn({
+      compare: [createdAt(key, 0)],
+      success: [putOp(key, emptyBytes, id), rangeOp(queue.first)],
+      failure: [rangeOp(own), rangeOp(queue.first)],
+    });
+    const createRevision = queued.succeeded
+      ? revisionOf(queued)
+      : (firstIn(queued.responses[0])?.createRevision ?? 0);
+    const isFirst = firstIn(queued.responses[1])?.createRevision === createRevision;
+    if (isFirst && !client.isCancelled) return { header: queued.header, key };
+    const header = await this.#waiters.wait(client, { queue, key, createRevision, isNew: queued.succeeded });
+    if (header === undefined) throw apiError("lockSessionExpired");
+    return { header, key };
+  }
+
+  async #unlock(key: Uint8Array, call: Call): Promise<UnlockResponse> {
+    const { header } = await new CallerClient(this.#parts, call).deleteRange({ key });
+    return { header };
+  }
+}

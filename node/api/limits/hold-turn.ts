@@ -1,0 +1,19 @@
+// Snapshots and hashes of the whole store pause a compaction while they run. If they overlapped without end, it would
+// never finish. So a compaction that was paused once goes first, and new snapshots and hashes wait for it.
+
+import type { Call } from "../call.ts";
+import { apiError } from "../errors.ts";
+import type { MemberApi } from "../member-api.ts";
+
+const pollMs = 20;
+
+/** Resolves when the caller may pause compactions. Rejects with an ApiError when the client has gone away. */
+export async function turnToHold(api: MemberApi, call: Pick<Call, "isCancelled">): Promise<void> {
+  const { compaction } = api.replica.store;
+  const { heldRevision } = compaction;
+  if (heldRevision === undefined) return;
+  while (compaction.heldRevision === heldRevision) {
+    await api.delay(pollMs);
+    if (call.isCancelled) throw apiError("canceled");
+  }
+}

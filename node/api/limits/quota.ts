@@ -1,0 +1,39 @@
+// Enforces the quota. Before a request that adds data is proposed, its estimated size is compared with the space that
+// the store has left. The estimate is etcd's. The first request that does not fit raises the NOSPACE alarm. From then
+// on, every member refuses new data until an administrator disarms the alarm.
+
+import { AlarmAction, AlarmType, type PutRequest, type RequestOp, type TxnRequest } from "../../wire/rpc.ts";
+import { apiError } from "../errors.ts";
+import type { MemberApi } from "../member-api.ts";
+
+/** etcd's estimates for the space that a key takes besides its bytes, and for a whole lease. */
+const putOverheadBytes = 256;
+export const leaseBytes = 64;
+
+/** Throws ApiError noSpace and raises the alarm if `bytes` more do not fit. */
+export function checkQuota(api: MemberApi, bytes: number): void {
+  const { quotaBytes } = api.options;
+  if (quotaBytes <= 0 || bytes === 0 || api.replica.sizes.sizeBytes + bytes < quotaBytes) return;
+  const alarm = { action: AlarmAction.ACTIVATE, memberID: api.replica.nodeId, alarm: AlarmType.NOSPACE };
+  // The response does not wait for the alarm. If raising it fails, the next request that does not fit tries again.
+  api.replica.propose({ alarm }, () => {});
+  throw apiError("noSpace");
+}
+
+export function putBytes({ key, value }: PutRequest): number {
+  return putOverheadBytes + key.length + value.length;
+}
+
+/** Returns the size of the larger branch, including nested transactions. */
+export function txnBytes({ success, failure }: TxnRequest): number {
+  return Math.max(opsBytes(success), opsBytes(failure));
+}
+
+function opsBytes(ops: readonly RequestOp[]): number {
+  let bytes = 0;
+  for (const { request } of ops) {
+    if (request?.case === "requestPut") bytes += putBytes(request.value);
+    else if (request?.case === "requestTxn") bytes += txnBytes(request.value);
+  }
+  return bytes;
+}

@@ -1,0 +1,141 @@
+// Counts the memory of responses, from the first record that is read until the last byte was sent or nobody waits for it.
+// Without a limit, many large responses at once could exhaust the member's memory.
+//
+// Responses share a pool. One that is alone in the pool may exceed it, as far as the process can bear. Beside the pool is
+// a reserve in which every response begins, so that small ones are served while large ones fill the pool or wait for it.
+
+import { assert } from "../../lib/assert.ts";
+import { ApiError, apiErrors } from "../errors.ts";
+
+/** Responses take memory in two places, which have limits of their own. */
+export interface ResponseBudgets {
+  /** Encoded bytes, which are outside of the heap. */
+  readonly encoded: ResponseBudget;
+  /** Records and keys as objects on the heap: what a transaction reads, and what is being sorted. */
+  readonly objects: ResponseBudget;
+}
+
+export interface BudgetLimits {
+  readonly poolBytes: number;
+  /** The limit of a response that is alone in the pool. */
+  readonly loneBytesMax: number;
+  readonly reserveBytes: number;
+}
+
+/** The parts of the budget that a response may enter. */
+export type Access = "none" | "reserve" | "all";
+
+/** The memory of one response. The caller that opened it releases it; further calls of `release` do nothing. */
+export interface Reservation {
+  readonly bytes: number;
+  readonly isInPool: boolean;
+  /**
+   * Sets the size of the response so far. Throws OverBudget if the request has to wait, and another ApiError if the
+   * response can never fit. The response must then be dropped.
+   */
+  resize(bytes: number): void;
+  /** Sets the size of a response that cannot wait, because its write was applied. Returns false if it must be dropped. */
+  overdraw(bytes: number): boolean;
+  release(): void;
+}
+
+/** A response up to this size needs no reservation if it is read at once. */
+export const smallResponseBytes = 64 * 1024;
+
+export class ResponseBudget {
+  readonly limits: BudgetLimits;
+  readonly #used = { pool: 0, reserve: 0 };
+  #onFreed = (): void => {};
+
+  constructor(limits: BudgetLimits) {
+    const { poolBytes, loneBytesMax } = limits;
+    assert(poolBytes > 0, "the pool for responses is empty", { poolBytes });
+    assert(loneBytesMax >= poolBytes, "a lone response may not fill the pool", { poolBytes, loneBytesMax });
+    this.limits = limits;
+  }
+
+  /** The memory of all responses together. */
+  get bytes(): number {
+    return this.#used.pool + this.#used.reserve;
+  }
+
+  /** Calls `listener`, in place of an earlier one, whenever a response holds less than before. */
+  onFreed(listener: () => void): void {
+    this.#onFreed = listener;
+  }
+
+  /** Says whether a new response of this size fits. */
+  fits(bytes: number): boolean {
+    return this.#fitsReserve(bytes) || this.#fitsPool(bytes, 0);
+  }
+
+  /** `accessFor` is asked whenever the response grows, until it is in the pool. */
+  open(accessFor: (bytes: number) => Access): Reservation {
+    const { loneBytesMax, reserveBytes } = this.limits;
+    let held = 0;
+    let part: "pool" | "reserve" = "reserve";
+    const set = (bytes: number, to: typeof part): void => {
+      const isFreeing = bytes < held || (to !== part && held > 0);
+      this.#used[part] -= held;
+      this.#used[to] += bytes;
+      held = bytes;
+      part = to;
+      if (isFreeing) this.#onFreed();
+    };
+    const partFor = (bytes: number): typeof part | undefined => {
+      if (bytes <= held) return part;
+      if (part === "pool") return this.#fitsPool(bytes, held) ? "pool" : undefined;
+      const access = accessFor(bytes);
+      if (access !== "none" && this.#fitsReserve(bytes - held)) return "reserve";
+      return access === "all" && this.#fitsPool(bytes, 0) ? "pool" : undefined;
+    };
+    return {
+      get bytes() {
+        return held;
+      },
+      get isInPool() {
+        return part === "pool";
+      },
+      resize: (bytes) => {
+        if (bytes > loneBytesMax) throw responseTooLarge(loneBytesMax);
+        const to = partFor(bytes);
+        if (to === undefined) throw new OverBudget(this, bytes);
+        set(bytes, to);
+      },
+      overdraw: (bytes) => {
+        const growth = bytes - held;
+        if (growth > smallResponseBytes && this.bytes + growth > loneBytesMax + reserveBytes) return false;
+        set(bytes, growth <= 0 || this.#fitsReserve(growth) ? part : "pool");
+        return true;
+      },
+      release: () => set(0, part),
+    };
+  }
+
+  #fitsReserve(moreBytes: number): boolean {
+    return this.#used.reserve + moreBytes <= this.limits.reserveBytes;
+  }
+
+  #fitsPool(bytes: number, heldBytes: number): boolean {
+    const othersBytes = this.#used.pool - heldBytes;
+    return othersBytes === 0 || othersBytes + bytes <= this.limits.poolBytes;
+  }
+}
+
+/** The request has to wait for memory. A client that cannot be queued gets it as "too many requests". */
+export class OverBudget extends ApiError {
+  /** Says whether the response fits now, as far as it had grown. It may need more. */
+  readonly fits: () => boolean;
+
+  constructor(budget: ResponseBudget, bytes: number) {
+    super(apiErrors.tooManyRequests.code, apiErrors.tooManyRequests.message);
+    this.fits = () => budget.fits(bytes);
+  }
+}
+
+export function responseTooLarge(bytesMax: number): ApiError {
+  return new ApiError(
+    "ResourceExhausted",
+    `etcdlike: the response would take more than ${bytesMax} bytes of memory: ask for fewer keys at a time`,
+  );
+}

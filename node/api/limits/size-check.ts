@@ -1,0 +1,98 @@
+// Reserves memory for the response to a write before the write is proposed, because it cannot wait or fail once it is
+// applied.
+
+import { codecs } from "../../wire/codecs.ts";
+import type { Callers } from "../auth/callers.ts";
+import type { Answer, Call } from "../call.ts";
+import { responseDropped } from "../errors.ts";
+import { type MemberApi, readSlice } from "../member-api.ts";
+import type { Admission } from "./admission.ts";
+import { type Reservation, responseTooLarge } from "./response-budget.ts";
+import { ResponseSize, type SizedOp } from "./response-size.ts";
+
+export interface CheckedWrite<Response> {
+  readonly request: Parameters<Callers["require"]>[0];
+  readonly ops: readonly SizedOp[];
+  readonly call: Call;
+  propose(answer: Answer<Response>): void;
+  /** Returns the memory that the real response takes. */
+  bytesOf(response: Response): number;
+}
+
+export class SizeCheck {
+  readonly #api: MemberApi;
+  readonly #admission: Admission;
+
+  constructor(api: MemberApi, admission: Admission) {
+    this.#api = api;
+    this.#admission = admission;
+  }
+
+  /**
+   * Proposes the write once its response has a reservation, which it keeps until it is sent. `answer` gets
+   * ResourceExhausted instead if the response would exceed the budget.
+   */
+  run<Response>(write: CheckedWrite<Response>, answer: Answer<Response>): void {
+    const { call, request } = write;
+    const { create, encode } = codecs.InternalRaftRequest;
+    const requestBytes = (): number => encode(create(request)).length;
+    this.#admission.run<Reservation>(
+      { call, requestBytes, attempt: (reserved) => void this.#reserve(write, reserved) },
+      {
+        succeed: (reservation) => this.#propose(write, reservation, answer),
+        fail: (error) => answer.fail(error),
+      },
+    );
+  }
+
+  async #reserve<Response>(
+    { request, ops, call }: CheckedWrite<Response>,
+    answer: Answer<Reservation>,
+  ): Promise<void> {
+    const { poolBytes, loneBytesMax } = this.#admission.budgets.objects.limits;
+    const view = this.#api.replica.store.openView();
+    const size = new ResponseSize(view, ops);
+    const reservation = this.#admission.reserve("objects", [call]);
+    const step = (): boolean => {
+      const isDone = size.step(readSlice);
+      if (size.bytes > poolBytes || size.peakBytes > loneBytesMax) {
+        // The error tells how much data there is, so it is only for callers that may read it.
+        this.#api.callers.require(request, call);
+        throw responseTooLarge(size.bytes > poolBytes ? poolBytes : loneBytesMax);
+      }
+      reservation.resize(size.peakBytes);
+      return isDone;
+    };
+    try {
+      await this.#api.inSlices(step, call);
+    } catch (error) {
+      reservation.release();
+      answer.fail(error);
+      return;
+    } finally {
+      view.close();
+    }
+    answer.succeed(reservation);
+  }
+
+  #propose<Response>(
+    { call, propose, bytesOf }: CheckedWrite<Response>,
+    reservation: Reservation,
+    answer: Answer<Response>,
+  ): void {
+    const fail = (error: unknown): void => {
+      reservation.release();
+      answer.fail(error);
+    };
+    const succeed = (response: Response): void => {
+      // Writes that were applied since the check may have made the response larger.
+      if (!reservation.overdraw(bytesOf(response))) fail(responseDropped());
+      else answer.succeed(response, this.#admission.track(call, reservation.bytes, reservation.release));
+    };
+    try {
+      propose({ succeed, fail });
+    } catch (error) {
+      fail(error);
+    }
+  }
+}

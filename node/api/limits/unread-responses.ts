@@ -1,0 +1,103 @@
+// Tracks the finished responses that hold memory until their clients have read them, and measures which of them are
+// stalled. It counts ticks of its own timer instead of reading the clock, so a pause of the member is not held against
+// its clients.
+
+import type { Clock } from "../../lib/clock.ts";
+import type { Logger } from "../../lib/log.ts";
+import type { Call } from "../call.ts";
+
+export interface UnreadResponsesOptions {
+  readonly clock: Clock;
+  readonly log: Logger;
+  /** Called once a second while there are unread responses. */
+  readonly onSecond: () => void;
+}
+
+export interface StalledResponse<Client> {
+  readonly client: Client;
+  readonly stalledSeconds: number;
+  /** Drops the rest of the response, which fails its request and frees its memory. */
+  readonly evict: () => void;
+}
+
+interface Unread<Client> {
+  readonly client: Client;
+  readonly call: Call;
+  readonly bytes: number;
+  /** The time since the client last made progress, and how much it has read since then. */
+  stalledSeconds: number;
+  readBytes: number;
+}
+
+/** Less than this is no progress, or a client could hold its memory for ever by reading a few bytes at a time. */
+const progressMin = { bytes: 64 * 1024, share: 0.01 } as const;
+
+export class UnreadResponses<Client> {
+  readonly #options: UnreadResponsesOptions;
+  /** Oldest first. */
+  readonly #responses = new Set<Unread<Client>>();
+  readonly #bytesByClient = new Map<Client, number>();
+  #isTicking = false;
+
+  constructor(options: UnreadResponsesOptions) {
+    this.#options = options;
+  }
+
+  /** Returns a function that forgets the response. Further calls of it do nothing. */
+  add(client: Client, call: Call, bytes: number): () => void {
+    const unread = { client, call, bytes, stalledSeconds: 0, readBytes: 0 };
+    this.#responses.add(unread);
+    this.#count(client, bytes);
+    this.#tickSoon();
+    return () => {
+      if (this.#responses.delete(unread)) this.#count(client, -bytes);
+    };
+  }
+
+  bytesOf(client: Client): number {
+    return this.#bytesByClient.get(client) ?? 0;
+  }
+
+  /** Yields the responses without progress for at least `seconds`, oldest first. */
+  *stalledFor(seconds: number): Generator<StalledResponse<Client>> {
+    for (const unread of this.#responses) {
+      const { client, stalledSeconds } = unread;
+      if (stalledSeconds >= seconds) yield { client, stalledSeconds, evict: () => this.#evict(unread) };
+    }
+  }
+
+  #evict({ call, bytes, stalledSeconds }: Unread<Client>): void {
+    const { delivery } = call;
+    if (delivery === undefined) return;
+    this.#options.log.warn("evicted a response that its client does not read, because other requests wait", {
+      remote: delivery.remote,
+      "response-bytes": bytes,
+      "stalled-seconds": stalledSeconds,
+    });
+    delivery.evict();
+  }
+
+  #count(client: Client, change: number): void {
+    const bytes = this.bytesOf(client) + change;
+    if (bytes === 0) this.#bytesByClient.delete(client);
+    else this.#bytesByClient.set(client, bytes);
+  }
+
+  #tickSoon(): void {
+    if (this.#isTicking || this.#responses.size === 0) return;
+    this.#isTicking = true;
+    this.#options.clock.after(1000, () => this.#tick());
+  }
+
+  #tick(): void {
+    this.#isTicking = false;
+    for (const unread of this.#responses) {
+      unread.readBytes += unread.call.delivery?.takeReadBytes() ?? 0;
+      if (unread.readBytes < Math.max(progressMin.bytes, progressMin.share * unread.bytes)) {
+        unread.stalledSeconds++;
+      } else unread.stalledSeconds = unread.readBytes = 0;
+    }
+    this.#options.onSecond();
+    this.#tickSoon();
+  }
+}

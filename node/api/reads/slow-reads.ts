@@ -1,0 +1,107 @@
+// Logs reads that took long, in etcd's words. Reads are not applied, but dashboards and people look for both under one
+// message. Requests and responses are put into words only for a line that is written.
+
+import type { Clock } from "../../lib/clock.ts";
+import type { Logger } from "../../lib/log.ts";
+import type { Metrics } from "../../lib/metrics.ts";
+import { formatDuration } from "../../lib/text/duration.ts";
+import { codecs } from "../../wire/codecs.ts";
+import { rangeResponseSize } from "../../wire/hot-responses.ts";
+import { listText, requestText } from "../../wire/request-text.ts";
+import type {
+  OutgoingRangeResponse,
+  OutgoingTxnResponse,
+  RangeRequest,
+  ResponseHeader,
+  SharedRangeResponse,
+  TxnRequest,
+} from "../../wire/rpc.ts";
+import { services } from "../../wire/services.ts";
+
+export interface SlowReadsOptions {
+  readonly clock: Clock;
+  readonly log: Logger;
+  readonly metrics: Pick<Metrics, "slowApplies">;
+  /** `--warning-apply-duration`. */
+  readonly slowApplyMs: number;
+}
+
+/** How a read ended: with a response, or with an error. */
+export type ReadEnd<Response> = { readonly response: Response } | { readonly error: unknown };
+
+export class SlowReads {
+  readonly #options: SlowReadsOptions;
+
+  constructor(options: SlowReadsOptions) {
+    this.#options = options;
+  }
+
+  /** Says whether a read that began then has taken long by now. This runs for every read. */
+  isSlow(startedMs: number): boolean {
+    const { clock, slowApplyMs } = this.#options;
+    return clock.nowMs() - startedMs > slowApplyMs;
+  }
+
+  logRange(
+    request: RangeRequest,
+    startedMs: number,
+    end: ReadEnd<OutgoingRangeResponse | SharedRangeResponse>,
+  ): void {
+    this.#log(startedMs, end, {
+      prefix: "read-only range ",
+      request: () => requestText(services.kv.range.requestType, codecs.RangeRequest.encode(request)),
+      response: (response) => {
+        const count = "shared" in response ? response.shared.kvCount : response.kvs.length;
+        return `range_response_count:${count} size:${rangeResponseSize(withShortHeader(response))}`;
+      },
+    });
+  }
+
+  logTxn(request: TxnRequest, startedMs: number, end: ReadEnd<OutgoingTxnResponse>): void {
+    this.#log(startedMs, end, {
+      prefix: "read-only txn ",
+      request: () => requestText(services.kv.txn.requestType, codecs.TxnRequest.encode(request)),
+      response: (response) => {
+        const counts = response.responses.map((item) => {
+          const { response: op } = item instanceof Uint8Array ? codecs.ResponseOp.decode(item) : item;
+          if (op?.case !== "responseRange") return "";
+          const range = op.value instanceof Uint8Array ? codecs.RangeResponse.decode(op.value) : op.value;
+          return `range_response_count:${range.kvs.length}`;
+        });
+        const size = codecs.TxnResponse.encoding?.size(withShortHeader(response)) ?? 0;
+        const shown = listText(
+          counts.filter((text) => text !== ""),
+          (text) => text,
+        );
+        return `responses:<${shown}> size:${size}`;
+      },
+    });
+  }
+
+  #log<Response>(
+    startedMs: number,
+    end: ReadEnd<Response>,
+    texts: {
+      readonly prefix: string;
+      readonly request: () => string;
+      readonly response: (response: Response) => string;
+    },
+  ): void {
+    const { clock, log, metrics, slowApplyMs } = this.#options;
+    metrics.slowApplies.increment();
+    log.warn("apply request took too long", {
+      took: formatDuration(clock.nowMs() - startedMs),
+      "expected-duration": formatDuration(slowApplyMs),
+      prefix: texts.prefix,
+      request: texts.request(),
+      response: "response" in end ? texts.response(end.response) : "",
+      ...("error" in end ? { error: end.error } : {}),
+    });
+  }
+}
+
+/** etcd measures a response before its header has more than the revision. */
+function withShortHeader<Response extends { readonly header?: unknown }>(response: Response): Response {
+  const header = response.header as ResponseHeader | undefined;
+  return { ...response, header: codecs.ResponseHeader.create({ revision: header?.revision ?? 0 }) };
+}

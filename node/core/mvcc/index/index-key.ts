@@ -1,0 +1,158 @@
+// Encodes the keys of the index: user keys in a form that keeps their order, cut into chunks where they are long.
+//
+// The index is a tree of tables. The root table is the bucket `index`. The others share the bucket `index_chunks`,
+// where each has a prefix of 8 bytes, its id. A table holds two kinds of entries. For each key whose remaining bytes
+// are at most `chunkBytesMax` long:
+//   escaped(rest) 00 01     the key's newest version (its head)
+// For all longer keys with the same next `chunkBytesMax` bytes together:
+//   escaped(chunk) 00 02    the link to the table that holds the remaining bytes
+// Escaping replaces 00 by 00 FF. Because 00 01 < 00 02 < 00 FF < 01, a table is in exact byte order, and a link is in
+// the place of all keys behind it. So a walk that follows the links visits keys of any length in order.
+//
+// Older versions are in the bucket `index_history`, so that a walk at the current revision visits only heads. Their
+// keys are one byte for the root table (0) or another one (1), the head's key, and the inverted revision, so that newer
+// versions come first.
+
+import { assert } from "../../../lib/assert.ts";
+import type { Bucket } from "../../../lib/backend.ts";
+import { keySlab, Scratch } from "../../../lib/collections/slab.ts";
+import { writeUint32, writeUint64 } from "../revision.ts";
+
+/**
+ * The longest chunk. Fully escaped, with table id and revision, it is below the 4,026 bytes that LMDB allows with pages
+ * of 8 KiB.
+ */
+export const chunkBytesMax = 1900;
+
+export type Table = number;
+export const rootTable: Table = 0;
+const tableIdBytes = 8;
+const two32 = 0x1_0000_0000;
+
+/** The second of the two bytes after an escaped text. `behindLink` is only used in bounds of ranges. */
+export const endings = { none: 0, head: 1, link: 2, behindLink: 3 } as const;
+export type Ending = (typeof endings)[keyof typeof endings];
+
+/** The size of the inverted main and sub. */
+export const historySuffixBytes = 12;
+const endingBytes = 2;
+
+export function bucketOf(table: Table): Bucket {
+  return table === rootTable ? "index" : "index_chunks";
+}
+
+/** Returns the lowest possible key of a table. */
+export function tableStart(table: Table): Uint8Array {
+  const key = new Uint8Array(table === rootTable ? 0 : tableIdBytes);
+  if (table !== rootTable) writeUint64(key, 0, table);
+  return key;
+}
+
+/** Returns the key after all entries of a table, or undefined when they reach to the end of the bucket. */
+export function tableEnd(table: Table): Uint8Array | undefined {
+  return table === rootTable ? undefined : tableStart(table + 1);
+}
+
+/** Returns a table's key for the bytes in the span. */
+export function indexKey(
+  table: Table,
+  bytes: Uint8Array,
+  span: { readonly start: number; readonly end: number },
+  ending: Ending,
+): Uint8Array {
+  return wholeKey(table, bytes.subarray(span.start, span.end), ending);
+}
+
+/** Returns a table's key for all the bytes. This runs for every lookup, so bytes without zeros are copied in one go. */
+export function wholeKey(table: Table, bytes: Uint8Array, ending: Ending): Uint8Array {
+  const offset = table === rootTable ? 0 : tableIdBytes;
+  let zeros = 0;
+  for (let i = 0; i < bytes.length; i++) if (bytes[i] === 0) zeros++;
+  const textEnd = offset + bytes.length + zeros;
+  const key = keySlab.take(textEnd + (ending === endings.none ? 0 : endingBytes));
+  if (offset > 0) writeUint64(key, 0, table);
+  if (zeros === 0) key.set(bytes, offset);
+  else escapeInto(key, offset, bytes);
+  if (ending !== endings.none) key[textEnd + 1] = ending;
+  return key;
+}
+
+function escapeInto(target: Uint8Array, offset: number, bytes: Uint8Array): void {
+  let at = offset;
+  for (const byte of bytes) {
+    target[at++] = byte;
+    if (byte === 0) target[at++] = 0xff;
+  }
+}
+
+/** The place of a user key's newest version. */
+export interface KeyPlace {
+  readonly bucket: Bucket;
+  readonly headKey: Uint8Array;
+}
+
+/**
+ * Returns the key of an older version. As the start of a range, it finds the newest version at or below (main, sub).
+ */
+export function historyKey(place: KeyPlace, main: number, sub: number): Uint8Array {
+  return writeHistoryKey(keySlab.take(historyKeyBytes(place)), place, main, sub);
+}
+
+/** Returns the same key in a buffer that the next call overwrites. */
+export function scratchHistoryKey(place: KeyPlace, main: number, sub: number): Uint8Array {
+  return writeHistoryKey(scratch.take(historyKeyBytes(place)), place, main, sub);
+}
+
+const scratch = new Scratch();
+
+function historyKeyBytes({ headKey }: KeyPlace): number {
+  return 1 + headKey.length + historySuffixBytes;
+}
+
+function writeHistoryKey(
+  key: Uint8Array,
+  { bucket, headKey }: KeyPlace,
+  main: number,
+  sub: number,
+): Uint8Array {
+  assert(sub < two32, "the sub revision does not fit into 32 bits", { sub });
+  key[0] = bucket === "index" ? 0 : 1;
+  key.set(headKey, 1);
+  const at = 1 + headKey.length;
+  writeUint32(key, at, ~Math.floor(main / two32));
+  writeUint32(key, at + 4, ~(main >>> 0));
+  writeUint32(key, at + 8, ~(sub >>> 0));
+  return key;
+}
+
+/** Returns the key after all older versions of a user key. */
+export function historyEnd({ bucket, headKey }: KeyPlace): Uint8Array {
+  const key = new Uint8Array(1 + headKey.length);
+  key[0] = bucket === "index" ? 0 : 1;
+  key.set(headKey, 1);
+  key[key.length - 1] = endings.link;
+  return key;
+}
+
+/** Returns the offset at which the escaped text of a table's key ends and its two ending bytes start. */
+export function textEnd(table: Table, key: Uint8Array): number {
+  let at = key.indexOf(0, table === rootTable ? 0 : tableIdBytes);
+  while (at >= 0 && key[at + 1] === 0xff) at = key.indexOf(0, at + 2);
+  assert(at >= 0, "a key of the key index has no ending", { table, length: key.length });
+  return at;
+}
+
+/** Returns the user key's bytes in a table's key, without escapes. */
+export function textOf(table: Table, key: Uint8Array, end: number): Uint8Array {
+  const start = table === rootTable ? 0 : tableIdBytes;
+  const text = key.slice(start, end);
+  let at = text.indexOf(0);
+  if (at < 0) return text;
+  let length = at;
+  while (at < text.length) {
+    const byte = text[at] as number;
+    text[length++] = byte;
+    at += byte === 0 ? 2 : 1;
+  }
+  return text.slice(0, length);
+}

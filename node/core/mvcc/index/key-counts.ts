@@ -1,0 +1,193 @@
+// Counts the keys between two others at the current revision without visiting all of them. The key space is divided
+// into segments of about a thousand keys, and each segment knows its count. So a query only visits keys in the two
+// segments at its ends. The segments take a few bytes for a thousand keys and are not stored. They are built in slices,
+// as soon as a store has many keys.
+//
+// The changes of a transaction are added when its revision is published. While a transaction runs, nothing is counted
+// or split, so the count of every segment is exact.
+
+import { assert } from "../../../lib/assert.ts";
+import type { BackendReader } from "../../../lib/backend.ts";
+import { emptyBytes } from "../../../lib/bytes.ts";
+import { bytesOfSortKey, type SortKey, sortKeyOf } from "../../../lib/collections/sorted-map.ts";
+import type { Revision } from "../revision.ts";
+import { VersionWalk, type WalkRange } from "./version-walk.ts";
+
+interface Segment {
+  /** The first key of the segment, which reaches to the start of the next one. */
+  readonly start: SortKey;
+  count: number;
+  /** The change of the count by the revision that is being written. */
+  staged: number;
+  isTouched: boolean;
+}
+
+/** A part of the key space with the number of its keys at one revision. */
+export interface CountedSpan extends WalkRange {
+  readonly count: number;
+}
+
+const segmentKeysDefault = 1024;
+/**
+ * A segment with this many times the usual keys is split. A slice visits this many times as many
+ * index entries as a segment has keys.
+ */
+const growth = 4;
+
+export class KeyCounts {
+  readonly #reader: BackendReader;
+  readonly #segmentKeys: number;
+  /** The segments in key order. The first one starts before every key. */
+  #segments: Segment[] = [];
+  #touched: Segment[] = [];
+  readonly #oversized = new Set<Segment>();
+  /** The key at which counting goes on. Undefined when all keys are in segments, and before counting has started. */
+  #next: SortKey | undefined;
+  /** The number of segments after nearly empty ones were last joined. */
+  #joinedLength = 0;
+
+  constructor(reader: BackendReader, segmentKeys = segmentKeysDefault) {
+    this.#reader = reader;
+    this.#segmentKeys = segmentKeys;
+  }
+
+  /** True when there is work for `step`. */
+  get hasWork(): boolean {
+    return this.#next !== undefined || this.#oversized.size > 0;
+  }
+
+  get segmentCount(): number {
+    return this.#segments.length;
+  }
+
+  /** Starts building the segments, unless that has happened. */
+  want(): void {
+    if (this.#segments.length === 0) this.#next = "";
+  }
+
+  /** Forgets all segments, because the store was replaced. */
+  reset(): void {
+    this.#segments = [];
+    this.#touched = [];
+    this.#oversized.clear();
+    this.#next = undefined;
+    this.#joinedLength = 0;
+  }
+
+  /** Notes that a key was created or deleted. This runs for every such change. */
+  change(key: Uint8Array, difference: 1 | -1): void {
+    if (this.#segments.length === 0) return;
+    const sortKey = sortKeyOf(key);
+    if (this.#next !== undefined && sortKey >= this.#next) return;
+    const segment = this.#segments[this.#indexOf(sortKey)] as Segment;
+    segment.staged += difference;
+    if (segment.isTouched) return;
+    segment.isTouched = true;
+    this.#touched.push(segment);
+  }
+
+  /** Adds the noted changes to the counts, because their revision is the current one now. */
+  publish(): void {
+    if (this.#touched.length === 0) return;
+    for (const segment of this.#touched) {
+      segment.count += segment.staged;
+      assert(segment.count >= 0, "the count of keys fell below zero", { count: segment.count });
+      segment.staged = 0;
+      segment.isTouched = false;
+      if (segment.count > growth * this.#segmentKeys) this.#oversized.add(segment);
+    }
+    this.#touched = [];
+  }
+
+  /**
+   * Returns the whole segments inside a range, as far as they are built, or undefined when there are none. The revision of
+   * the range must be the current one.
+   */
+  spanWithin({ start, end, revision }: WalkRange): CountedSpan | undefined {
+    const segments = this.#segments;
+    const first = this.#indexOf(sortKeyOf(start)) + 1;
+    const behind = end === undefined ? segments.length : this.#indexOf(sortKeyOf(end));
+    if (first >= behind) return undefined;
+    let count = 0;
+    for (let i = first; i < behind; i++) count += (segments[i] as Segment).count;
+    const spanEnd = segments[behind]?.start ?? this.#next;
+    return {
+      start: bytesOfSortKey((segments[first] as Segment).start),
+      end: spanEnd === undefined ? undefined : bytesOfSortKey(spanEnd),
+      revision,
+      count,
+    };
+  }
+
+  /** Does one slice of the work. It must not run while a transaction is under way. */
+  step(revision: Revision): void {
+    assert(this.#touched.length === 0, "keys were counted during a write transaction");
+    if (this.#next !== undefined) {
+      const start = this.#next;
+      const { count, next } = this.#walk(start, revision);
+      this.#segments.push({ start, count, staged: 0, isTouched: false });
+      this.#next = next;
+      return;
+    }
+    for (const segment of this.#oversized) {
+      this.#split(segment, revision);
+      return;
+    }
+  }
+
+  /** Splits a segment: the keys of one slice stay in it, and the others get a segment of their own. */
+  #split(segment: Segment, revision: Revision): void {
+    this.#oversized.delete(segment);
+    const at = this.#indexOf(segment.start);
+    const { count, next } = this.#walk(segment.start, revision);
+    const behind = this.#segments[at + 1]?.start;
+    if (next === undefined || (behind !== undefined && next >= behind)) return;
+    const rest = { start: next, count: segment.count - count, staged: 0, isTouched: false };
+    segment.count = count;
+    this.#segments.splice(at + 1, 0, rest);
+    if (rest.count > growth * this.#segmentKeys) this.#oversized.add(rest);
+    if (this.#segments.length > 2 * this.#joinedLength) this.#joinSparse();
+  }
+
+  /** Joins neighbours that have lost most of their keys. Otherwise keys that come and go would add segments for ever. */
+  #joinSparse(): void {
+    const kept: Segment[] = [];
+    for (const segment of this.#segments) {
+      const before = kept.at(-1);
+      if (before === undefined || before.count + segment.count > this.#segmentKeys) kept.push(segment);
+      else {
+        before.count += segment.count;
+        this.#oversized.delete(segment);
+      }
+    }
+    this.#segments = kept;
+    this.#joinedLength = kept.length;
+  }
+
+  /**
+   * Counts the keys from `start` on, at most as many as one segment holds. `next` is the key after them, or undefined
+   * when there are no more.
+   */
+  #walk(start: SortKey, revision: Revision): { readonly count: number; readonly next: SortKey | undefined } {
+    const walk = new VersionWalk(this.#reader, { start: bytesOfSortKey(start), end: undefined, revision });
+    walk.allow(growth * this.#segmentKeys);
+    let count = 0;
+    while (count < this.#segmentKeys && walk.next()) count++;
+    if (walk.isDone) return { count, next: undefined };
+    const next = sortKeyOf(walk.pause() ?? emptyBytes);
+    walk.finish();
+    return { count, next };
+  }
+
+  /** Returns the position of the segment that the key belongs to. */
+  #indexOf(key: SortKey): number {
+    let low = 0;
+    let high = this.#segments.length - 1;
+    while (low < high) {
+      const middle = (low + high + 1) >>> 1;
+      if ((this.#segments[middle] as Segment).start <= key) low = middle;
+      else high = middle - 1;
+    }
+    return low;
+  }
+}

@@ -1,0 +1,221 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { utf8 } from "../../../lib/bytes.ts";
+import { sortKeyOf } from "../../../lib/collections/sorted-map.ts";
+import { SeededRandom } from "../../../lib/random.ts";
+import { MemoryEngine } from "../../../storage/testing/memory-engine.ts";
+import { Overlay } from "../overlay/overlay.ts";
+
+const postponing = { changesMin: 3, roundBytes: 60_000 };
+
+function indexOf(reader: Pick<Overlay, "cursor">, start = "", end?: string, reverse = false): string[] {
+  const range = { start: utf8(start), ...(end === undefined ? {} : { end: utf8(end) }), reverse };
+  const cursor = reader.cursor("index", range);
+  const records: string[] = [];
+  while (cursor.next()) records.push(`${sortKeyOf(cursor.key)}=${sortKeyOf(cursor.value)}`);
+  cursor.close();
+  return records;
+}
+
+function recordsOf(model: ReadonlyMap<string, string>): string[] {
+  return [...model].sort(([a], [b]) => (a < b ? -1 : 1)).map(([key, value]) => `${key}=${value}`);
+}
+
+test("postponed changes are read like others, survive crashes, and end in their places", () => {
+  let postponedTimes = 0;
+  let settledTimes = 0;
+  for (let seed = 1; seed <= 12; seed++) {
+    const random = new SeededRandom(seed);
+    let finishing: (() => void)[] = [];
+    const open = (image?: ReturnType<MemoryEngine["image"]>) => {
+      finishing = [];
+      const options = { complete: (finish: () => void) => finishing.push(finish) };
+      const engine = new MemoryEngine(image === undefined ? options : { ...options, image });
+      return { engine, overlay: new Overlay(engine, postponing) };
+    };
+    let { engine, overlay } = open();
+    let model = new Map<string, string>();
+    /** What a crash leaves, with the flush under way and without it. */
+    let stored = model;
+    let flushing: Map<string, string> | undefined;
+    let wasPostponed = false;
+    for (let step = 0; step < 3000; step++) {
+      const key = `k${random.below(1500)}`;
+      const action = random.below(40);
+      if (action < 28) {
+        overlay.put("index", utf8(key), utf8(`${step}`));
+        model.set(key, `${step}`);
+      } else if (action < 32) {
+        overlay.delete("index", utf8(key));
+        model.delete(key);
+      } else if (action < 35 && flushing === undefined) {
+        const flushed = new Map(model);
+        flushing = flushed;
+        overlay.flush(() => {
+          stored = flushed;
+          flushing = undefined;
+        });
+      } else if (action < 38) {
+        finishing.shift()?.();
+      } else if (random.below(8) === 0) {
+        // With nothing to write, flushes go on until every change is in its place.
+        for (finishing.shift()?.(); overlay.hasPostponed; finishing.shift()?.()) overlay.flush(() => {});
+        stored = new Map(model);
+        overlay.flush(() => {});
+        finishing.shift()?.();
+      } else if (random.below(20) === 0) {
+        const isWritten = flushing !== undefined && random.below(2) === 0;
+        model = new Map(isWritten ? flushing : stored);
+        ({ engine, overlay } = open(isWritten ? engine.imageWithFlushUnderWay() : engine.image()));
+        stored = new Map(model);
+        flushing = undefined;
+        assert.deepEqual(indexOf(overlay), recordsOf(model), `seed ${seed}, step ${step}, after a crash`);
+      }
+      if (overlay.hasPostponed !== wasPostponed) {
+        if (wasPostponed) settledTimes++;
+        else postponedTimes++;
+        wasPostponed = overlay.hasPostponed;
+      }
+      const probe = `k${random.below(1500)}`;
+      const found = overlay.get("index", utf8(probe));
+      assert.equal(
+        found === undefined ? undefined : sortKeyOf(found),
+        model.get(probe),
+        `seed ${seed}, step ${step}`,
+      );
+      if (step % 100 > 0) continue;
+      const [start, end] = [`k${random.below(1500)}`, `k${random.below(1500)}`];
+      const expected = recordsOf(new Map([...model].filter(([k]) => k >= start && k < end)));
+      assert.deepEqual(indexOf(overlay, start, end), expected);
+      assert.deepEqual(indexOf(overlay, start, end, true), expected.reverse());
+    }
+    finishing.shift()?.();
+    overlay.endPostponing();
+    do {
+      overlay.flush(() => {});
+      finishing.shift()?.();
+    } while (overlay.hasMoreToMove);
+    assert.deepEqual(indexOf(engine), recordsOf(model), `seed ${seed}: all changes are in their places`);
+    assert.equal(engine.cursor("index_chunks", { start: utf8("") }).next(), false, "no batch is left");
+  }
+  assert.ok(postponedTimes > 20, `changes were postponed ${postponedTimes} times`);
+  assert.ok(settledTimes > 10, `all changes were in their places ${settledTimes} times`);
+});
+
+test("changes that share pages are written to their places at once", () => {
+  class OnePage extends MemoryEngine {
+    override sharePage(): boolean {
+      return true;
+    }
+  }
+  for (const [engine, isPostponed] of [
+    [new OnePage(), false],
+    [new MemoryEngine(), true],
+  ] as const) {
+    const overlay = new Overlay(engine, postponing);
+    for (let i = 0; i < 100; i++) overlay.put("index", utf8(`k${i}`), utf8("v"));
+    overlay.flush(() => {});
+    assert.equal(overlay.hasPostponed, isPostponed);
+    assert.equal(indexOf(overlay).length, 100);
+  }
+});
+
+const keyCount = 6000;
+
+/** Returns the next key that is written, from the number of keys that were written before. */
+const orders: Readonly<Record<string, (i: number, random: SeededRandom) => string>> = {
+  ascending: (i) => ordered(i),
+  descending: (i) => ordered(keyCount - i),
+  "ascending, again and again": (i) => ordered(i % 2000),
+  "scattered, then ascending": (i, random) => ordered(i < 2000 ? random.below(keyCount) : i),
+  "short, then long": (i) => (i < 3000 ? ordered(i) : ordered(i).padStart(900, "l")),
+  "scattered in a part that moves on": (i, random) => ordered(i + random.below(500)),
+};
+
+function ordered(i: number): string {
+  return `k${String(i).padStart(5, "0")}`;
+}
+
+function batchBytes(engine: MemoryEngine): number {
+  const cursor = engine.cursor("index_chunks", { start: utf8("") });
+  let bytes = 0;
+  while (cursor.next()) bytes += cursor.key.length + cursor.value.length;
+  return bytes;
+}
+
+test("the batches of postponed changes are bounded in every order of keys, also with a crash after every few flushes", () => {
+  const small = { changesMin: 3, roundBytes: 20_000 };
+  for (const [name, keyOf] of Object.entries(orders)) {
+    for (const flushesPerLife of [Number.POSITIVE_INFINITY, 7]) {
+      const random = new SeededRandom(1);
+      const model = new Map<string, string>();
+      let engine = new MemoryEngine();
+      let overlay = new Overlay(engine, small);
+      let bytesMax = 0;
+      for (let i = 0; i < keyCount; i++) {
+        const key = keyOf(i, random);
+        overlay.put("index", utf8(key), utf8(`${i}`));
+        model.set(key, `${i}`);
+        if (i % 10 < 9) continue;
+        overlay.flush(() => {});
+        if (i % 50 === 49) bytesMax = Math.max(bytesMax, batchBytes(engine));
+        if (Math.floor(i / 10) % flushesPerLife !== flushesPerLife - 1) continue;
+        engine = new MemoryEngine({ image: engine.image() });
+        overlay = new Overlay(engine, small);
+      }
+      const text = `${name}, ${flushesPerLife} flushes a life: ${bytesMax} bytes`;
+      assert.ok(bytesMax < 3 * small.roundBytes, text);
+      assert.deepEqual(indexOf(overlay), recordsOf(model), text);
+      overlay.endPostponing();
+      do overlay.flush(() => {});
+      while (overlay.hasMoreToMove);
+      assert.deepEqual(indexOf(engine), recordsOf(model), text);
+    }
+  }
+});
+
+test("while new keys are loaded in no order, few of them are looked up, and every stored one is found", () => {
+  let lookups = 0;
+  class CountingEngine extends MemoryEngine {
+    override get(...args: Parameters<MemoryEngine["get"]>): Uint8Array | undefined {
+      if (args[0] === "index") lookups++;
+      return super.get(...args);
+    }
+  }
+  const engine = new CountingEngine();
+  const keyOf = (i: number) => utf8(`k${(i * 7_919) % 20_011}`);
+  let count = 0;
+  const load = (overlay: Overlay, flushes: number): void => {
+    for (const end = count + 100 * flushes; count < end; count++) {
+      assert.equal(overlay.get("index", keyOf(count)), undefined);
+      overlay.put("index", keyOf(count), utf8("version"));
+      if (count % 100 === 99) overlay.flush(() => {});
+    }
+  };
+  load(new Overlay(engine), 50);
+  const overlay = new Overlay(engine, postponing);
+  for (let flush = 0; flush < 10; flush++) {
+    load(overlay, 1);
+    for (let i = 0; i < count; i++) assert.notEqual(overlay.get("index", keyOf(i)), undefined, `key ${i}`);
+  }
+  lookups = 0;
+  load(overlay, 50);
+  assert.ok(lookups < 250, `${lookups} lookups for 5,000 new keys`);
+});
+
+test("one flush that is much larger than the others moves little more than they do", () => {
+  const engine = new MemoryEngine();
+  const overlay = new Overlay(engine, { ...postponing, roundBytes: 200_000 });
+  let count = 0;
+  const movedBy = (changes: number): number => {
+    const before = indexOf(engine).length;
+    for (const end = count + changes; count < end; count++) {
+      overlay.put("index", utf8(`k${(count * 7_919) % 100_003}`), utf8("version"));
+    }
+    overlay.flush(() => {});
+    return indexOf(engine).length - before;
+  };
+  for (let flush = 0; flush < 60; flush++) movedBy(200);
+  const moved = movedBy(1_200);
+  assert.ok(moved >= 200 && moved <= 350, `${moved} changes`);
+});

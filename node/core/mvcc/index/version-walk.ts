@@ -1,0 +1,218 @@
+// Visits the keys that exist at one revision, in key order, across the tables of the index.
+
+import type { BackendReader, Cursor } from "../../../lib/backend.ts";
+import { compareBytes, concatBytes, emptyBytes, equalBytes, successor } from "../../../lib/bytes.ts";
+import { type Revision, readUint64 } from "../revision.ts";
+import {
+  bucketOf,
+  chunkBytesMax,
+  endings,
+  indexKey,
+  rootTable,
+  type Table,
+  tableEnd,
+  textEnd,
+  textOf,
+  wholeKey,
+} from "./index-key.ts";
+import { olderVersionAt } from "./key-index.ts";
+import { decodeVersion, isTombstoneVersion, mainOfVersion, type Version } from "./version.ts";
+
+export interface WalkRange {
+  readonly start: Uint8Array;
+  /** Undefined when the range goes up to the last key. */
+  readonly end: Uint8Array | undefined;
+  readonly revision: Revision;
+}
+
+/**
+ * A walk within one table. `start` and `end` are the bounds without the bytes that the links to this table stand for.
+ */
+interface Frame {
+  readonly table: Table;
+  /**
+   * The bytes of the user keys that the link to this table stands for. The chunks of all frames are the common prefix
+   * of the keys in the innermost one.
+   */
+  readonly chunk: Uint8Array;
+  readonly start: Uint8Array;
+  readonly end: Uint8Array | undefined;
+  /** The links to the tables in which the start and the end bound go on, for bounds longer than one chunk. */
+  readonly startLink: Uint8Array | undefined;
+  readonly endLink: Uint8Array | undefined;
+  readonly cursor: Cursor;
+}
+
+/**
+ * Visits keys one by one; the first call of `next` moves to the first key. The walk is done in slices. After `pause`,
+ * and after a `next` that used up the slice's entries, it has no open cursor. Writes may happen then, and the following
+ * `next` searches its place again. This code runs for every key of a range.
+ */
+export class VersionWalk {
+  readonly #reader: BackendReader;
+  readonly #end: Uint8Array | undefined;
+  readonly #revision: Revision;
+  readonly #frames: Frame[] = [];
+  /** The key at which the next slice starts; undefined while cursors are open. */
+  #resume: Uint8Array | undefined;
+  #entriesLeft = Number.POSITIVE_INFINITY;
+  /**
+   * True when this slice has visited a key. Every slice visits at least one, however many links come first, so that the
+   * walk always advances.
+   */
+  #hasMoved = false;
+  #isDone = false;
+  /** The current version. It is decoded when first asked for, because walks that only count never ask. */
+  #version: Version | undefined;
+  #versionBytes: Uint8Array = emptyBytes;
+  #entryKey: Uint8Array = emptyBytes;
+  #entryTextEnd = 0;
+
+  constructor(reader: BackendReader, range: WalkRange) {
+    this.#reader = reader;
+    this.#end = range.end;
+    this.#revision = range.revision;
+    this.#resume = range.start;
+    this.#isDone = range.end !== undefined && compareBytes(range.start, range.end) >= 0;
+  }
+
+  /** True when all keys were visited. */
+  get isDone(): boolean {
+    return this.#isDone;
+  }
+
+  /** Returns the current key's version at the revision. */
+  get version(): Version {
+    this.#version ??= decodeVersion(this.#versionBytes);
+    return this.#version;
+  }
+
+  /** Returns the current key, as a new array on each call. */
+  key(): Uint8Array {
+    const frame = this.#frames[this.#frames.length - 1] as Frame;
+    const text = textOf(frame.table, this.#entryKey, this.#entryTextEnd);
+    if (this.#frames.length === 1) return text;
+    return concatBytes([...this.#frames.map(({ chunk }) => chunk), text]);
+  }
+
+  /** Starts a slice: the following calls of `next` visit about this many index entries before they stop. */
+  allow(entriesMax: number): void {
+    this.#entriesLeft = entriesMax;
+  }
+
+  /** The entries that are left in this slice. It can be slightly below zero. */
+  get entriesLeft(): number {
+    return this.#entriesLeft;
+  }
+
+  /**
+   * Moves to the next key that exists at the revision. Returns false at the end, and when the slice's entries are used
+   * up.
+   */
+  next(): boolean {
+    if (this.#isDone) return false;
+    if (this.#resume !== undefined) {
+      const start = this.#resume;
+      this.#resume = undefined;
+      this.#hasMoved = false;
+      this.#push(rootTable, emptyBytes, start, this.#end);
+    }
+    for (;;) {
+      const frame = this.#frames[this.#frames.length - 1];
+      if (frame === undefined) {
+        this.#isDone = true;
+        return false;
+      }
+      if (!frame.cursor.next()) {
+        frame.cursor.close();
+        this.#frames.pop();
+        continue;
+      }
+      this.#entriesLeft--;
+      const key = frame.cursor.key;
+      const end = textEnd(frame.table, key);
+      if (key[end + 1] === endings.link) {
+        this.#descend(frame, key, end);
+        continue;
+      }
+      this.#entryKey = key;
+      this.#entryTextEnd = end;
+      if (this.#entriesLeft < 0 && this.#hasMoved) {
+        this.#stopAt(this.key());
+        return false;
+      }
+      this.#hasMoved = true;
+      if (this.#isLive(frame, key)) return true;
+    }
+  }
+
+  /**
+   * Closes the cursors, so that writes may happen. Returns the key from which the following `next` goes on, or
+   * undefined when all keys were visited.
+   */
+  pause(): Uint8Array | undefined {
+    if (this.#isDone) return undefined;
+    if (this.#resume === undefined) this.#stopAt(successor(this.key()));
+    return this.#resume;
+  }
+
+  /** Ends the walk before its end. */
+  finish(): void {
+    this.#closeAll();
+    this.#isDone = true;
+  }
+
+  /** Says whether the key whose head is under the frame's cursor exists at the revision. */
+  #isLive(frame: Frame, headKey: Uint8Array): boolean {
+    const head = frame.cursor.value;
+    if (mainOfVersion(head) <= this.#revision) {
+      this.#versionBytes = head;
+      this.#version = undefined;
+      return !isTombstoneVersion(head);
+    }
+    this.#entriesLeft--;
+    const place = { bucket: bucketOf(frame.table), headKey };
+    this.#version = olderVersionAt(this.#reader, place, this.#revision);
+    return this.#version !== undefined && !this.#version.isTombstone;
+  }
+
+  #stopAt(resume: Uint8Array): void {
+    this.#closeAll();
+    this.#resume = resume;
+  }
+
+  #closeAll(): void {
+    for (const frame of this.#frames) frame.cursor.close();
+    this.#frames.length = 0;
+  }
+
+  #push(table: Table, chunk: Uint8Array, start: Uint8Array, end: Uint8Array | undefined): void {
+    const first = { start: 0, end: chunkBytesMax };
+    const startLink = start.length > chunkBytesMax ? indexKey(table, start, first, endings.link) : undefined;
+    const isEndBehindLink = end !== undefined && end.length > chunkBytesMax;
+    let endKey = tableEnd(table);
+    if (end !== undefined) {
+      endKey = isEndBehindLink
+        ? indexKey(table, end, first, endings.behindLink)
+        : wholeKey(table, end, endings.none);
+    }
+    const endLink = isEndBehindLink ? indexKey(table, end, first, endings.link) : undefined;
+    const startKey = startLink ?? wholeKey(table, start, endings.none);
+    const cursor = this.#open(table, startKey, endKey);
+    this.#frames.push({ table, chunk, start, end, startLink, endLink, cursor });
+  }
+
+  #descend(frame: Frame, link: Uint8Array, end: number): void {
+    const child = readUint64(frame.cursor.value, 0);
+    const chunk = textOf(frame.table, link, end);
+    const isStart = frame.startLink !== undefined && equalBytes(link, frame.startLink);
+    const isEnd = frame.endLink !== undefined && equalBytes(link, frame.endLink);
+    const childStart = isStart ? frame.start.subarray(chunkBytesMax) : emptyBytes;
+    const childEnd = isEnd ? frame.end?.subarray(chunkBytesMax) : undefined;
+    this.#push(child, chunk, childStart, childEnd);
+  }
+
+  #open(table: Table, start: Uint8Array, end: Uint8Array | undefined): Cursor {
+    return this.#reader.cursor(bucketOf(table), end === undefined ? { start } : { start, end });
+  }
+}

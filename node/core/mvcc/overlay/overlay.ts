@@ -1,0 +1,271 @@
+// Buffers writes above a storage engine. Applied changes are visible here at once, and reach the engine in whole
+// flushes. A read looks at up to three layers, newest first: active, flushing, engine. For the key index there is one
+// more before the engine: postponed changes. The overlay counts its bytes, and the driver decides when to flush. It is synchronous and does no I/O itself. It is tested against a plain map with
+// flushes at random points.
+
+import { assert, must } from "../../../lib/assert.ts";
+import {
+  type Backend,
+  type Bucket,
+  type Cursor,
+  type Engine,
+  type FrozenReader,
+  type KeyRange,
+  smallBucketsByName,
+} from "../../../lib/backend.ts";
+import { compareBytes } from "../../../lib/bytes.ts";
+import { IndexFilter } from "../index/index-filter.ts";
+import { PostponedIndex, type PostponingOptions } from "../index/postponed-index.ts";
+import { type ChangesCursor, Layer } from "./layer.ts";
+import type { PackedCursor } from "./packed-map.ts";
+
+/** For each key that was looked up in vain, the filter learns so many stored ones, which costs about as much. */
+const walkedPerMiss = 8;
+/** This many keys are walked in some milliseconds. */
+const walkedMax = 32_768;
+
+export class Overlay implements Backend {
+  readonly #engine: Engine;
+  #active = new Layer();
+  #flushing: Layer | undefined;
+  /** True while the engine writes the flushing layer. */
+  #isSubmitted = false;
+  readonly #postponing: PostponingOptions | undefined;
+  #postponed: PostponedIndex;
+  /** It exists only while changes are postponed, so a member that is not being loaded has no memory in it. */
+  #indexFilter: IndexFilter | undefined;
+  /** The keys of the index that the engine was asked for since the last flush, and did not have. */
+  #indexMisses = 0;
+  /** For each frozen reader, the former values of the records that have changed since. */
+  readonly #former = new Set<Layer>();
+
+  /** Without `postponing`, flushes put all changes into their places, also those that were postponed before. */
+  constructor(engine: Engine, postponing?: PostponingOptions) {
+    this.#engine = engine;
+    this.#postponing = postponing;
+    this.#postponed = new PostponedIndex(engine, postponing);
+  }
+
+  /** The size of the active layer in bytes, bookkeeping included. */
+  get activeBytes(): number {
+    return this.#active.bytes;
+  }
+
+  get flushingBytes(): number {
+    return this.#flushing?.bytes ?? 0;
+  }
+
+  get isFlushing(): boolean {
+    return this.#flushing !== undefined;
+  }
+
+  /** True while changes of the key index wait for later flushes. */
+  get hasPostponed(): boolean {
+    return !this.#postponed.isEmpty;
+  }
+
+  /** Postpones no more changes. Each further flush moves a part of the postponed ones, until none are left. */
+  endPostponing(): void {
+    this.#postponed.end();
+  }
+
+  /** True while changes wait that were to be moved after `endPostponing`. */
+  get hasMoreToMove(): boolean {
+    return this.#postponed.isEnding && this.hasPostponed;
+  }
+
+  get(bucket: Bucket, key: Uint8Array): Uint8Array | undefined {
+    if (bucket === "index" && this.#indexFilter?.lacks(key) === true) return undefined;
+    const active = this.#active.changes(bucket);
+    let position = active.isEmpty ? -1 : active.find(key);
+    if (position >= 0) return active.arena.isDelete(position) ? undefined : active.arena.valueAt(position);
+    const flushing = this.#flushing?.changes(bucket);
+    if (flushing !== undefined && !flushing.isEmpty) {
+      position = flushing.find(key);
+      if (position >= 0) {
+        return flushing.arena.isDelete(position) ? undefined : flushing.arena.valueAt(position);
+      }
+    }
+    return bucket === "index" ? this.#getFlushedIndex(key) : this.#engine.get(bucket, key);
+  }
+
+  cursor(bucket: Bucket, range: KeyRange): Cursor {
+    let lower = this.#engine.cursor(bucket, range);
+    if (bucket === "index" && !this.#postponed.isEmpty) {
+      lower = merged(this.#postponed.cursor(range), range, lower);
+    }
+    return layered(this.#active, bucket, range, layered(this.#flushing, bucket, range, lower));
+  }
+
+  put(bucket: Bucket, key: Uint8Array, value: Uint8Array): void {
+    if (this.#former.size > 0) this.#keep(bucket, key);
+    if (bucket === "index") this.#indexFilter?.add(key);
+    this.#active.put(bucket, key, value);
+  }
+
+  reserve(bucket: Bucket, key: Uint8Array, valueBytes: number): Uint8Array {
+    if (this.#former.size > 0) this.#keep(bucket, key);
+    if (bucket === "index") this.#indexFilter?.add(key);
+    return this.#active.reserve(bucket, key, valueBytes);
+  }
+
+  delete(bucket: Bucket, key: Uint8Array): void {
+    if (this.#former.size > 0) this.#keep(bucket, key);
+    this.#active.delete(bucket, key);
+  }
+
+  freeze(): FrozenReader {
+    const former = new Layer();
+    this.#former.add(former);
+    return {
+      cursor: (bucket, range) => layered(former, bucket, range, this.cursor(bucket, range)),
+      close: () => void this.#former.delete(former),
+    };
+  }
+
+  /** Drops all changes that are not in the engine, because its store was replaced. This must not run during a flush. */
+  reset(): void {
+    assert(this.#flushing === undefined, "the overlay was reset during a flush");
+    this.#active = new Layer();
+    this.#indexFilter = undefined;
+    this.#postponed = new PostponedIndex(this.#engine, this.#postponing);
+  }
+
+  /**
+   * Closes the active layer, so that the next flush holds what was written up to now. At most one closed layer may
+   * wait.
+   */
+  cut(): void {
+    assert(this.#flushing === undefined, "a layer was closed while another one waits for its flush");
+    this.#flushing = this.#active;
+    this.#active = new Layer();
+  }
+
+  /**
+   * Writes the closed layer to the engine, or everything written so far when none was closed. Later writes go to a new
+   * layer. `done` runs when the flush is durable. Only one flush may run at a time.
+   */
+  flush(done: () => void): void {
+    assert(!this.#isSubmitted, "a flush began before the last one ended");
+    if (this.#flushing === undefined) this.cut();
+    const layer = must(this.#flushing, "there is no closed layer to flush");
+    this.#isSubmitted = true;
+    this.#postponed.exchange(layer, (one, other) => this.#engine.sharePage("index", one, other));
+    layer.hasPostponed = this.hasPostponed;
+    this.#advanceIndexFilter();
+    this.#engine.flush(layer, () => {
+      assert(this.#flushing === layer, "a flush ended that was not running");
+      // The engine's reads include the flush since just before this call, so every read sees the changes in one of the
+      // two.
+      this.#flushing = undefined;
+      this.#isSubmitted = false;
+      done();
+    });
+  }
+
+  #getFlushedIndex(key: Uint8Array): Uint8Array | undefined {
+    const postponed = this.#postponed.get(key);
+    if (postponed !== undefined) return postponed ?? undefined;
+    const stored = this.#engine.get("index", key);
+    if (stored === undefined) this.#indexMisses++;
+    return stored;
+  }
+
+  #advanceIndexFilter(): void {
+    const misses = this.#indexMisses;
+    this.#indexMisses = 0;
+    if (this.#postponing === undefined || !this.hasPostponed) {
+      this.#indexFilter = undefined;
+      return;
+    }
+    const { changesMin, roundBytes } = this.#postponing;
+    if (misses >= changesMin) this.#indexFilter ??= new IndexFilter(roundBytes);
+    this.#indexFilter?.walk(this, Math.min(walkedMax, misses * walkedPerMiss));
+  }
+
+  /** Keeps a record as it is before a write, for the frozen readers that have not kept it yet. */
+  #keep(bucket: Bucket, key: Uint8Array): void {
+    if (!smallBuckets.has(bucket)) return;
+    // The layers may remember the key, which belongs to the caller.
+    const own = key.slice();
+    for (const former of this.#former) {
+      if (former.changes(bucket).find(own) >= 0) continue;
+      const value = this.get(bucket, own);
+      if (value === undefined) former.delete(bucket, own);
+      else former.put(bucket, own, value);
+    }
+  }
+}
+
+const smallBuckets: ReadonlySet<Bucket> = new Set(smallBucketsByName);
+
+/**
+ * Returns a cursor that shows the lower one with a layer's changes, or the lower one itself when the layer has no
+ * changes in the range.
+ */
+function layered(layer: Layer | undefined, bucket: Bucket, range: KeyRange, lower: Cursor): Cursor {
+  const changes = layer?.changes(bucket);
+  if (changes === undefined || changes.isEmpty) return lower;
+  return merged(changes.cursor(range), range, lower);
+}
+
+function merged(upper: UpperCursor, range: KeyRange, lower: Cursor): Cursor {
+  return upper.next() ? new LayeredCursor(upper, lower, range.reverse ?? false) : lower;
+}
+
+type UpperCursor = ChangesCursor | PackedCursor;
+
+/** Merges two cursors of one range and direction. For equal keys the upper one counts, and its null hides the key. */
+class LayeredCursor implements Cursor {
+  readonly #upper: UpperCursor;
+  readonly #lower: Cursor;
+  readonly #direction: 1 | -1;
+  /** True while the side has a record that was not passed yet. */
+  #hasUpper = true;
+  #hasLower: boolean;
+  #isOnUpper = false;
+  #isStarted = false;
+
+  /** The upper cursor must be at its first record, the lower one before its first. */
+  constructor(upper: UpperCursor, lower: Cursor, reverse: boolean) {
+    this.#upper = upper;
+    this.#lower = lower;
+    this.#direction = reverse ? -1 : 1;
+    this.#hasLower = lower.next();
+  }
+
+  next(): boolean {
+    if (this.#isStarted) this.#pass();
+    this.#isStarted = true;
+    while (this.#hasUpper) {
+      const order = this.#hasLower ? this.#direction * compareBytes(this.#upper.key, this.#lower.key) : -1;
+      this.#isOnUpper = order <= 0;
+      if (order > 0) return true;
+      if (order === 0) this.#hasLower = this.#lower.next();
+      if (this.#upper.value !== null) return true;
+      this.#hasUpper = this.#upper.next();
+    }
+    this.#isOnUpper = false;
+    return this.#hasLower;
+  }
+
+  get key(): Uint8Array {
+    return this.#isOnUpper ? this.#upper.key : this.#lower.key;
+  }
+
+  get value(): Uint8Array {
+    if (!this.#isOnUpper) return this.#lower.value;
+    const value = this.#upper.value;
+    assert(value !== null, "a cursor returned a deleted key");
+    return value;
+  }
+
+  close(): void {
+    this.#lower.close();
+  }
+
+  #pass(): void {
+    if (this.#isOnUpper) this.#hasUpper = this.#upper.next();
+    else if (this.#hasLower) this.#hasLower = this.#lower.next();
+  }
+}

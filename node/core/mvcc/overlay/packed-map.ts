@@ -1,0 +1,210 @@
+// An ordered map from short byte keys to short byte values, for hot code with many records. The records lie in pages of
+// bytes, as in the leaves of a B-tree, so the garbage collector sees a few objects for hundreds of them. Tested against
+// a plain map.
+
+import { assert } from "../../../lib/assert.ts";
+import type { KeyRange } from "../../../lib/backend.ts";
+import { compareBytes } from "../../../lib/bytes.ts";
+import { PackedPage, pageBytes, recordBytesOf } from "./packed-page.ts";
+
+/** A value may be null, which users take for a deleted key. Keys and values that are returned never change. */
+export class PackedMap {
+  /** In key order. None is empty. */
+  readonly #pages: PackedPage[] = [];
+  /** Invariant: the keys of page p are below `#bounds[p]`, and those of the next page are not. */
+  readonly #bounds: Uint8Array[] = [];
+  /** The page that was searched last. Keys that ascend often belong to the same one. */
+  #lastPage = 0;
+  #size = 0;
+  /** The number of changes so far, by which a cursor notices that the map was changed under it. */
+  #changes = 0;
+
+  get size(): number {
+    return this.#size;
+  }
+
+  get pageCount(): number {
+    return this.#pages.length;
+  }
+
+  get(key: Uint8Array): Uint8Array | null | undefined {
+    const page = this.#pages[this.#pageOf(key)];
+    const i = page?.search(key) ?? -1;
+    return i < 0 ? undefined : page?.valueAt(i);
+  }
+
+  /** Stores copies of key and value. Together they must fit into half a page, as all that the engine takes as keys do. */
+  set(key: Uint8Array, value: Uint8Array | null): void {
+    const bytes = recordBytesOf(key, value);
+    assert(bytes <= pageBytes / 2, "a record is too long for a packed map", { bytes });
+    this.#changes++;
+    if (this.#pages.length === 0) this.#pages.push(new PackedPage());
+    let p = this.#pageOf(key);
+    while (this.#page(p).freeBytes < bytes) {
+      this.#makeRoom(p, bytes);
+      p = this.#pageOf(key);
+    }
+    if (this.#page(p).set(key, value)) this.#size++;
+  }
+
+  /** Deletes a key and returns its value, or undefined when there was none. */
+  delete(key: Uint8Array): Uint8Array | null | undefined {
+    const p = this.#pageOf(key);
+    const i = this.#pages[p]?.search(key) ?? -1;
+    if (i < 0) return undefined;
+    const value = this.#page(p).valueAt(i);
+    this.#remove(p, i, i + 1);
+    return value;
+  }
+
+  /**
+   * Removes the first `count` records at or after `start`, and gives each to `visit`, which must not use the map. Returns the
+   * key after them, or undefined when there is none.
+   */
+  take(
+    start: Uint8Array,
+    count: number,
+    visit: (key: Uint8Array, value: Uint8Array | null) => void,
+  ): Uint8Array | undefined {
+    for (let left = count; ; ) {
+      const { p, i } = this.#placeOf(start);
+      const page = this.#pages[p];
+      if (page === undefined || left === 0) return page?.keyAt(i);
+      const end = Math.min(page.count, i + left);
+      for (let at = i; at < end; at++) visit(page.keyAt(at), page.valueAt(at));
+      left -= end - i;
+      this.#remove(p, i, end);
+    }
+  }
+
+  /** The cursor must not be used after the map has changed. */
+  cursor({ start, end, reverse = false }: KeyRange): PackedCursor {
+    const from = this.#placeOf(start);
+    const isEmpty = end !== undefined && compareBytes(start, end) >= 0;
+    const last = { p: this.#pages.length, i: 0 };
+    const to = isEmpty ? from : end === undefined ? last : this.#placeOf(end);
+    const changes = this.#changes;
+    return new PackedCursor(this.#pages, { from, to, reverse }, () => this.#changes === changes);
+  }
+
+  #page(p: number): PackedPage {
+    return this.#pages[p] as PackedPage;
+  }
+
+  /** Returns the page that has the key or would get it. */
+  #pageOf(key: Uint8Array): number {
+    const bounds = this.#bounds;
+    let low = 0;
+    let high = bounds.length;
+    const last = Math.min(this.#lastPage, high);
+    if (last > 0 && compareBytes(key, bounds[last - 1] as Uint8Array) < 0) high = last - 1;
+    else if (last === high || compareBytes(key, bounds[last] as Uint8Array) < 0) return last;
+    else low = last + 1;
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      if (compareBytes(key, bounds[middle] as Uint8Array) < 0) high = middle;
+      else low = middle + 1;
+    }
+    this.#lastPage = low;
+    return low;
+  }
+
+  /** Returns the place of the first record at or after the key. */
+  #placeOf(key: Uint8Array): Place {
+    const p = this.#pageOf(key);
+    const page = this.#pages[p];
+    if (page === undefined) return { p, i: 0 };
+    const found = page.search(key);
+    const i = found < 0 ? ~found : found;
+    return i === page.count ? { p: p + 1, i: 0 } : { p, i };
+  }
+
+  /** Replaces a page that lacks room for `bytes` by one without its dead records, or by two. */
+  #makeRoom(p: number, bytes: number): void {
+    const page = this.#page(p);
+    if (page.count === 1 || page.liveBytes + bytes <= (pageBytes * 3) / 4) {
+      this.#pages[p] = new PackedPage().append(page, 0, page.count);
+      return;
+    }
+    const half = page.count >>> 1;
+    const [lower, upper] = [new PackedPage(), new PackedPage()];
+    this.#pages.splice(p, 1, lower.append(page, 0, half), upper.append(page, half, page.count));
+    this.#bounds.splice(p, 0, page.keyAt(half).slice());
+  }
+
+  /** Joins neighbours that fit into half a page afterwards, so that the memory follows the number of records. */
+  #remove(p: number, from: number, to: number): void {
+    this.#changes++;
+    this.#size -= to - from;
+    this.#page(p).remove(from, to);
+    if (this.#page(p).count === 0) {
+      this.#pages.splice(p, 1);
+      this.#bounds.splice(Math.max(0, p - 1), 1);
+    } else this.#joinWithNext(p);
+    if (p > 0) this.#joinWithNext(p - 1);
+  }
+
+  #joinWithNext(p: number): void {
+    const [page, next] = [this.#page(p), this.#pages[p + 1]];
+    if (next === undefined || page.liveBytes + next.liveBytes > pageBytes / 2) return;
+    this.#pages.splice(p, 2, new PackedPage().append(page, 0, page.count).append(next, 0, next.count));
+    this.#bounds.splice(p, 1);
+  }
+}
+
+/** Record `i` of page `p`. The place after the last record has the number of pages as its `p`. */
+interface Place {
+  readonly p: number;
+  readonly i: number;
+}
+
+/** Reads the records of a range, starting before the first one. */
+export class PackedCursor {
+  readonly #pages: readonly PackedPage[];
+  readonly #reverse: boolean;
+  readonly #stop: Place;
+  readonly #isValid: () => boolean;
+  /** In ascending order this is the next record's place; in descending order, the one just after the next record. */
+  #p: number;
+  #i: number;
+  #page: PackedPage | undefined;
+  #current = 0;
+  #key: Uint8Array | undefined;
+
+  constructor(
+    pages: readonly PackedPage[],
+    { from, to, reverse }: { readonly from: Place; readonly to: Place; readonly reverse: boolean },
+    isValid: () => boolean,
+  ) {
+    this.#pages = pages;
+    this.#reverse = reverse;
+    this.#stop = reverse ? from : to;
+    this.#isValid = isValid;
+    this.#p = reverse ? to.p : from.p;
+    this.#i = reverse ? to.i : from.i;
+  }
+
+  next(): boolean {
+    assert(this.#isValid(), "the map was changed while a cursor was open");
+    if (this.#p === this.#stop.p && this.#i === this.#stop.i) return false;
+    if (this.#reverse && this.#i === 0) this.#i = (this.#pages[--this.#p] as PackedPage).count;
+    const page = this.#pages[this.#p] as PackedPage;
+    this.#page = page;
+    this.#key = undefined;
+    this.#current = this.#reverse ? --this.#i : this.#i++;
+    if (this.#i === page.count) {
+      this.#p++;
+      this.#i = 0;
+    }
+    return true;
+  }
+
+  get key(): Uint8Array {
+    this.#key ??= (this.#page as PackedPage).keyAt(this.#current);
+    return this.#key;
+  }
+
+  get value(): Uint8Array | null {
+    return (this.#page as PackedPage).valueAt(this.#current);
+  }
+}

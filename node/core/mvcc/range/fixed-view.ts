@@ -1,0 +1,71 @@
+// Shows the store as it was at one moment, for several reads that belong together and take more than one slice. Later
+// compactions do not affect it, because they remove no records until the view is closed.
+
+import type { BackendReader } from "../../../lib/backend.ts";
+import { liveVersionAt } from "../index/key-index.ts";
+import type { Version } from "../index/version.ts";
+import type { Revision } from "../revision.ts";
+import type { CountMemo } from "./count-memo.ts";
+import { endOf, RangeJob, type RangeOutcome, type RangeRequest, type RangeView, unlimited } from "./range.ts";
+import { RangeCheck } from "./range-check.ts";
+
+export interface FixedViewParts {
+  readonly reader: BackendReader;
+  readonly currentRevision: Revision;
+  readonly compactRevision: Revision;
+  readonly memo: CountMemo;
+  readonly startCount: RangeView["startCount"];
+  readonly release: () => void;
+}
+
+export class FixedView {
+  readonly #parts: FixedViewParts;
+
+  constructor(parts: FixedViewParts) {
+    this.#parts = parts;
+  }
+
+  get currentRevision(): Revision {
+    return this.#parts.currentRevision;
+  }
+
+  get compactRevision(): Revision {
+    return this.#parts.compactRevision;
+  }
+
+  /** Reads a range at once; this is for single keys. */
+  range(request: RangeRequest): RangeOutcome {
+    const { currentRevision, compactRevision } = this.#parts;
+    if (request.revision > currentRevision) return { ok: false, reason: "future", currentRevision };
+    if (request.revision > 0 && request.revision < compactRevision)
+      return { ok: false, reason: "compacted", compactRevision };
+    const job = this.startRange(request);
+    while (!job.step(unlimited));
+    return job.answer();
+  }
+
+  /** Returns what the index says of a key, or undefined when it does not exist. */
+  versionOf(key: Uint8Array): Version | undefined {
+    return liveVersionAt(this.#parts.reader, key, this.#parts.currentRevision);
+  }
+
+  /** Starts to read a range in slices. The request's revision must be readable. */
+  startRange(request: RangeRequest): RangeJob {
+    const { reader, currentRevision, memo, startCount } = this.#parts;
+    const revision = request.revision > 0 ? request.revision : currentRevision;
+    return new RangeJob({ reader, revision, currentRevision, memo, startCount, release: undefined }, request);
+  }
+
+  /** Starts to check whether every key of a range passes a test. */
+  startCheck(
+    { key, rangeEnd }: Pick<RangeRequest, "key" | "rangeEnd">,
+    passes: (record: Uint8Array) => boolean,
+  ): RangeCheck {
+    const { reader, currentRevision: revision } = this.#parts;
+    return new RangeCheck(reader, { start: key, end: endOf(key, rangeEnd), revision }, passes);
+  }
+
+  close(): void {
+    this.#parts.release();
+  }
+}

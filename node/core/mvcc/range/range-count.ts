@@ -1,0 +1,91 @@
+// Counts the keys of a long range in slices, when the count of a span inside it is known. It visits the keys before and
+// behind the span. For an earlier revision than the span's it also takes back the changes since then: kube-apiserver reads
+// all pages of a list at one revision, and each page from another member. It is tested with the key counts.
+
+import type { BackendReader } from "../../../lib/backend.ts";
+import { compareBytes, successor } from "../../../lib/bytes.ts";
+import { KeyValueScan } from "../../../wire/hot-kv.ts";
+import type { CountedSpan } from "../index/key-counts.ts";
+import { VersionWalk, type WalkRange } from "../index/version-walk.ts";
+import { isTombstoneKey, recordKey } from "../revision.ts";
+
+/** Reading a change costs as much as visiting this many keys of the index, and one more for each `bytesPerKey` of it. */
+const keysPerChange = 2;
+const bytesPerKey = 512;
+
+export class RangeCount {
+  readonly #reader: BackendReader;
+  readonly #range: WalkRange;
+  readonly #span: CountedSpan;
+  /** The parts of the range whose keys are still to be visited. */
+  readonly #walks: VersionWalk[] = [];
+  /** The next record to take back; undefined when there are no more. */
+  #nextChange: Uint8Array | undefined;
+  /** The cost of the changes so far, in keys. */
+  #changesCost = 0;
+  #spanCount: number;
+  #visitedCount = 0;
+
+  /** The revision of the range must not be above that of the span, and must stay readable until the last slice. */
+  constructor(reader: BackendReader, range: WalkRange, span: CountedSpan) {
+    this.#reader = reader;
+    this.#range = range;
+    this.#span = span;
+    this.#spanCount = span.count;
+    this.#visit(range.start, span.start);
+    if (span.end !== undefined) this.#visit(span.end, range.end);
+    if ((span.revision - range.revision) * keysPerChange > span.count) this.#visitSpan();
+    else if (range.revision < span.revision) this.#nextChange = recordKey(range.revision + 1, 0, false);
+  }
+
+  /** Does as much work as visiting `keysMax` keys takes. Returns the count after the last slice, and undefined before. */
+  step(keysMax: number): number | undefined {
+    let keysLeft = keysMax;
+    if (this.#nextChange !== undefined) keysLeft -= this.#takeBack(this.#nextChange, keysMax);
+    if (this.#nextChange !== undefined) return undefined;
+    for (let walk = this.#walks[0]; walk !== undefined; walk = this.#walks[0]) {
+      walk.allow(keysLeft);
+      while (walk.next()) this.#visitedCount++;
+      if (!walk.isDone) return undefined;
+      keysLeft = walk.entriesLeft;
+      this.#walks.shift();
+    }
+    return this.#spanCount + this.#visitedCount;
+  }
+
+  /** Takes back the creations and deletions among some changes, and returns what that cost. */
+  #takeBack(start: Uint8Array, costMax: number): number {
+    const cursor = this.#reader.cursor("key", { start, end: recordKey(this.#span.revision + 1, 0, false) });
+    let cost = 0;
+    this.#nextChange = undefined;
+    while (this.#nextChange === undefined && cursor.next()) {
+      const { key, version } = new KeyValueScan(cursor.value);
+      if (this.#isInSpan(key)) {
+        if (isTombstoneKey(cursor.key)) this.#spanCount++;
+        else if (version === 1) this.#spanCount--;
+      }
+      cost += keysPerChange + Math.floor(cursor.value.length / bytesPerKey);
+      if (cost >= Math.min(costMax, this.#span.count)) this.#nextChange = successor(cursor.key);
+    }
+    cursor.close();
+    this.#changesCost += cost;
+    if (this.#nextChange !== undefined && this.#changesCost >= this.#span.count) this.#visitSpan();
+    return cost;
+  }
+
+  #isInSpan(key: Uint8Array): boolean {
+    const { start, end } = this.#span;
+    return compareBytes(key, start) >= 0 && (end === undefined || compareBytes(key, end) < 0);
+  }
+
+  /** Counts the span key by key, because so much has changed that this costs less. */
+  #visitSpan(): void {
+    this.#nextChange = undefined;
+    this.#spanCount = 0;
+    this.#visit(this.#span.start, this.#span.end);
+  }
+
+  #visit(start: Uint8Array, end: Uint8Array | undefined): void {
+    this.#walks.push(new VersionWalk(this.#reader, { start, end, revision: this.#range.revision }));
+  }
+}

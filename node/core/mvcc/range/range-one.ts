@@ -1,0 +1,23 @@
+// Reads a range that is a single key, with two exact lookups instead of a cursor and a job.
+
+import { withoutValue } from "../../../wire/hot-kv.ts";
+import { liveVersionAt } from "../index/key-index.ts";
+import { recordAt } from "../records.ts";
+import { passes, type RangeAnswer, type RangeRequest, type RangeView } from "./range.ts";
+
+/** Returns the same as a RangeJob for a request without a range end. This runs for every read of a single key. */
+export function rangeOne(view: RangeView, request: RangeRequest): RangeAnswer {
+  const version = liveVersionAt(view.reader, request.key, view.revision);
+  const revision = view.currentRevision;
+  if (version === undefined) return { ok: true, revision, kvs: [], count: 0, more: false };
+  if (request.countOnly || !passes(request, version))
+    return { ok: true, revision, kvs: [], count: 1, more: false };
+  const record = recordAt(view.reader, version);
+  return {
+    ok: true,
+    revision,
+    kvs: [request.keysOnly ? withoutValue(record) : record],
+    count: 1,
+    more: false,
+  };
+}

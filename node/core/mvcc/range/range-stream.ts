@@ -1,0 +1,134 @@
+// Reads a range for RangeStream, in chunks. Only one chunk is in memory at a time.
+
+import { assert } from "../../../lib/assert.ts";
+import { withoutValue } from "../../../wire/hot-kv.ts";
+import { VersionWalk } from "../index/version-walk.ts";
+import { recordAt } from "../records.ts";
+import type { Revision } from "../revision.ts";
+import { endOf, passes, type RangeRequest, type RangeView, type SliceLimits } from "./range.ts";
+import type { RangeCount } from "./range-count.ts";
+
+const firstChunkKeys = 10;
+
+/** One part of the response. All chunks together hold the whole response. */
+export interface RangeChunk {
+  readonly kvs: readonly Uint8Array[];
+  /** Set on the last chunk only. */
+  readonly end: { readonly revision: Revision; readonly count: number; readonly more: boolean } | undefined;
+}
+
+export type StreamProgress =
+  /** The slice is used up, and the caller steps again. */
+  { readonly kind: "working" } | { readonly kind: "chunk"; readonly chunk: RangeChunk };
+
+/** Returns keys in key order only. The API has refused sort orders and filters before. */
+export class RangeStreamJob {
+  readonly #view: RangeView;
+  readonly #request: RangeRequest;
+  readonly #chunkBytes: number;
+  readonly #walk: VersionWalk;
+  readonly #limit: number;
+  #chunkKeys = firstChunkKeys;
+  #kvs: Uint8Array[] = [];
+  #kvsBytes = 0;
+  #count = 0;
+  /** Counts the keys behind the limit in place of the walk. */
+  #rest: RangeCount | undefined;
+  #isDone = false;
+
+  /** Chunks grow up to `chunkBytes`, but a single record may be larger. */
+  constructor(view: RangeView, request: RangeRequest, chunkBytes: number) {
+    this.#view = view;
+    this.#request = request;
+    this.#chunkBytes = chunkBytes;
+    this.#limit = request.countOnly ? 0 : request.limit > 0 ? request.limit : Number.POSITIVE_INFINITY;
+    this.#walk = new VersionWalk(view.reader, {
+      start: request.key,
+      end: endOf(request.key, request.rangeEnd),
+      revision: view.revision,
+    });
+  }
+
+  /** True when the last chunk was returned. */
+  get isDone(): boolean {
+    return this.#isDone;
+  }
+
+  /** Works until a chunk is full or the slice is used up. Writes may happen between slices. */
+  step({ recordsMax, bytesMax }: SliceLimits): StreamProgress {
+    assert(!this.#isDone, "a slice ran after the stream was finished");
+    const walk = this.#walk;
+    if (this.#count >= this.#limit) this.#rest ??= this.#startRest();
+    if (this.#rest !== undefined) return this.#countRest(this.#rest, recordsMax);
+    walk.allow(recordsMax);
+    let bytesLeft = bytesMax;
+    let full: RangeChunk | undefined;
+    while (bytesLeft > 0 && full === undefined && walk.next()) {
+      if (++this.#count > this.#limit) continue;
+      // A full chunk is only sent once another key follows. As in etcd, the last chunk must not be empty.
+      if (this.#isChunkFull()) full = this.#nextChunk();
+      bytesLeft -= this.#collect(walk);
+      // There may be a quicker way to count the remaining keys.
+      if (this.#count === this.#limit) break;
+    }
+    if (walk.isDone) return { kind: "chunk", chunk: this.#lastChunk() };
+    walk.pause();
+    return full === undefined ? { kind: "working" } : { kind: "chunk", chunk: full };
+  }
+
+  /** Releases the revision. The caller must call this for a stream that it drops before the end. */
+  close(): void {
+    this.#walk.finish();
+    this.#view.release?.();
+  }
+
+  #startRest(): RangeCount | undefined {
+    const start = this.#walk.pause();
+    if (start === undefined) return undefined;
+    const { key, rangeEnd } = this.#request;
+    return this.#view.startCount({ start, end: endOf(key, rangeEnd), revision: this.#view.revision });
+  }
+
+  #countRest(rest: RangeCount, recordsMax: number): StreamProgress {
+    const count = rest.step(recordsMax);
+    if (count === undefined) return { kind: "working" };
+    this.#count += count;
+    return { kind: "chunk", chunk: this.#lastChunk() };
+  }
+
+  #collect(walk: VersionWalk): number {
+    const version = walk.version;
+    assert(passes(this.#request, version), "a streamed range has revision filters, which are not supported");
+    const record = recordAt(this.#view.reader, version);
+    const kv = this.#request.keysOnly ? withoutValue(record) : record;
+    this.#kvs.push(kv);
+    this.#kvsBytes += kv.length;
+    return record.length;
+  }
+
+  #isChunkFull(): boolean {
+    if (this.#kvs.length === 0) return false;
+    return this.#kvs.length >= this.#chunkKeys || this.#kvsBytes >= this.#chunkBytes;
+  }
+
+  #nextChunk(): RangeChunk {
+    if (this.#kvsBytes * 2 <= this.#chunkBytes) this.#chunkKeys *= 2;
+    else if (this.#kvsBytes > this.#chunkBytes) this.#chunkKeys = Math.max(1, this.#chunkKeys >>> 1);
+    return { kvs: this.#takeKvs(), end: undefined };
+  }
+
+  #lastChunk(): RangeChunk {
+    this.#isDone = true;
+    this.close();
+    const kvs = this.#takeKvs();
+    const more = !this.#request.countOnly && this.#count > this.#limit;
+    return { kvs, end: { revision: this.#view.currentRevision, count: this.#count, more } };
+  }
+
+  #takeKvs(): readonly Uint8Array[] {
+    const kvs = this.#kvs;
+    this.#kvs = [];
+    this.#kvsBytes = 0;
+    return kvs;
+  }
+}

@@ -1,0 +1,393 @@
+// Reads a range with all options of RangeRequest, in bounded slices.
+//
+// Some of etcd's rules are not obvious. The count is that of all keys in the range, whatever the limit and the filters
+// say. When a request names a sort target but no order, the limit is applied before the sort. `more` is true only if
+// the limit left keys out.
+
+import { assert } from "../../../lib/assert.ts";
+import type { BackendReader } from "../../../lib/backend.ts";
+import { compareBytes, successor } from "../../../lib/bytes.ts";
+import { GoSort } from "../../../lib/collections/go-sort.ts";
+import { decodeKeyValue, withoutValue } from "../../../wire/hot-kv.ts";
+import type { Version } from "../index/version.ts";
+import { VersionWalk, type WalkRange } from "../index/version-walk.ts";
+import { recordAt } from "../records.ts";
+import type { Revision } from "../revision.ts";
+import type { CountMemo } from "./count-memo.ts";
+import type { RangeCount } from "./range-count.ts";
+
+/** The numbers of etcdserverpb.RangeRequest on the wire. */
+export const sortOrders = { none: 0, ascend: 1, descend: 2 } as const;
+export const sortTargets = { key: 0, version: 1, create: 2, mod: 3, value: 4 } as const;
+
+/**
+ * The fields of a range; a decoded RangeRequest has them. The API has refused unknown sort orders and targets before.
+ */
+export interface RangeRequest {
+  readonly key: Uint8Array;
+  /** Empty for the key alone. A single zero byte means all keys from `key` on. */
+  readonly rangeEnd: Uint8Array;
+  /** Zero or less means no limit. */
+  readonly limit: number;
+  /** Zero or less means the current revision. */
+  readonly revision: Revision;
+  readonly sortOrder: number;
+  readonly sortTarget: number;
+  readonly keysOnly: boolean;
+  readonly countOnly: boolean;
+  /** In each of these four filters, zero means no bound. */
+  readonly minModRevision: Revision;
+  readonly maxModRevision: Revision;
+  readonly minCreateRevision: Revision;
+  readonly maxCreateRevision: Revision;
+}
+
+export interface RangeAnswer {
+  readonly ok: true;
+  /** The store's current revision, even when an older one was read. */
+  readonly revision: Revision;
+  /** The records as encoded mvccpb.KeyValue. */
+  readonly kvs: readonly Uint8Array[];
+  readonly count: number;
+  readonly more: boolean;
+}
+
+export type RevisionFailure =
+  | { readonly ok: false; readonly reason: "compacted"; readonly compactRevision: Revision }
+  | { readonly ok: false; readonly reason: "future"; readonly currentRevision: Revision };
+
+export type RangeOutcome = RangeAnswer | RevisionFailure;
+
+/**
+ * The limits of one slice: the index entries and records that it visits, and the bytes of the records that it reads.
+ */
+export interface SliceLimits {
+  readonly recordsMax: number;
+  readonly bytesMax: number;
+}
+
+export const unlimited: SliceLimits = {
+  recordsMax: Number.POSITIVE_INFINITY,
+  bytesMax: Number.POSITIVE_INFINITY,
+};
+
+/** The state that one range reads. It stays the same from the first slice to the last. */
+export interface RangeView {
+  readonly reader: BackendReader;
+  /** The revision to read at. It was checked before. */
+  readonly revision: Revision;
+  /** The current revision for the response. */
+  readonly currentRevision: Revision;
+  /** Undefined for a revision that is still being written. */
+  readonly memo: CountMemo | undefined;
+  /** Returns a quick way to count the keys of a range, or undefined when they have to be visited one by one. */
+  readonly startCount: (range: WalkRange) => RangeCount | undefined;
+  /** Called when the range reads nothing more, possibly more than once. Undefined for a range that is read at once. */
+  readonly release: (() => void) | undefined;
+}
+
+/** The memory that a record in a response takes besides its bytes: the view of them and its places in lists. */
+export const recordOverheadBytes = 128;
+/** The memory of a key that is to be sorted, besides its value. */
+const candidateBytes = 192;
+
+/** The cost of reading one record, in comparisons of two numbers or of two values. */
+const comparisonsPerRecord = { numbers: 50, values: 10 } as const;
+
+interface Candidate {
+  readonly version: Version;
+  /** Set only if the sort compares values. It is a copy, because a view would keep a page of the store in memory. */
+  readonly value: Uint8Array | undefined;
+}
+
+/** Returns the end bound that a request's `rangeEnd` means. */
+export function endOf(key: Uint8Array, rangeEnd: Uint8Array): Uint8Array | undefined {
+  if (rangeEnd.length === 0) return successor(key);
+  return rangeEnd.length === 1 && rangeEnd[0] === 0 ? undefined : rangeEnd;
+}
+
+export class RangeJob {
+  readonly #view: RangeView;
+  readonly #request: RangeRequest;
+  readonly #walk: VersionWalk;
+  readonly #limit: number;
+  readonly #isFiltered: boolean;
+  /** True when the response has the keys in descending order, which needs no comparisons. */
+  readonly #isReversed: boolean;
+  /** The keys to sort, in key order until then. Undefined when the response is in key order. */
+  readonly #candidates: Candidate[] | undefined;
+  /** Set when all candidates are collected. */
+  #sort: GoSort<Candidate> | undefined;
+  /** True when the response has enough keys, so the walk only counts the others. */
+  #isFull: boolean;
+  #count = 0;
+  /** The number of keys that passed the filters. */
+  #matches = 0;
+  /** The records of the response that `takeKvs` did not return yet, and the number of those that it did. */
+  #kvs: Uint8Array[] = [];
+  #taken = 0;
+  #kvsBytes = 0;
+  #sortedBytes = 0;
+  #bytesLeft = 0;
+  /** The place from which the walk only counted. The count of the keys after it is remembered for the next page. */
+  #cut: { readonly next: Uint8Array; readonly count: number } | undefined;
+  /** Counts the keys behind the response in place of the walk. */
+  #rest: RangeCount | undefined;
+  #isSorted = false;
+  #isDone = false;
+
+  constructor(view: RangeView, request: RangeRequest) {
+    this.#view = view;
+    this.#request = request;
+    this.#limit = request.limit > 0 ? request.limit : Number.POSITIVE_INFINITY;
+    this.#isFiltered =
+      request.minModRevision !== 0 ||
+      request.maxModRevision !== 0 ||
+      request.minCreateRevision !== 0 ||
+      request.maxCreateRevision !== 0;
+    this.#isReversed = request.sortTarget === sortTargets.key && request.sortOrder === sortOrders.descend;
+    this.#isFull = request.countOnly;
+    this.#candidates = request.countOnly || !isSorted(request) ? undefined : [];
+    const { key, rangeEnd } = request;
+    const range = { start: key, end: endOf(key, rangeEnd), revision: view.revision };
+    this.#walk = new VersionWalk(view.reader, range);
+    if (request.countOnly) this.#rest = view.startCount(range);
+  }
+
+  get isDone(): boolean {
+    return this.#isDone;
+  }
+
+  /** The revision that the range is read at. */
+  get revision(): Revision {
+    return this.#view.revision;
+  }
+
+  /** The approximate memory that the records of the response take, without those that were taken out. */
+  get heldBytes(): number {
+    return this.#kvsBytes;
+  }
+
+  /** The approximate memory on the heap that the keys take which are to be sorted. */
+  get sortedBytes(): number {
+    return this.#sortedBytes;
+  }
+
+  /**
+   * Returns the records of the response that were found since the last call. So whoever reads very many can put them
+   * away slice by slice.
+   */
+  takeKvs(): readonly Uint8Array[] {
+    const kvs = this.#kvs;
+    this.#kvs = [];
+    this.#taken += kvs.length;
+    this.#kvsBytes = 0;
+    return kvs;
+  }
+
+  /** Returns the response, after the last slice. It has the records that were not taken out before. */
+  answer(): RangeAnswer {
+    assert(this.#isDone, "the result was requested before the last slice");
+    return {
+      ok: true,
+      revision: this.#view.currentRevision,
+      kvs: this.#kvs,
+      count: this.#count,
+      more: !this.#request.countOnly && this.#matches > this.#limit,
+    };
+  }
+
+  /** Does one slice. Returns true when it was the last one. Writes may happen between slices. */
+  step({ recordsMax, bytesMax }: SliceLimits): boolean {
+    assert(!this.#isDone, "a slice ran after the range was finished");
+    this.#bytesLeft = bytesMax;
+    if (this.#rest !== undefined) this.#countRest(this.#rest, recordsMax);
+    else if (this.#isSorted) this.#fetchSorted(recordsMax);
+    else if (this.#sort !== undefined)
+      this.#isSorted = this.#sort.step(recordsMax * this.#comparisonsPerRecord);
+    else this.#walkSlice(recordsMax);
+    if (this.#isDone) this.close();
+    return this.#isDone;
+  }
+
+  /** Releases the revision. The caller must call this for a job that it drops before the end. */
+  close(): void {
+    this.#walk.finish();
+    this.#view.release?.();
+  }
+
+  get #comparisonsPerRecord(): number {
+    return comparisonsPerRecord[this.#request.sortTarget === sortTargets.value ? "values" : "numbers"];
+  }
+
+  #walkSlice(recordsMax: number): void {
+    const walk = this.#walk;
+    walk.allow(recordsMax);
+    while (this.#bytesLeft > 0 && walk.next()) {
+      this.#count++;
+      if (this.#isFull) {
+        // With filters, `more` depends on whether one more key matches.
+        if (this.#isFiltered && !this.#request.countOnly && this.#matches <= this.#limit) this.#match(walk);
+        else this.#matches++;
+      } else this.#collect(walk);
+      if (this.#cut === undefined && this.#matches === this.#limit && this.#reachCut()) break;
+    }
+    if (!walk.isDone) {
+      walk.pause();
+      return;
+    }
+    if (this.#rest !== undefined) {
+      this.#countRest(this.#rest, walk.entriesLeft);
+      return;
+    }
+    if (this.#cut !== undefined) this.#rememberCount(this.#cut);
+    if (this.#candidates === undefined) this.#isDone = true;
+    else if (this.#isReversed) {
+      this.#dropFirst(this.#candidates);
+      this.#candidates.reverse();
+      this.#isSorted = true;
+    } else this.#sort = new GoSort(this.#candidates, orderOf(this.#request));
+  }
+
+  #countRest(rest: RangeCount, recordsMax: number): void {
+    const count = rest.step(recordsMax);
+    if (count === undefined) return;
+    this.#count += count;
+    this.#matches += count;
+    if (this.#cut !== undefined) this.#rememberCount(this.#cut);
+    this.#isDone = true;
+  }
+
+  #match(walk: VersionWalk): boolean {
+    const isMatch = passes(this.#request, walk.version);
+    if (isMatch) this.#matches++;
+    return isMatch;
+  }
+
+  #collect(walk: VersionWalk): void {
+    const version = walk.version;
+    if (this.#isFiltered && !passes(this.#request, version)) return;
+    this.#matches++;
+    if (this.#candidates === undefined) {
+      this.#take(this.#read(version));
+      this.#isFull = this.#matches >= this.#limit;
+      return;
+    }
+    const needsValue = this.#request.sortTarget === sortTargets.value;
+    const value = needsValue ? decodeKeyValue(this.#read(version)).value.slice() : undefined;
+    this.#sortedBytes += candidateBytes + (value === undefined ? 0 : value.length + recordOverheadBytes);
+    this.#candidates.push({ version, value });
+    if (this.#isReversed && this.#candidates.length >= 2 * this.#limit) this.#dropFirst(this.#candidates);
+    // Without a sort order, the limit is applied before the sort. One more key is kept, so that `more` is true.
+    if (this.#request.sortOrder === sortOrders.none && !this.#isFiltered)
+      this.#isFull = this.#matches > this.#limit;
+  }
+
+  /** Drops the keys that are before the last ones, which a response in descending order has. */
+  #dropFirst(candidates: Candidate[]): void {
+    const dropped = Math.max(0, candidates.length - this.#limit);
+    candidates.splice(0, dropped);
+    this.#sortedBytes -= dropped * candidateBytes;
+  }
+
+  #fetchSorted(recordsMax: number): void {
+    const candidates = this.#candidates;
+    assert(candidates !== undefined, "a range without sorting has no candidates to fetch");
+    for (let i = 0; i < recordsMax && this.#bytesLeft > 0; i++) {
+      const found = this.#taken + this.#kvs.length;
+      const candidate = found < this.#limit ? candidates[found] : undefined;
+      if (candidate === undefined) {
+        // The response may be kept for a while.
+        candidates.length = 0;
+        this.#sortedBytes = 0;
+        this.#isDone = true;
+        return;
+      }
+      this.#take(this.#read(candidate.version));
+    }
+  }
+
+  #read(version: Version): Uint8Array {
+    const record = recordAt(this.#view.reader, version);
+    this.#bytesLeft -= record.length;
+    return record;
+  }
+
+  #take(record: Uint8Array): void {
+    const kv = this.#request.keysOnly ? withoutValue(record) : record;
+    this.#kvs.push(kv);
+    this.#kvsBytes += kv.length + recordOverheadBytes;
+  }
+
+  /**
+   * Called when the page is full. Returns true when the remaining keys can be counted without the walk.
+   */
+  #reachCut(): boolean {
+    const { memo, revision } = this.#view;
+    if (memo === undefined || this.#isFiltered || this.#candidates !== undefined || this.#request.countOnly)
+      return false;
+    const { key, rangeEnd } = this.#request;
+    this.#cut = { next: successor(this.#walk.key()), count: this.#count };
+    const total = memo.get({ revision, start: key, end: rangeEnd });
+    const rest =
+      total === undefined
+        ? memo.get({ revision, start: this.#cut.next, end: rangeEnd })
+        : total - this.#count;
+    if (rest === undefined) {
+      this.#rest = this.#view.startCount({ start: this.#cut.next, end: endOf(key, rangeEnd), revision });
+      if (this.#rest === undefined) return false;
+    } else {
+      this.#count += rest;
+      this.#matches += rest;
+    }
+    this.#walk.finish();
+    return true;
+  }
+
+  #rememberCount(cut: { readonly next: Uint8Array; readonly count: number }): void {
+    const { memo, revision } = this.#view;
+    memo?.set({ revision, start: cut.next, end: this.#request.rangeEnd }, this.#count - cut.count);
+  }
+}
+
+/** Says whether the response is in another order than key order. */
+function isSorted(request: RangeRequest): boolean {
+  return request.sortTarget !== sortTargets.key || request.sortOrder === sortOrders.descend;
+}
+
+export function passes(request: RangeRequest, version: Version): boolean {
+  const { minModRevision, maxModRevision, minCreateRevision, maxCreateRevision } = request;
+  return (
+    (maxModRevision === 0 || version.main <= maxModRevision) &&
+    (minModRevision === 0 || version.main >= minModRevision) &&
+    (maxCreateRevision === 0 || version.createRevision <= maxCreateRevision) &&
+    (minCreateRevision === 0 || version.createRevision >= minCreateRevision)
+  );
+}
+
+/**
+ * Returns the comparison for the sort. Keys that compare as equal stay as etcd's sort algorithm leaves them, because
+ * clients see this order.
+ */
+function orderOf(request: RangeRequest): (a: Candidate, b: Candidate) => number {
+  const sign = request.sortOrder === sortOrders.descend ? -1 : 1;
+  switch (request.sortTarget) {
+    case sortTargets.version:
+      return (a, b) => sign * (a.version.version - b.version.version);
+    case sortTargets.create:
+      return (a, b) => sign * (a.version.createRevision - b.version.createRevision);
+    case sortTargets.mod:
+      return (a, b) => sign * (a.version.main - b.version.main);
+    case sortTargets.value:
+      return (a, b) => {
+        assert(
+          a.value !== undefined && b.value !== undefined,
+          "a sort by value began before the values were read",
+        );
+        return sign * compareBytes(a.value, b.value);
+      };
+    default:
+      // Our API rejects an unknown target, but etcd 3.5 proposes it within a transaction.
+      return () => 0;
+  }
+}

@@ -1,0 +1,54 @@
+// Notices when this leader sends its heartbeats late: the others may soon hold an election. This happens when the
+// process gets too little of the processor or the disk.
+
+import { hexId, type NodeId } from "../../../lib/ids.ts";
+import type { Logger } from "../../../lib/log.ts";
+import type { Metrics } from "../../../lib/metrics.ts";
+import { formatDuration } from "../../../lib/text/duration.ts";
+import type { Message } from "../../../wire/raft.ts";
+
+export interface LateHeartbeatsOptions {
+  readonly heartbeatIntervalMs: number;
+  readonly nowMs: () => number;
+  readonly logger: Logger;
+  readonly metrics: Pick<Metrics, "heartbeatSendFailures">;
+}
+
+export class LateHeartbeats {
+  readonly #options: LateHeartbeatsOptions;
+  /** When each member was last sent a heartbeat. */
+  readonly #sentMs = new Map<NodeId, number>();
+
+  constructor(options: LateHeartbeatsOptions) {
+    this.#options = options;
+  }
+
+  /** Forgets the last heartbeats, because somebody else may have led since. */
+  reset(): void {
+    this.#sentMs.clear();
+  }
+
+  /** Looks at messages that are being sent. This runs for all of them. */
+  observe(messages: readonly Pick<Message, "type" | "to">[]): void {
+    for (const { type, to } of messages) if (type === "MsgHeartbeat") this.#observe(to);
+  }
+
+  #observe(to: NodeId): void {
+    const { heartbeatIntervalMs, nowMs, logger, metrics } = this.#options;
+    const sentMs = nowMs();
+    const expectedMs = 2 * heartbeatIntervalMs;
+    const exceededMs = sentMs - (this.#sentMs.get(to) ?? sentMs) - expectedMs;
+    this.#sentMs.set(to, sentMs);
+    if (exceededMs <= 0) return;
+    metrics.heartbeatSendFailures.increment();
+    logger.warn(
+      "leader failed to send out heartbeat on time; took too long, leader is overloaded likely from slow disk",
+      {
+        to: hexId(to),
+        "heartbeat-interval": formatDuration(heartbeatIntervalMs),
+        "expected-duration": formatDuration(expectedMs),
+        "exceeded-duration": formatDuration(exceededMs),
+      },
+    );
+  }
+}

@@ -1,0 +1,58 @@
+// Makes a leader whose disk hangs hand over. Its heartbeats do not wait for the disk, so nobody would replace it. The others
+// go on committing and this member goes on applying, but only until its overlay is full, because it cannot flush. etcd's
+// leader falls silent in this case and is voted out (etcd issue 15247). Tested by the simulator.
+
+import { hexId, type NodeId } from "../../../lib/ids.ts";
+import type { Logger } from "../../../lib/log.ts";
+import type { RawNode } from "../../raft/raw-node.ts";
+
+export interface StalledLeaderOptions {
+  readonly nodeId: NodeId;
+  readonly rawNode: RawNode;
+  readonly electionTicks: number;
+  readonly logger: Logger;
+}
+
+/** The others have committed without this member while `committed` is above `synced`. */
+export interface LogIndexes {
+  readonly committed: number;
+  readonly synced: number;
+}
+
+/** Followers of a silent leader campaign after one to two election timeouts. */
+const patienceElections = 2;
+
+export class StalledLeader {
+  readonly #options: StalledLeaderOptions;
+  /** An index that was committed `#ticks` ago. */
+  #awaited = 0;
+  #ticks = 0;
+
+  constructor(options: StalledLeaderOptions) {
+    this.#options = options;
+  }
+
+  onTick(isLeader: boolean, { committed, synced }: LogIndexes): void {
+    if (!isLeader || synced >= this.#awaited) {
+      this.#awaited = committed;
+      this.#ticks = 0;
+      return;
+    }
+    this.#ticks++;
+    // Raft gives a transfer up after one election timeout, so it is tried again.
+    if (this.#ticks % (patienceElections * this.#options.electionTicks) === 0) this.#handOver(synced);
+  }
+
+  #handOver(synced: number): void {
+    const { nodeId, rawNode, logger } = this.#options;
+    const others = rawNode.status().progress.filter(({ id, isLearner }) => id !== nodeId && !isLearner);
+    const [furthest] = others.sort((a, b) => b.match - a.match);
+    if (furthest === undefined) return;
+    logger.warn("the leader's disk does not keep up with the other members; transferring leadership", {
+      "synced-index": synced,
+      "committed-index": this.#awaited,
+      "transferee-member-id": hexId(furthest.id),
+    });
+    rawNode.transferLeader(furthest.id);
+  }
+}

@@ -1,0 +1,118 @@
+// Makes the proposals that no client asks for: the member's own name and client URLs, and as leader the revocation of
+// expired leases and compactions. Everything takes effect through the log.
+
+import { noNode } from "../../../lib/ids.ts";
+import type { ApplyLoop } from "../apply-loop.ts";
+import { AutoCompactor } from "../leader/auto-compactor.ts";
+import { LeaseKeeper } from "../leader/lease-keeper.ts";
+import type { Machines } from "../machines.ts";
+import type { ReplicaOptions } from "../options.ts";
+import type { RaftLoop } from "../raft-loop.ts";
+import type { ProposalDone } from "./proposals.ts";
+import type { Operation } from "./proposer.ts";
+import { Publisher } from "./publisher.ts";
+
+/**
+ * The replica, as far as it takes requests. The simulator wraps its methods to see what a member proposes by itself.
+ */
+interface RequestTaker {
+  propose(operation: Operation, done: ProposalDone): void;
+  proposeAsLeader(operation: Operation, done: ProposalDone): void;
+}
+
+export interface OwnProposalsParts {
+  readonly machines: Machines;
+  readonly applyLoop: ApplyLoop;
+  readonly loop: RaftLoop;
+  readonly replica: RequestTaker;
+}
+
+export class OwnProposals {
+  readonly #publisher: Publisher;
+  readonly #leaseKeeper: LeaseKeeper;
+  readonly #autoCompactor: AutoCompactor | undefined;
+
+  constructor(options: ReplicaOptions, parts: OwnProposalsParts) {
+    this.#publisher = createPublisher(options, parts);
+    this.#leaseKeeper = createLeaseKeeper(options, parts);
+    this.#autoCompactor = createAutoCompactor(options, parts);
+  }
+
+  /** Runs `fn` once the member has caught up and the cluster knows its name and client URLs. */
+  onPublished(fn: () => void): void {
+    this.#publisher.onReady(fn);
+  }
+
+  start(): void {
+    this.#leaseKeeper.start();
+    this.#autoCompactor?.start();
+  }
+
+  stop(): void {
+    this.#leaseKeeper.stop();
+    this.#autoCompactor?.stop();
+    this.#publisher.stop();
+  }
+
+  /**
+   * Publishes what the cluster does not know of this member yet. Called when the leader or the applied state changed.
+   */
+  publish(): void {
+    this.#publisher.check();
+  }
+}
+
+function createPublisher(
+  { nodeId, name, clientUrls, clock, logger, heartbeatIntervalMs }: ReplicaOptions,
+  { machines, applyLoop, loop, replica }: OwnProposalsParts,
+): Publisher {
+  return new Publisher({
+    nodeId,
+    name,
+    clientUrls,
+    members: machines.members,
+    clock,
+    logger,
+    retryMs: heartbeatIntervalMs,
+    hasCaughtUp: () => loop.leader !== noNode && applyLoop.state.term === loop.term,
+    isLeader: () => loop.isLeader,
+    propose: (request, done) => replica.propose(request, done),
+  });
+}
+
+function createLeaseKeeper(
+  { clock, hasLeaseCheckpoints, metrics }: ReplicaOptions,
+  { machines, loop, replica }: OwnProposalsParts,
+): LeaseKeeper {
+  return new LeaseKeeper({
+    lessor: machines.lessor,
+    clock,
+    isLeader: () => loop.isLeader,
+    revoke: (ID, done) => replica.proposeAsLeader({ leaseRevoke: { ID } }, done),
+    checkpoint: (due) => {
+      const checkpoints = due.map(({ id, remainingTtlSeconds }) => ({
+        ID: id,
+        remainingTTL: remainingTtlSeconds,
+      }));
+      // A checkpoint that is lost is made again in the next interval.
+      replica.proposeAsLeader({ leaseCheckpoint: { checkpoints } }, () => {});
+    },
+    hasCheckpoints: hasLeaseCheckpoints,
+    onExpired: () => metrics.leasesExpired.increment(),
+  });
+}
+
+function createAutoCompactor(
+  { autoCompaction: policy, clock, logger }: ReplicaOptions,
+  { machines, loop, replica }: OwnProposalsParts,
+): AutoCompactor | undefined {
+  if (policy === undefined) return undefined;
+  return new AutoCompactor({
+    policy,
+    clock,
+    logger,
+    isLeader: () => loop.isLeader,
+    currentRevision: () => machines.store.currentRevision,
+    compact: (revision, done) => replica.propose({ compaction: { revision, physical: false } }, done),
+  });
+}

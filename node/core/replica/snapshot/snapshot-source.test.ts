@@ -1,0 +1,159 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { type Backend, type Bucket, smallBucketsByName } from "../../../lib/backend.ts";
+import { emptyBytes, textOf, utf8 } from "../../../lib/bytes.ts";
+import { packedRecords } from "../../../lib/collections/arena.ts";
+import { leaseId, nodeId, noLease } from "../../../lib/ids.ts";
+import { MemoryEngine } from "../../../storage/testing/memory-engine.ts";
+import { Lessor } from "../../lease/lessor.ts";
+import { Overlay } from "../../mvcc/overlay/overlay.ts";
+import { unlimited } from "../../mvcc/range/range.ts";
+import { mainOf } from "../../mvcc/revision.ts";
+import { Store } from "../../mvcc/store.ts";
+import { readDurableState } from "../durable-state.ts";
+import { SnapshotSource } from "./snapshot-source.ts";
+import type { AppliedState } from "./snapshotter.ts";
+
+const state: AppliedState = {
+  index: 77,
+  term: 3,
+  confState: {
+    voters: [nodeId(5n)],
+    learners: [],
+    votersOutgoing: [],
+    learnersNext: [],
+    autoLeave: false,
+  },
+  members: [],
+  clusterVersion: "3.6.0",
+};
+
+function newStore(): { store: Store; backend: Backend; lessor: Lessor } {
+  const backend = new Overlay(new MemoryEngine());
+  const lessor = new Lessor(backend);
+  return { backend, lessor, store: new Store(backend, { leases: lessor }) };
+}
+
+function put(store: Store, key: string, value: string): void {
+  const txn = store.beginWrite();
+  const flags = { prevKv: false, ignoreValue: false, ignoreLease: false };
+  txn.put({ key: utf8(key), value: utf8(value), lease: noLease, ...flags });
+  txn.end();
+}
+
+function remove(store: Store, key: string): void {
+  const txn = store.beginWrite();
+  txn.deleteRange({ key: utf8(key), rangeEnd: emptyBytes, prevKv: false });
+  txn.end();
+}
+
+/** The records of the bucket `key` that belong to the snapshot, a few at a time, as they are flushed by then. */
+function* keyRecords(backend: Backend, { keyEnd }: SnapshotSource): Generator<readonly string[]> {
+  let start: Uint8Array = emptyBytes;
+  for (;;) {
+    const records: string[] = [];
+    const cursor = backend.cursor("key", { start, end: keyEnd });
+    while (records.length < 4 && cursor.next()) {
+      records.push(Buffer.concat([cursor.key, cursor.value]).toString("hex"));
+      start = Buffer.concat([cursor.key, Uint8Array.of(0)]);
+    }
+    cursor.close();
+    if (records.length === 0) return;
+    yield records;
+  }
+}
+
+function smallRecords(source: SnapshotSource, bucket: Bucket): (readonly [Uint8Array, Uint8Array])[] {
+  return [...packedRecords(source.small.get(bucket) ?? emptyBytes)];
+}
+
+/** What the buckets hold when everything is read at once. */
+function contentOf(backend: Backend, bucket: "key" | "lease"): readonly string[] {
+  const records: string[] = [];
+  const cursor = backend.cursor(bucket, { start: emptyBytes });
+  while (cursor.next()) records.push(Buffer.concat([cursor.key, cursor.value]).toString("hex"));
+  cursor.close();
+  return records;
+}
+
+test("a snapshot holds the moment it was opened at, whatever is written and compacted while it is read", () => {
+  const { store, backend, lessor } = newStore();
+  for (let i = 0; i < 30; i++) put(store, `key${i % 7}`, `value${i}`);
+  assert.ok(store.compact(10).ok);
+  while (store.compaction.step(unlimited) !== "idle");
+  for (let i = 1n; i <= 20n; i++) lessor.grant(leaseId(i), 100, 0);
+  const keys = contentOf(backend, "key");
+  const leases = contentOf(backend, "lease");
+
+  const source = new SnapshotSource(backend, store, state);
+  const found: string[] = [];
+  let isCopied = false;
+  for (const records of keyRecords(backend, source)) {
+    found.push(...records);
+    // Between any two parts the member goes on.
+    put(store, `key${found.length % 7}`, "later");
+    if (!isCopied) isCopied = source.step({ recordsMax: 5, bytesMax: 1 << 20 });
+    for (const id of [1n, 7n, 19n]) lessor.revoke(leaseId(id));
+    lessor.grant(leaseId(BigInt(30 + found.length)), 100, 0);
+    lessor.grant(leaseId(7n), 50, 0);
+    if (store.compactRevision < store.currentRevision) assert.ok(store.compact(store.currentRevision).ok);
+    for (let steps = 0; steps < 10; steps++) store.compaction.step(unlimited);
+  }
+  assert.deepEqual(found, keys);
+  assert.ok(isCopied);
+  assert.deepEqual(
+    smallRecords(source, "lease").map((record) => Buffer.concat(record).toString("hex")),
+    leases,
+  );
+  assert.equal(source.revision, 31);
+
+  assert.equal(store.compaction.finishedRevision, 10);
+  source.close();
+  while (store.compaction.step(unlimited) !== "idle");
+  assert.equal(store.compaction.finishedRevision, store.compactRevision);
+});
+
+test("a snapshot opened while a compaction removes records never holds a put without the deletion behind it", () => {
+  for (let stepsBefore = 0; stepsBefore < 8; stepsBefore++) {
+    const { store, backend } = newStore();
+    for (let i = 0; i < 8; i++) put(store, `key${i}`, "value");
+    for (let i = 0; i < 8; i++) remove(store, `key${i}`);
+    put(store, "last", "value");
+    assert.ok(store.compact(store.currentRevision).ok);
+    for (let steps = 0; steps < stepsBefore; steps++)
+      store.compaction.step({ recordsMax: 1, bytesMax: 1 << 20 });
+    const before = contentOf(backend, "key");
+    const source = new SnapshotSource(backend, store, state);
+    const found: string[] = [];
+    for (const records of keyRecords(backend, source)) {
+      found.push(...records);
+      for (let steps = 0; steps < 100; steps++) store.compaction.step(unlimited);
+    }
+    assert.deepEqual(found, before, `opened after ${stepsBefore} steps`);
+    source.close();
+    while (store.compaction.step(unlimited) !== "idle");
+    assert.equal(contentOf(backend, "key").length, 1);
+  }
+});
+
+test("every small bucket is there, the empty ones too", () => {
+  const { store, backend } = newStore();
+  assert.deepEqual([...new SnapshotSource(backend, store, state).small.keys()], smallBucketsByName);
+});
+
+test("index, term and configuration are those of the moment, not of the last flush", () => {
+  const { store, backend } = newStore();
+  for (let i = 0; i < 3; i++) put(store, "key", "value");
+  assert.ok(store.compact(3).ok);
+  const source = new SnapshotSource(backend, store, state);
+  const meta = new Map(smallRecords(source, "meta").map(([key, value]) => [textOf(key), value]));
+  assert.deepEqual(
+    [...meta.keys()],
+    ["confState", "consistent_index", "scheduledCompactRev", "storageVersion", "term"],
+  );
+  assert.equal(textOf(meta.get("storageVersion") ?? emptyBytes), "3.6.0");
+  assert.equal(mainOf(meta.get("scheduledCompactRev") ?? emptyBytes), 3);
+  const { index, term, confState } = state;
+  const reader = { get: (_bucket: string, key: Uint8Array) => meta.get(textOf(key)) };
+  assert.deepEqual(readDurableState(reader), { index, term, confState });
+});

@@ -1,0 +1,76 @@
+// Everything that a snapshot of the member holds, as it is between two entries: etcd's buckets with index, term and
+// configuration of that very moment. The small buckets are copied in slices, each as it was. Of the bucket `key` nothing
+// at or below the current revision ever changes while compactions are held back, so whoever makes a file of it reads its
+// records later from the flushed store, while new ones are written behind them.
+
+import { must } from "../../../lib/assert.ts";
+import { type Backend, type BackendReader, type Bucket, smallBucketsByName } from "../../../lib/backend.ts";
+import { emptyBytes, textOf, utf8 } from "../../../lib/bytes.ts";
+import { Arena } from "../../../lib/collections/arena.ts";
+import { storageVersion } from "../../../lib/version.ts";
+import { hasStorageVersion } from "../../membership/cluster-version.ts";
+import type { SliceLimits } from "../../mvcc/range/range.ts";
+import { type Revision, recordKey } from "../../mvcc/revision.ts";
+import { SmallBuckets } from "../../mvcc/small-buckets.ts";
+import type { Store } from "../../mvcc/store.ts";
+import { writeDurableState } from "../durable-state.ts";
+import type { AppliedState } from "./snapshotter.ts";
+
+export class SnapshotSource {
+  /** The applied state at the snapshot: index, term, configuration, members. */
+  readonly state: AppliedState;
+  readonly revision: Revision;
+  /** The records of the bucket `key` below this key belong to the snapshot. */
+  readonly keyEnd: Uint8Array;
+  readonly #arenas: ReadonlyMap<Bucket, Arena> = new Map(
+    smallBucketsByName.map((bucket) => [bucket, new Arena(bucket)]),
+  );
+  readonly #buckets: SmallBuckets;
+  readonly #release: () => void;
+
+  /** Called between two entries. */
+  constructor(backend: Backend, store: Store, state: AppliedState) {
+    this.state = state;
+    this.revision = store.currentRevision;
+    this.keyEnd = recordKey(this.revision + 1, 0, false);
+    this.#release = store.holdRemovals();
+    for (const [key, value] of metaOf(backend, state)) this.#put("meta", utf8(key), value);
+    this.#buckets = new SmallBuckets(backend, (bucket, key, value) => {
+      if (bucket !== "meta") this.#put(bucket, key, value);
+    });
+  }
+
+  /** Copies the next slice of the small buckets. Returns true when it was the last one. */
+  step(limits: SliceLimits): boolean {
+    return this.#buckets.step(limits);
+  }
+
+  /** After the last slice, the records of every small bucket in order, in the form of `arena.ts`. */
+  get small(): ReadonlyMap<Bucket, Uint8Array> {
+    return new Map([...this.#arenas].map(([bucket, arena]) => [bucket, arena.packed()]));
+  }
+
+  /** Lets compactions go on. */
+  close(): void {
+    this.#buckets.close();
+    this.#release();
+  }
+
+  #put(bucket: Bucket, key: Uint8Array, value: Uint8Array): void {
+    must(this.#arenas.get(bucket), "every small bucket has an arena").put(key, value);
+  }
+}
+
+/**
+ * Returns the records of `meta` in order. The stored index, term and configuration are those of the last flush; the
+ * snapshot's are those of now.
+ */
+function metaOf(reader: BackendReader, state: AppliedState): readonly (readonly [string, Uint8Array])[] {
+  const records = new Map<string, Uint8Array>();
+  const cursor = reader.cursor("meta", { start: emptyBytes });
+  while (cursor.next()) records.set(textOf(cursor.key), cursor.value);
+  cursor.close();
+  if (hasStorageVersion(state.clusterVersion)) records.set("storageVersion", utf8(storageVersion));
+  writeDurableState({ put: (_bucket, key, value) => void records.set(textOf(key), value) }, state);
+  return [...records].sort(([a], [b]) => (a < b ? -1 : 1));
+}

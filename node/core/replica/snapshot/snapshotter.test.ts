@@ -1,0 +1,221 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { nodeId } from "../../../lib/ids.ts";
+import { silentLogger } from "../../../lib/log.ts";
+import type { Member } from "../../membership/member.ts";
+import { emptyConfState } from "../../raft/conf-state.ts";
+import { MemoryStorage } from "../../raft/memory-storage.ts";
+import type { LogSnapshot, LogStore } from "../log-store.ts";
+import { Snapshotter, type SnapshotterOptions } from "./snapshotter.ts";
+
+const kilobyte = 1000;
+
+class Fixture {
+  readonly storage: MemoryStorage;
+  readonly saved: LogSnapshot[] = [];
+  readonly saving: (() => void)[] = [];
+  readonly snapshotter: Snapshotter;
+  members: readonly Member[] = [];
+  raftAppliedIndex = Number.MAX_SAFE_INTEGER;
+
+  constructor(options: Partial<SnapshotterOptions> = {}) {
+    this.storage = options.storage ?? new MemoryStorage();
+    const unused = (): never => assert.fail("only snapshots are saved");
+    const log: LogStore = {
+      append: unused,
+      installSnapshot: unused,
+      close: unused,
+      saveSnapshot: (snapshot, _releaseIndex, done) => {
+        this.saved.push(snapshot);
+        this.saving.push(done);
+      },
+    };
+    this.snapshotter = new Snapshotter(
+      {
+        nodeId: nodeId(1),
+        log,
+        storage: this.storage,
+        logger: silentLogger,
+        snapshotCount: 1000,
+        catchupEntries: 500,
+        catchupBytesMax: 100 * kilobyte,
+        pinnedBytesMax: 2000 * kilobyte,
+        raftAppliedIndex: () => this.raftAppliedIndex,
+        // A follower lacks everything, so only snapshots release entries.
+        matchIndexes: () => [0],
+        ...options,
+      },
+      0,
+    );
+  }
+
+  /** Appends entries of so many bytes up to `lastIndex`, and flushes the store there. */
+  grow(lastIndex: number, entryBytes: number): void {
+    for (let index = this.storage.lastIndex() + 1; index <= lastIndex; index++) {
+      this.storage.append([{ type: "EntryNormal", term: 1, index, data: new Uint8Array(entryBytes) }]);
+    }
+    const state = { index: lastIndex, term: 1, confState: emptyConfState };
+    this.snapshotter.onFlushed({ ...state, members: this.members, clusterVersion: undefined });
+  }
+
+  finishSaving(): void {
+    this.saving.shift()?.();
+  }
+}
+
+test("entries are kept by count while they are small", () => {
+  const fixture = new Fixture();
+  fixture.grow(1000, 10);
+  assert.equal(fixture.saved.length, 0);
+  fixture.grow(1001, 10);
+  fixture.finishSaving();
+  assert.deepEqual(
+    fixture.saved.map(({ index }) => index),
+    [1001],
+  );
+  assert.equal(fixture.storage.firstIndex(), 502);
+});
+
+test("entries that are large are kept by bytes, and bring the next snapshot forward", () => {
+  const fixture = new Fixture();
+  let bytesMax = 0;
+  for (let index = 1; index <= 500; index++) {
+    fixture.grow(index, 10 * kilobyte);
+    bytesMax = Math.max(bytesMax, fixture.storage.bytes);
+    fixture.finishSaving();
+  }
+  assert.ok(fixture.saved.length >= 45, `${fixture.saved.length} snapshots`);
+  assert.ok(bytesMax <= 220 * kilobyte, `${bytesMax} bytes`);
+  assert.ok(fixture.storage.bytes >= 100 * kilobyte, `${fixture.storage.bytes} bytes`);
+});
+
+test("a log that was read at the start and is beyond the bound is cut with the first flush", () => {
+  const storage = new MemoryStorage();
+  const entries = Array.from({ length: 99 }, (_, i) => ({
+    ...{ type: "EntryNormal" as const, term: 1, index: i + 1 },
+    data: new Uint8Array(10 * kilobyte),
+  }));
+  storage.append(entries);
+  const fixture = new Fixture({ storage });
+  fixture.grow(100, 10);
+  fixture.finishSaving();
+  assert.ok(storage.bytes <= 100 * kilobyte, `${storage.bytes} bytes`);
+});
+
+test("one entry beyond the bound is kept until the store has it, and no longer", () => {
+  const fixture = new Fixture();
+  fixture.grow(1, 500 * kilobyte);
+  assert.equal(fixture.storage.firstIndex(), 1);
+  fixture.finishSaving();
+  assert.equal(fixture.storage.firstIndex(), 2);
+  assert.equal(fixture.storage.lastIndex(), 1);
+});
+
+test("nothing behind the snapshot is released, although it is beyond the bound by then", () => {
+  const fixture = new Fixture();
+  fixture.grow(11, 10 * kilobyte);
+  for (let index = 12; index <= 100; index++) fixture.grow(index, 10 * kilobyte);
+  assert.equal(fixture.saved.length, 1);
+  fixture.finishSaving();
+  assert.equal(fixture.storage.firstIndex(), 12);
+});
+
+test("what a snapshot on its way needs is kept up to a bound, beyond which it is given up and said", () => {
+  const lines: string[] = [];
+  const logger = { ...silentLogger, warn: (text: string) => lines.push(text) };
+  const fixture = new Fixture({ logger, pinnedBytesMax: 500 * kilobyte });
+  fixture.grow(5, 10 * kilobyte);
+  const unpin = fixture.snapshotter.pin(5);
+  let bytesMax = 0;
+  for (let index = 6; index <= 300; index++) {
+    fixture.grow(index, 10 * kilobyte);
+    fixture.finishSaving();
+    bytesMax = Math.max(bytesMax, fixture.storage.bytes);
+  }
+  assert.ok(bytesMax >= 500 * kilobyte, `${bytesMax} bytes`);
+  assert.ok(bytesMax <= 720 * kilobyte, `${bytesMax} bytes`);
+  assert.deepEqual(lines, ["gave up log entries that a snapshot on its way needs behind it"]);
+  unpin();
+});
+
+test("what a snapshot on its way needs is kept beyond the bound of other followers, until it is let go", () => {
+  const fixture = new Fixture();
+  fixture.grow(5, 10 * kilobyte);
+  const unpin = fixture.snapshotter.pin(5);
+  for (let index = 6; index <= 100; index++) {
+    fixture.grow(index, 10 * kilobyte);
+    fixture.finishSaving();
+  }
+  assert.equal(fixture.storage.firstIndex(), 6);
+  assert.ok(fixture.saved.length < 15, `${fixture.saved.length} snapshots`);
+  unpin();
+  for (let index = 101; index <= 120; index++) {
+    fixture.grow(index, 10 * kilobyte);
+    fixture.finishSaving();
+  }
+  assert.ok(fixture.storage.firstIndex() > 100, `${fixture.storage.firstIndex()}`);
+});
+
+test("nothing is released that Raft does not know to be applied", () => {
+  const fixture = new Fixture();
+  fixture.raftAppliedIndex = 3;
+  for (let index = 1; index <= 50; index++) {
+    fixture.grow(index, 10 * kilobyte);
+    fixture.finishSaving();
+  }
+  assert.equal(fixture.storage.firstIndex(), 4);
+});
+
+test("between snapshots, entries beyond the catch-up entries are released unless a follower lacks them", () => {
+  let match = 100;
+  const fixture = new Fixture({ matchIndexes: () => [900, match] });
+  fixture.grow(900, 10);
+  assert.equal(fixture.storage.firstIndex(), 101);
+  match = 900;
+  fixture.grow(901, 10);
+  assert.equal(fixture.storage.firstIndex(), 402);
+  assert.equal(fixture.storage.snapshot().metadata.index, 901);
+  assert.equal(fixture.saved.length, 0);
+});
+
+test("released entries still bring the next snapshot forward, because a start reads them", () => {
+  const fixture = new Fixture({ matchIndexes: () => [] });
+  for (let index = 1; index <= 110; index++) {
+    fixture.grow(index, 10 * kilobyte);
+    fixture.finishSaving();
+    assert.ok(fixture.storage.bytes <= 100 * kilobyte, `${fixture.storage.bytes} bytes`);
+  }
+  assert.equal(fixture.saved.length, 10);
+});
+
+test("a member without others keeps 4 MiB of entries", () => {
+  const fixture = new Fixture({ matchIndexes: () => [], catchupBytesMax: 64 << 20 });
+  fixture.members = [{ id: nodeId(1), name: "a", peerUrls: [], clientUrls: [], isLearner: false }];
+  fixture.grow(10, 1 << 20);
+  assert.equal(fixture.storage.firstIndex(), 7);
+});
+
+test("a log that was too long to be read at the start gets one snapshot with the first flush", () => {
+  const storage = new MemoryStorage();
+  storage.append([{ type: "EntryNormal", term: 1, index: 1, data: new Uint8Array(0) }]);
+  storage.compact(1);
+  const fixture = new Fixture({ storage });
+  for (const index of [2, 3]) {
+    fixture.grow(index, 10);
+    fixture.finishSaving();
+  }
+  assert.deepEqual(
+    fixture.saved.map(({ index }) => index),
+    [2],
+  );
+});
+
+test("entries that stay after a flush no longer hold the buffers that they came in", () => {
+  const fixture = new Fixture();
+  const data = new Uint8Array(new ArrayBuffer(kilobyte), 0, 10).fill(7);
+  fixture.storage.append([{ type: "EntryNormal", term: 1, index: 1, data }]);
+  fixture.grow(2, 10);
+  const kept = fixture.storage.entries(1, 2, kilobyte)?.[0]?.data;
+  assert.deepEqual(kept, data);
+  assert.notEqual(kept?.buffer, data.buffer);
+});

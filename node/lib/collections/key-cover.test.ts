@@ -1,0 +1,26 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { SeededRandom } from "../random.ts";
+import { KeyCover } from "./key-cover.ts";
+
+test("a cover has the keys of all its ranges and no other", () => {
+  const random = new SeededRandom(1);
+  const keys = Array.from({ length: 40 }, (_, i) => String.fromCharCode(64 + i));
+  const pick = (): string => keys[random.below(keys.length)] as string;
+  for (let round = 0; round < 300; round++) {
+    const [cover, other] = [new KeyCover(), new KeyCover()];
+    const ranges = Array.from({ length: random.below(8) }, () => ({
+      start: pick(),
+      end: random.below(20) === 0 ? undefined : pick(),
+    }));
+    for (const { start, end } of ranges) (random.below(2) === 0 ? cover : other).add(start, end);
+    const single = pick();
+    (random.below(2) === 0 ? cover : other).addKey(single);
+    ranges.push({ start: single, end: `${single}\0` });
+    cover.absorb(other);
+    for (const key of keys) {
+      const expected = ranges.some(({ start, end }) => key >= start && (end === undefined || key < end));
+      assert.equal(cover.has(key), expected, `${key} in ${JSON.stringify(ranges)}`);
+    }
+  }
+});

@@ -1,0 +1,12 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { systemWords } from "./system-errors.ts";
+
+test("an error of the system is told in its words, another by its message", () => {
+  const failed = (code: string): Error => Object.assign(new Error(`${code}: text, open 'x'`), { code });
+  assert.equal(systemWords(failed("ENOENT")), "no such file or directory");
+  assert.equal(systemWords(failed("EACCES")), "permission denied");
+  assert.equal(systemWords(failed("ERR_ANY")), "ERR_ANY: text, open 'x'");
+  assert.equal(systemWords(new Error("other")), "other");
+  assert.equal(systemWords("text"), "text");
+});

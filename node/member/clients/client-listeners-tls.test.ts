@@ -1,0 +1,131 @@
+// Every listener asks the same of certificates (CVE-2026-59818), and none waits for those who say nothing (CVE-2026-73500).
+
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { connect, type Socket } from "node:net";
+import { test } from "node:test";
+import { decide } from "../../config/command-line.ts";
+import { silentLogger } from "../../lib/log.ts";
+import { freePort } from "../../lib/testing/scratch.ts";
+import type { GrpcServer } from "../../network/grpc/server.ts";
+import type { MemberHttpServer } from "../../network/http/server.ts";
+import { Credentials } from "../../network/tls/credentials.ts";
+import { ask, makeBed, serve } from "../../network/tls/testing/bed.ts";
+import { openListeners } from "./client-listeners.ts";
+
+const silentCount = 500;
+
+test("a revoked certificate is refused on every listener, however the traffic is split", async (t) => {
+  const bed = await makeBed(t);
+  const crlFile = `${bed.folder}/revoked.crl`;
+  const revoked = await bed.ca.issue({ name: "revoked" });
+  const good = await bed.ca.issue({ name: "good" });
+  await bed.ca.revoke(crlFile, [revoked.serial]);
+  const ports = { grpc: await freePort(), http: await freePort(), metrics: await freePort() };
+  const url = (port: number): string => `https://127.0.0.1:${port}`;
+  const decision = decide({
+    argv: [
+      `--listen-client-urls=${url(ports.grpc)}`,
+      `--advertise-client-urls=${url(ports.grpc)}`,
+      `--listen-client-http-urls=${url(ports.http)}`,
+      `--listen-metrics-urls=${url(ports.metrics)}`,
+    ],
+    environment: {},
+    readFile: () => new Uint8Array(),
+  });
+  assert.ok(decision.kind === "run", JSON.stringify(decision));
+  const naming = (name: string) => ({ serve: (socket: Socket) => socket.end(name) });
+  const listeners = await openListeners(
+    decision.config,
+    {
+      grpc: naming("grpc") as unknown as GrpcServer,
+      http: naming("http") as unknown as MemberHttpServer,
+      metrics: naming("metrics") as unknown as MemberHttpServer,
+      overHttp2: {
+        http: naming("http over HTTP/2") as unknown as GrpcServer,
+        metrics: naming("metrics over HTTP/2") as unknown as GrpcServer,
+      },
+      tls: await Credentials.open(
+        { ...bed.settings, crlFile, checksClientAddress: true },
+        "server",
+        silentLogger,
+      ),
+    },
+    silentLogger,
+  );
+  t.after(() => listeners.close());
+  for (const [name, port] of Object.entries(ports)) {
+    for (const protocol of name === "grpc" ? ["h2"] : ["http/1.1", "h2"]) {
+      const offered = { ALPNProtocols: [protocol] };
+      const served = name !== "grpc" && protocol === "h2" ? `${name} over HTTP/2` : name;
+      assert.equal(await ask(bed, port, good, offered), served);
+      assert.match(await ask(bed, port, revoked, offered), /^refused/, name);
+      assert.match(await ask(bed, port, undefined, offered), /^refused/, name);
+    }
+  }
+  const elsewhere = await bed.ca.issue({ name: "elsewhere", hosts: ["192.0.2.1"] });
+  const offered = { ALPNProtocols: ["http/1.1"] };
+  assert.equal(await ask(bed, ports.http, elsewhere, offered), "http");
+  assert.match(await ask(bed, ports.metrics, elsewhere, offered), /^refused/, "another address's");
+  const old = { ALPNProtocols: ["h2"], maxVersion: "TLSv1.2", ciphers: "ECDHE-ECDSA-AES128-SHA" } as const;
+  assert.match(await ask(bed, ports.grpc, good, old), /^refused/, "a suite that HTTP/2 prohibits");
+});
+
+test("one address serves clear text and TLS, and asks for a certificate where it can", async (t) => {
+  const bed = await makeBed(t);
+  const port = await freePort();
+  const urls = `http://127.0.0.1:${port},https://127.0.0.1:${port}`;
+  const decision = decide({
+    argv: [`--listen-client-urls=${urls}`, `--advertise-client-urls=${urls}`],
+    environment: {},
+    readFile: () => new Uint8Array(),
+  });
+  assert.ok(decision.kind === "run", JSON.stringify(decision));
+  /** Repeats what it is told: no byte that was read on the way may be lost. */
+  const repeating = (name: string) => ({
+    serve: (socket: Socket) => socket.once("data", (data) => socket.end(`${name}: ${data}`)),
+  });
+  const listeners = await openListeners(
+    decision.config,
+    {
+      grpc: repeating("grpc") as unknown as GrpcServer,
+      http: repeating("http") as unknown as MemberHttpServer,
+      metrics: repeating("metrics") as unknown as MemberHttpServer,
+      overHttp2: {
+        http: repeating("http over HTTP/2") as unknown as GrpcServer,
+        metrics: repeating("metrics over HTTP/2") as unknown as GrpcServer,
+      },
+      tls: await Credentials.open(bed.settings, "server", silentLogger),
+    },
+    silentLogger,
+  );
+  t.after(() => listeners.close());
+  const good = await bed.ca.issue({ name: "good" });
+  const preface = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
+  for (const [protocol, name, said] of [
+    ["h2", "grpc", preface],
+    ["http/1.1", "http", "GET / HTTP/1.1\r\n\r\n"],
+  ] as const) {
+    const offered = { ALPNProtocols: [protocol] };
+    const say = (socket: Socket): boolean => socket.write(said);
+    assert.equal(await ask(bed, port, good, offered, say), `${name}: ${said}`);
+    assert.match(await ask(bed, port, undefined, offered, say), /^refused/);
+    const plain = connect({ port, host: "127.0.0.1" });
+    say(plain);
+    assert.equal(Buffer.concat(await plain.toArray()).toString(), `${name}: ${said}`);
+  }
+});
+
+test("connections that never begin a handshake are let go, and others are served meanwhile", async (t) => {
+  const bed = await makeBed(t);
+  const port = await serve(t, bed, {}, { handshakeTimeoutMs: 1_000 });
+  const silent = Array.from({ length: silentCount }, () => connect({ port, host: "127.0.0.1" }));
+  const closed = silent.map(async (socket) => {
+    socket.on("error", () => socket.destroy());
+    socket.resume();
+    await once(socket, "close");
+  });
+  assert.equal(await ask(bed, port, await bed.ca.issue({ name: "client" })), "hello h2");
+  await Promise.all(closed);
+  assert.equal(bed.warnings.length, silentCount);
+});

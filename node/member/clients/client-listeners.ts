@@ -1,0 +1,189 @@
+// Opens the sockets that clients connect to. The listen flags say which address serves what.
+
+import type { MemberConfig } from "../../config/member-config.ts";
+import type { EndpointUrl } from "../../config/values.ts";
+import type { Logger } from "../../lib/log.ts";
+import { hostPort } from "../../lib/net/ip-address.ts";
+import { ClientPort, type ClientPortOptions } from "../../network/grpc/client-port.ts";
+import type { GrpcServer } from "../../network/grpc/server.ts";
+import type { MemberHttpServer } from "../../network/http/server.ts";
+import type { Credentials } from "../../network/tls/credentials.ts";
+import { createTlsServer } from "../../network/tls/server.ts";
+import { hasTls, isUnix, listenError, listenUrlsOf, vacantAddress } from "../listen-address.ts";
+import type { ConnectionLimit } from "./connection-limit.ts";
+
+export interface ListenerServers {
+  readonly grpc: GrpcServer;
+  readonly http: MemberHttpServer;
+  /** Serves --listen-metrics-urls. */
+  readonly metrics: MemberHttpServer;
+  /** These serve the same two over HTTP/2, which clients may agree on over TLS. In clear text they are not used. */
+  readonly overHttp2: { readonly http: GrpcServer; readonly metrics: GrpcServer };
+  /** The credentials for https and unixs URLs; undefined without a certificate. */
+  readonly tls: Credentials | undefined;
+  /** Limits the number of connections. Without it any number is accepted. */
+  readonly connections?: ConnectionLimit;
+}
+
+export interface Listeners {
+  /** Stops accepting connections. Those that were accepted belong to the servers. */
+  close(): void;
+}
+
+/** The protocols that are served at an address, and their servers. */
+interface Traffic
+  extends Pick<ClientPortOptions, "http2" | "http2OverTls" | "http1" | "allowsProhibitedSuites"> {
+  readonly name: string;
+}
+
+interface Place {
+  /** The URLs at this address. There is at least one. */
+  readonly urls: readonly EndpointUrl[];
+  readonly traffic: Traffic;
+}
+
+/** Opens every client and metrics listener, or none: fails with the first address that cannot be bound. */
+export async function openListeners(
+  config: MemberConfig,
+  { grpc, http, metrics, overHttp2, tls, connections }: ListenerServers,
+  log: Logger,
+): Promise<Listeners> {
+  const isSplit = config.listenClientHttpUrls.length > 0;
+  const serveHttp: ClientPortOptions["http1"] = (socket) => http.serve(socket);
+  const client: Traffic = {
+    name: isSplit ? "grpc" : "grpc+http",
+    http2: (socket) => grpc.serve(socket),
+    http1: isSplit ? undefined : serveHttp,
+    // As in etcd, a listener that serves only gRPC accepts all cipher suites that the flags name.
+    allowsProhibitedSuites: isSplit && config.clientTls.cipherSuites.length > 0,
+  };
+  const httpOnly: Traffic = {
+    name: "http",
+    http2: undefined,
+    http2OverTls: (socket) => overHttp2.http.serve(socket),
+    http1: serveHttp,
+  };
+  const ofMetrics: Traffic = {
+    name: "metrics",
+    http2: undefined,
+    http2OverTls: (socket) => overHttp2.metrics.serve(socket),
+    http1: (socket) => metrics.serve(socket),
+  };
+  checkUrls(config, tls, log);
+  const places = [
+    ...placesOf(config.listenClientUrls, client),
+    ...placesOf(config.listenClientHttpUrls, httpOnly),
+    ...placesOf(config.listenMetricsUrls, ofMetrics),
+  ];
+  const all = listenUrlsOf(config);
+  const open: ClientPort[] = [];
+  try {
+    for (const { urls, traffic } of places) {
+      const url = urls[0] as EndpointUrl;
+      const isSecure = urls.some(hasTls);
+      const port = await bind(url, all, {
+        ...traffic,
+        isPortReused: config.socketReusePort,
+        prepareListener: (server) => connections?.watch(server, "client"),
+        onAcceptError: (error) => log.warn("cannot accept a connection", { error }),
+        ...(isSecure && tls !== undefined ? secured(tls, traffic === ofMetrics && !isUnix(url), log) : {}),
+        hasClearTextToo: !urls.every(hasTls),
+      });
+      open.push(port);
+      const fields = {
+        traffic: traffic.name,
+        address: url.port === 0 ? url.host : hostPort(url.host, port.port),
+      };
+      if (!urls.every(hasTls)) {
+        log.info("serving client traffic insecurely; this is strongly discouraged!", fields);
+      }
+      if (isSecure) log.info("serving client traffic securely", fields);
+    }
+  } catch (error) {
+    for (const port of open) port.close();
+    throw error;
+  }
+  return {
+    close() {
+      for (const port of open) port.close();
+    },
+  };
+}
+
+/**
+ * Throws for URLs that cannot be served as they are configured. Logs a warning for URLs that do not use the
+ * certificate.
+ */
+function checkUrls(config: MemberConfig, tls: Credentials | undefined, log: Logger): void {
+  for (const url of [...config.listenClientUrls, ...config.listenClientHttpUrls]) {
+    if (!hasTls(url) && tls !== undefined) {
+      log.warn("scheme is http or unix while key and cert files are present; ignoring key and cert files", {
+        "client-url": url.text,
+      });
+    }
+    if (hasTls(url) && tls === undefined) {
+      throw new Error(
+        `TLS key/cert (--cert-file, --key-file) must be provided for client url ${url.text} with HTTPS scheme`,
+      );
+    }
+  }
+  const client = new Set(config.listenClientUrls.map(placeOf));
+  for (const url of config.listenClientHttpUrls) {
+    if (!client.has(placeOf(url))) continue;
+    throw new Error(
+      `cannot bind both --listen-client-urls and --listen-client-http-urls on the same url ${url.text}`,
+    );
+  }
+  if (tls === undefined && config.listenMetricsUrls.some(hasTls)) {
+    throw new Error("client TLS key/cert (--cert-file, --key-file) must be provided for metrics secure url");
+  }
+}
+
+/** Groups the URLs by the address that they bind, because one address may be named both in clear text and with TLS. */
+function placesOf(urls: readonly EndpointUrl[], traffic: Traffic): readonly Place[] {
+  const byAddress = new Map<string, EndpointUrl[]>();
+  for (const url of urls) {
+    const same = byAddress.get(placeOf(url));
+    if (same === undefined) byAddress.set(placeOf(url), [url]);
+    else same.push(url);
+  }
+  return [...byAddress.values()].map((same) => ({ urls: same, traffic }));
+}
+
+function placeOf({ host, port }: EndpointUrl): string {
+  return `${host}:${port}`;
+}
+
+/**
+ * As in etcd, a client's address is compared with its certificate only where metrics are served, and only if it has
+ * one.
+ */
+function secured(
+  credentials: Credentials,
+  servesMetrics: boolean,
+  log: Logger,
+): Pick<ClientPortOptions, "createTlsServer"> {
+  return {
+    createTlsServer: (protocols, onConnection) =>
+      createTlsServer({
+        credentials,
+        protocols,
+        endpoint: "client",
+        log,
+        onConnection,
+        checksClientAddress: servesMetrics && credentials.settings.checksClientAddress,
+      }),
+  };
+}
+
+async function bind(
+  url: EndpointUrl,
+  all: readonly EndpointUrl[],
+  options: ClientPortOptions,
+): Promise<ClientPort> {
+  try {
+    return await ClientPort.open(vacantAddress(url, all), options);
+  } catch (error) {
+    throw listenError(url, error);
+  }
+}

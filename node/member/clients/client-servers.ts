@@ -1,0 +1,163 @@
+// Opens everything that clients connect to: the gRPC server and the HTTP server, which call the services, and their
+// listeners.
+
+import { Readable } from "node:stream";
+import { alarmName, alarmText } from "../../api/alarm-text.ts";
+import { LeaderMonitor } from "../../api/leader-monitor.ts";
+import type { MemberApi } from "../../api/member-api.ts";
+import type { MemberConfig } from "../../config/member-config.ts";
+import type { TracingConfig } from "../../config/tracing-config.ts";
+import { noNode } from "../../lib/ids.ts";
+import type { Logger } from "../../lib/log.ts";
+import type { HttpResponse } from "../../lib/net/http-exchange.ts";
+import { refusedToStrangers } from "../../network/grpc/access-gate.ts";
+import { HealthService } from "../../network/grpc/health.ts";
+import { refusedOnLearners } from "../../network/grpc/learner-gate.ts";
+import { type MemberServices, memberRoutes } from "../../network/grpc/member-routes.ts";
+import { GrpcServer } from "../../network/grpc/server.ts";
+import { traced } from "../../network/grpc/traced-routes.ts";
+import { Gateway } from "../../network/http/gateway/gateway.ts";
+import { MemberHttpServer } from "../../network/http/server.ts";
+import type { HttpStatus } from "../../network/http/status-port.ts";
+import type { Credentials } from "../../network/tls/credentials.ts";
+import type { Profiler } from "../../observe/profiles/profiler.ts";
+import { realClock } from "../../observe/real-clock.ts";
+import { type MemberMetrics, metricsContentType } from "../../observe/registry.ts";
+import type { Tracer } from "../../observe/tracing/tracer.ts";
+import { openListeners } from "./client-listeners.ts";
+import type { ConnectionLimit } from "./connection-limit.ts";
+import { debugVars } from "./debug-vars.ts";
+import { reportRequestFailures } from "./request-failures.ts";
+
+/** How long calls under way may take to finish when the member stops. */
+const drainGraceMs = 2000;
+
+export interface ClientServers {
+  stop(): Promise<void>;
+}
+
+export interface ClientServersOptions {
+  readonly config: MemberConfig;
+  readonly log: Logger;
+  readonly onUnexpected: (error: unknown) => never;
+  readonly api: MemberApi;
+  readonly services: MemberServices;
+  readonly metrics: MemberMetrics;
+  /** The credentials for clients; undefined without a certificate. */
+  readonly tls: Credentials | undefined;
+  readonly connections: ConnectionLimit;
+}
+
+export async function openClientServers(options: ClientServersOptions): Promise<ClientServers> {
+  const { config, log, api, services, metrics, tls, connections } = options;
+  const { replica } = api;
+  const monitor = new LeaderMonitor(replica, realClock, config.electionTimeoutMs);
+  const onUnexpected = reportRequestFailures({
+    log,
+    counter: metrics.internalErrors,
+    exit: options.onUnexpected,
+  });
+  const health = new HealthService(log);
+  const profiler = config.hasProfiles ? await startProfiler(log) : undefined;
+  const http = (kind: "client" | "metrics", gateway?: Gateway): MemberHttpServer =>
+    new MemberHttpServer({
+      kind,
+      onUnexpected,
+      profiles: profiler,
+      gateway,
+      member: httpStatus(api, services.kv),
+      log,
+      metrics: metrics.health,
+      scrape: () => metrics.scrape(),
+      scrapeContentType: metricsContentType,
+      corsOrigins: config.corsOrigins,
+      hostWhitelist: config.hostWhitelist,
+    });
+  const common = {
+    admission: services.admission,
+    leader: monitor,
+    metrics: metrics.grpc,
+    log,
+    onUnexpected,
+    maxRequestBytes: config.maxRequestBytes,
+    maxConcurrentStreams: config.maxConcurrentStreams,
+    keepaliveIntervalMs: config.grpcKeepaliveIntervalMs,
+    keepaliveTimeoutMs: config.grpcKeepaliveTimeoutMs,
+    keepaliveMinTimeMs: config.grpcKeepaliveMinTimeMs,
+    warningUnaryRequestDurationMs: config.warningUnaryRequestDurationMs,
+    logsEveryCall: config.log.level === "debug",
+  };
+  const routes = refusedOnLearners(
+    refusedToStrangers([...memberRoutes(services), ...health.routes()], api),
+    () => replica.isLearner,
+  );
+  const tracer = config.tracing === undefined ? undefined : await startTracer(config.tracing, log);
+  const isSplit = config.listenClientHttpUrls.length > 0;
+  const grpc = new GrpcServer({
+    ...common,
+    routes: tracer === undefined ? routes : traced(routes, tracer),
+    http: async (request) => (isSplit ? notGrpc() : clientHttp.inject(request)),
+  });
+  const { maxRequestBytes } = config;
+  const gateway = config.enableGrpcGateway ? new Gateway({ calls: grpc.local, maxRequestBytes }) : undefined;
+  const clientHttp = http("client", gateway);
+  const metricsHttp = http("metrics");
+  const overHttp2 = {
+    http: new GrpcServer({ ...common, routes: [], http: (request) => clientHttp.inject(request) }),
+    metrics: new GrpcServer({ ...common, routes: [], http: (request) => metricsHttp.inject(request) }),
+  };
+  const servers = { grpc, http: clientHttp, metrics: metricsHttp, overHttp2, tls, connections };
+  const listeners = await openListeners(config, servers, log);
+  health.setServing(true);
+  return {
+    async stop() {
+      health.setServing(false);
+      listeners.close();
+      monitor.stop();
+      services.lock.stop();
+      services.election.stop();
+      await Promise.all([
+        grpc.stop(drainGraceMs),
+        overHttp2.http.stop(drainGraceMs),
+        overHttp2.metrics.stop(drainGraceMs),
+        clientHttp.stop(drainGraceMs),
+        metricsHttp.stop(drainGraceMs),
+      ]);
+      profiler?.stop();
+      await tracer?.stop();
+    },
+  };
+}
+
+/** Loaded only when it is asked for, with the gRPC client. */
+async function startTracer(tracing: TracingConfig, log: Logger): Promise<Tracer> {
+  const { Tracer } = await import("../../observe/tracing/tracer.ts");
+  log.info("distributed tracing setup enabled");
+  return new Tracer(tracing, log);
+}
+
+/** Loaded only when it is asked for, since V8's inspector costs memory. */
+async function startProfiler(log: Logger): Promise<Profiler> {
+  const { Profiler } = await import("../../observe/profiles/profiler.ts");
+  log.info("pprof is enabled", { path: "/debug/pprof" });
+  return Profiler.start();
+}
+
+/** Returns what a gRPC server in Go answers to other requests. It is used when HTTP has listeners of its own. */
+function notGrpc(): HttpResponse {
+  return { status: 415, fields: [], body: Readable.from([]) };
+}
+
+function httpStatus(api: MemberApi, kv: MemberServices["kv"]): HttpStatus {
+  const { replica } = api;
+  return {
+    alarms: () =>
+      replica.applier.alarms.raised().map((alarm) => ({ name: alarmName(alarm), text: alarmText(alarm) })),
+    hasLeader: () => replica.leader !== noNode,
+    isLearner: () => replica.isLearner,
+    probeRead: (options) => kv.probe(options),
+    clusterVersion: () => replica.members.clusterVersion,
+    storageVersion: () => replica.applier.storageVersion,
+    debugVars: () => debugVars(replica.raftStatus),
+  };
+}

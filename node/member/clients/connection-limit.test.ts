@@ -1,0 +1,95 @@
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { type AddressInfo, connect, createServer, type Server, type Socket } from "node:net";
+import { type TestContext, test } from "node:test";
+import { silentLogger } from "../../lib/log.ts";
+import { Credentials } from "../../network/tls/credentials.ts";
+import { createTlsServer } from "../../network/tls/server.ts";
+import { ask, makeBed } from "../../network/tls/testing/bed.ts";
+import { type Caller, ConnectionLimit } from "./connection-limit.ts";
+
+/** Of which a quarter is for clients, and half for clients and members. */
+const descriptorLimit = 8;
+
+interface Listener {
+  readonly server: Server;
+  /** What it accepted. */
+  readonly sockets: readonly Socket[];
+}
+
+/** A server that greets whom it accepts. */
+async function listen(t: TestContext, limit: ConnectionLimit, caller: Caller): Promise<Listener> {
+  const sockets: Socket[] = [];
+  const server = createServer((socket) => {
+    sockets.push(socket.on("error", () => {}));
+    socket.write("hello");
+  });
+  limit.watch(server, caller);
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  t.after(() => server.close());
+  return { server, sockets };
+}
+
+/** False when the connection is closed without a greeting; otherwise it stays open. */
+async function isAccepted(t: TestContext, { server }: Listener): Promise<boolean> {
+  const socket = connect((server.address() as AddressInfo).port, "127.0.0.1");
+  t.after(() => socket.destroy());
+  return Promise.race([once(socket, "data").then(() => true), once(socket, "close").then(() => false)]);
+}
+
+test("clients share what the member and its peers leave them, and one line tells of those refused", async (t) => {
+  const warnings: unknown[] = [];
+  const log = { ...silentLogger, warn: (_message: string, fields?: object) => warnings.push(fields) };
+  const limit = new ConnectionLimit({ descriptorLimit, log });
+  const client = await listen(t, limit, "client");
+  const metrics = await listen(t, limit, "client");
+  const peer = await listen(t, limit, "member");
+  const answers: boolean[] = [];
+  for (const listener of [peer, client, metrics, client, metrics, peer, peer, client]) {
+    answers.push(await isAccepted(t, listener));
+  }
+  assert.deepEqual(answers, [true, true, true, false, false, true, false, false]);
+  assert.deepEqual(warnings, [{ limit: descriptorLimit, connections: 3 }]);
+
+  for (const socket of [...peer.sockets, ...metrics.sockets]) {
+    socket.destroy();
+    await once(socket, "close");
+  }
+  assert.ok(await isAccepted(t, client), "a place that became free is given away");
+  assert.ok(!(await isAccepted(t, metrics)));
+  assert.equal(warnings.length, 2, "it filled up anew");
+});
+
+test("a limit as large as usual keeps what etcd keeps, and an unknown one bounds nothing", () => {
+  const connectionsMax = (descriptors: number, caller: Caller): number => {
+    const server = createServer();
+    new ConnectionLimit({ descriptorLimit: descriptors, log: silentLogger }).watch(server, caller);
+    return server.maxConnections;
+  };
+  assert.equal(connectionsMax(1024, "client"), 1024 - 150);
+  assert.ok(connectionsMax(1024, "member") > 1024 - 150);
+  assert.equal(connectionsMax(0, "client"), Number.POSITIVE_INFINITY);
+});
+
+test("a connection over TLS that ended does not count", async (t) => {
+  const bed = await makeBed(t);
+  const server = createTlsServer({
+    credentials: await Credentials.open(bed.settings, "server", silentLogger),
+    protocols: ["h2"],
+    endpoint: "client",
+    log: silentLogger,
+    onConnection: (socket) => socket.end("hello"),
+    checksClientAddress: false,
+  });
+  new ConnectionLimit({ descriptorLimit, log: silentLogger }).watch(server, "client");
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  t.after(() => server.close());
+  const { port } = server.address() as AddressInfo;
+  const pair = await bed.ca.issue({ name: "client" });
+  const ended: Promise<unknown>[] = [];
+  server.on("connection", (socket: Socket) => ended.push(once(socket, "close")));
+  for (let i = 0; i < descriptorLimit; i++) {
+    assert.equal(await ask(bed, port, pair), "hello");
+    await Promise.all(ended);
+  }
+});

@@ -1,0 +1,46 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { nobody } from "../../core/auth/requester.ts";
+import { SimpleTokens } from "../../core/auth/simple-tokens.ts";
+import { RawNode } from "../../core/raft/raw-node.ts";
+import { AssertionFailure } from "../../lib/assert.ts";
+import { FatalError } from "../../lib/fatal.ts";
+import { silentLogger } from "../../lib/log.ts";
+import { noLogin } from "../login/jwt-login.ts";
+import { startOneMember } from "../testing/one-member.ts";
+import { reportRequestFailures } from "./request-failures.ts";
+
+/** Returns what reporting the error did. */
+function effectsOf(error: unknown): readonly string[] {
+  const effects: string[] = [];
+  reportRequestFailures({
+    log: { ...silentLogger, error: (_message, fields) => effects.push(`logged ${fields?.["error"]}`) },
+    counter: { increment: () => effects.push("counted") },
+    exit: () => effects.push("exited"),
+  })(error);
+  return effects;
+}
+
+test("a bug in a handler is counted and logged, and the member lives", () => {
+  assert.deepEqual(effectsOf(new TypeError("a bug")), ["counted", "logged TypeError: a bug"]);
+  assert.deepEqual(effectsOf(new AssertionFailure("a bug")), ["counted", "logged AssertionFailure: a bug"]);
+});
+
+test("damage that a handler finds ends the member", () => {
+  assert.deepEqual(effectsOf(new FatalError("STORE_DAMAGED", "a wrong checksum")), ["exited"]);
+});
+
+test("a bug in Raft ends the member, also when a handler's proposal runs into it", async (t) => {
+  const simpleTokens = new SimpleTokens({ ttlMs: 60_000, nowMs: () => 0 });
+  const { api } = await startOneMember({ tokens: noLogin, simpleTokens, usesCertificates: false });
+  t.after(() => new Promise<void>((resolve) => api.replica.stop(resolve)));
+  const bug = t.mock.method(RawNode.prototype, "proposeAll", () => {
+    throw new TypeError("a bug");
+  });
+  // So many proposals in one turn go to Raft at once.
+  const proposeMany = (): void => {
+    for (let i = 0; i < 1000; i++) api.replica.propose({ authStatus: {} }, () => {}, nobody);
+  };
+  assert.throws(proposeMany, (error) => effectsOf(error).join() === "exited");
+  bug.mock.restore();
+});

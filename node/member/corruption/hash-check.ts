@@ -1,0 +1,267 @@
+// Compares what this member stores with what the others store, by checksums over the same history, as etcd does. It
+// compares before a member that has data serves, now and then while the member is the leader, and the hashes that
+// compactions have computed. Different data raises the CORRUPT alarm, which ends all writes, so whatever cannot be
+// compared is skipped. HashMonitor decides when to check.
+import type { HashKv } from "../../core/mvcc/hash-kv.ts";
+import { FatalError } from "../../lib/fatal.ts";
+import { hexId, type NodeId, noNode } from "../../lib/ids.ts";
+import type { LogFields, Logger } from "../../lib/log.ts";
+import type { HashKvAnswer } from "../../network/peer/port.ts";
+
+export interface PeerHash {
+  readonly id: NodeId;
+  readonly peerUrls: readonly string[];
+  /** Undefined when none of the member's URLs answered. */
+  readonly answer: HashKvAnswer | { readonly ok: false; readonly reason: "clusterMismatch" } | undefined;
+}
+
+export type OwnHash = Extract<HashKvAnswer, { readonly ok: true }>;
+
+export interface HashCheckPorts {
+  readonly memberId: NodeId;
+  readonly log: Logger;
+  /** Returns the hash of everything up to the current revision. */
+  ownHash(): Promise<OwnHash>;
+  /** Returns the hashes that finished compactions have computed. */
+  compactionHashes(): readonly HashKv[];
+  /** Returns the hashes of all other members at a revision. */
+  peerHashes(revision: number): Promise<readonly PeerHash[]>;
+  readBarrier(): Promise<void>;
+  /** `id` is `noNode` when it is not known whose data is wrong. */
+  raiseAlarm(id: NodeId): void;
+}
+
+const refusalLines = {
+  futureRevision: "cannot fetch hash from slow remote peer",
+  compacted: "cannot fetch hash from remote peer; local member is behind",
+  clusterMismatch: "cluster ID mismatch",
+} as const;
+
+export class HashCheck {
+  readonly #ports: HashCheckPorts;
+  /** Compactions up to this revision were checked. */
+  #checkedRevision = 0;
+
+  constructor(ports: HashCheckPorts) {
+    this.#ports = ports;
+  }
+
+  /**
+   * Checks a member that has data and does not serve yet. Rejects when another member has different data for the same
+   * history; the error is STORE_DAMAGED when a majority agrees on that data.
+   */
+  async beforeServing(): Promise<void> {
+    const { memberId, log, ownHash, peerHashes } = this.#ports;
+    const local = { "local-member-id": hexId(memberId) };
+    log.info("starting initial corruption check", local);
+    const own = await ownHash();
+    const peers = await peerHashes(own.hashRevision);
+    const others = new Map<number, number>();
+    for (const { id, peerUrls, answer } of peers) {
+      if (answer === undefined) continue;
+      const fields = {
+        ...local,
+        "local-member-revision": own.hashRevision,
+        "local-member-compact-revision": own.compactRevision,
+        "local-member-hash": own.hash,
+        "remote-peer-id": hexId(id),
+        "remote-peer-endpoints": peerUrls,
+      };
+      if (!answer.ok) {
+        log.warn(refusalLines[answer.reason], fields);
+        continue;
+      }
+      if (answer.hash === own.hash) continue;
+      const isComparable = answer.compactRevision === own.compactRevision;
+      log.warn(`found different ${isComparable ? "hash" : "compact revision"} values from remote peer`, {
+        ...fields,
+        "remote-peer-revision": answer.currentRevision,
+        "remote-peer-compact-revision": answer.compactRevision,
+        "remote-peer-hash": answer.hash,
+      });
+      if (isComparable) others.set(answer.hash, (others.get(answer.hash) ?? 0) + 1);
+    }
+    if (others.size === 0) {
+      log.info("initial corruption checking passed; no corruption", local);
+      return;
+    }
+    const text = `${hexId(memberId)} found data inconsistency with peers`;
+    log.error("checkInitialHashKV failed", { error: text });
+    throw Math.max(...others.values()) >= quorumOf(peers)
+      ? new FatalError("STORE_DAMAGED", text)
+      : new Error(text);
+  }
+
+  /**
+   * Compares everything up to this member's revision. Only a leader may call this. Rejects when it cannot be done now.
+   */
+  async everything(): Promise<void> {
+    const { log, ownHash, peerHashes, readBarrier, memberId } = this.#ports;
+    const own = await ownHash();
+    const peers = await peerHashes(own.hashRevision);
+    // From here on, this member has applied everything that the members had when they answered.
+    await readBarrier();
+    const later = await ownHash();
+    const suspects: NodeId[] = [];
+    const suspect = (id: NodeId, message: string, fields: LogFields): void => {
+      log.warn(message, fields);
+      suspects.push(id);
+    };
+    const isSameSpan =
+      later.hashRevision === own.hashRevision && later.compactRevision === own.compactRevision;
+    if (isSameSpan && later.hash !== own.hash) {
+      suspect(memberId, "found hash mismatch", {
+        "revision-1": own.hashRevision,
+        "compact-revision-1": own.compactRevision,
+        "hash-1": own.hash,
+        "revision-2": later.hashRevision,
+        "compact-revision-2": later.compactRevision,
+        "hash-2": later.hash,
+      });
+    }
+    let checkedCount = 0;
+    for (const { id, answer } of peers) {
+      if (answer?.ok !== true) continue;
+      checkedCount++;
+      const follower = { "follower-peer-id": hexId(id) };
+      if (answer.currentRevision > later.currentRevision) {
+        suspect(id, "revision from follower must be less than or equal to leader's", {
+          "leader-revision": later.currentRevision,
+          "follower-revision": answer.currentRevision,
+          ...follower,
+        });
+      }
+      const compactions = {
+        "leader-compact-revision": later.compactRevision,
+        "follower-compact-revision": answer.compactRevision,
+        ...follower,
+      };
+      if (answer.compactRevision > later.compactRevision) {
+        suspect(id, "compact revision from follower must be less than or equal to leader's", compactions);
+      }
+      if (answer.compactRevision === own.compactRevision && answer.hash !== own.hash) {
+        const hashes = { "leader-hash": own.hash, "follower-hash": answer.hash };
+        suspect(id, "same compact revision then hashes must match", { ...compactions, ...hashes });
+      }
+    }
+    // One alarm is enough to end all writes.
+    if (suspects[0] !== undefined) this.#ports.raiseAlarm(suspects[0]);
+    log.info("finished peer corruption check", { "number-of-peers-checked": checkedCount });
+  }
+
+  /** Compares the newest compaction that all members have hashed. Only a leader may call this. */
+  async compactions(): Promise<void> {
+    const { memberId, log, compactionHashes, peerHashes } = this.#ports;
+    log.info("starting compact hash check", { "local-member-id": hexId(memberId) });
+    const unchecked = compactionHashes()
+      .filter(({ hashRevision }) => hashRevision > this.#checkedRevision)
+      .sort((a, b) => b.hashRevision - a.hashRevision);
+    let count = 0;
+    for (const own of unchecked) {
+      count++;
+      const peers = await peerHashes(own.hashRevision);
+      if (peers.length > 0 && this.#isSettled(own, peers)) break;
+    }
+    log.info("finished compaction hash check", { "number-of-hashes-checked": count });
+  }
+
+  /**
+   * Compares only the newest compaction, and only once. A member that was restarted does not have its hash any more,
+   * and has to read its whole store to answer.
+   */
+  async newestCompaction(): Promise<void> {
+    const { compactionHashes, peerHashes } = this.#ports;
+    const own = compactionHashes().at(-1);
+    if (own === undefined || own.hashRevision <= this.#checkedRevision) return;
+    this.#checkedRevision = own.hashRevision;
+    this.#isSettled(own, await peerHashes(own.hashRevision));
+  }
+
+  /**
+   * Compares one compaction. Returns true when older ones need no check, because all members were compared or an alarm
+   * was raised.
+   */
+  #isSettled(own: HashKv, peers: readonly PeerHash[]): boolean {
+    const { memberId, log } = this.#ports;
+    const holders = new Map<number, NodeId[]>([[own.hash, [memberId]]]);
+    let checkedCount = 0;
+    for (const { id, answer } of peers) {
+      const reason = skipReason(own, answer);
+      if (answer?.ok !== true || reason !== undefined) {
+        log.warn("Skipped peer's hash", {
+          "number-of-peers": peers.length,
+          "leader-id": hexId(memberId),
+          "peer-id": hexId(id),
+          reason,
+        });
+        continue;
+      }
+      checkedCount++;
+      const same = holders.get(answer.hash);
+      if (same === undefined) holders.set(answer.hash, [id]);
+      else same.push(id);
+    }
+    if (holders.size > 1) {
+      this.#accuse(own, holders, quorumOf(peers));
+      return true;
+    }
+    const fields = {
+      "number-of-peers-checked": checkedCount,
+      revision: own.hashRevision,
+      compactRevision: own.compactRevision,
+    };
+    if (checkedCount < peers.length) {
+      log.warn("skipped revision in compaction hash check; was not able to check all peers", {
+        ...fields,
+        "number-of-peers": peers.length,
+      });
+      return false;
+    }
+    log.info("successfully checked hash on whole cluster", fields);
+    this.#checkedRevision = Math.max(this.#checkedRevision, own.hashRevision);
+    return true;
+  }
+
+  /**
+   * Raises the alarm for the members that differ from the majority. Without a majority any of them may be wrong, so the
+   * alarm names none.
+   */
+  #accuse(own: HashKv, holders: ReadonlyMap<number, readonly NodeId[]>, quorum: number): void {
+    const { memberId, log, raiseAlarm } = this.#ports;
+    const leader = {
+      "leader-id": hexId(memberId),
+      "leader-revision": own.hashRevision,
+      "leader-compact-revision": own.compactRevision,
+      "leader-hash": own.hash,
+    };
+    const hasQuorum = [...holders.values()].some((ids) => ids.length >= quorum);
+    if (!hasQuorum) {
+      log.error(
+        "Detected compaction hash mismatch but cannot identify the corrupted members, so intentionally set the memberID as 0",
+        leader,
+      );
+      raiseAlarm(noNode);
+    }
+    for (const [hash, ids] of holders) {
+      if (ids.length >= quorum) continue;
+      if (hasQuorum) for (const id of ids) raiseAlarm(id);
+      log.error("Detected compaction hash mismatch", {
+        ...leader,
+        "peer-hash": hash,
+        "peer-ids": ids.map(hexId).join(","),
+        "quorum-exist": hasQuorum,
+      });
+    }
+  }
+}
+
+function skipReason(own: HashKv, answer: PeerHash["answer"]): string | undefined {
+  if (answer?.ok !== true) return "no response";
+  if (answer.compactRevision === own.compactRevision) return undefined;
+  return `the peer's CompactRevision ${answer.compactRevision} doesn't match leader's CompactRevision ${own.compactRevision}`;
+}
+
+/** Returns the quorum of all members, this one included. */
+function quorumOf(peers: readonly PeerHash[]): number {
+  return Math.floor((peers.length + 1) / 2) + 1;
+}

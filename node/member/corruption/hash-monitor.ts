@@ -1,0 +1,145 @@
+// Decides when the data of members is compared, and connects the checks: they ask this member's own service for its
+// hash, and the other members at their peer URLs.
+import { setTimeout as delay } from "node:timers/promises";
+import type { MaintenanceService } from "../../api/maintenance-service.ts";
+import type { MemberApi } from "../../api/member-api.ts";
+import type { MemberConfig } from "../../config/member-config.ts";
+import type { Member } from "../../core/membership/member.ts";
+import { hexId, type NodeId } from "../../lib/ids.ts";
+import type { Logger } from "../../lib/log.ts";
+import { formatDuration } from "../../lib/text/duration.ts";
+import type { PeerCalls } from "../../network/peer/peer-calls.ts";
+import { AlarmAction, AlarmType } from "../../wire/rpc.ts";
+import { untilStopped } from "../until-stopped.ts";
+import { HashCheck, type OwnHash, type PeerHash } from "./hash-check.ts";
+
+export interface HashMonitorOptions {
+  readonly api: MemberApi;
+  readonly maintenance: MaintenanceService;
+  readonly calls: Pick<PeerCalls, "hashKv">;
+  readonly config: Pick<MemberConfig, "corruptCheckTimeMs" | "compactHashCheckTimeMs" | "featureGates">;
+  readonly log: Logger;
+}
+
+export class HashMonitor {
+  readonly #options: HashMonitorOptions;
+  readonly #stopped = new AbortController();
+
+  constructor(options: HashMonitorOptions) {
+    this.#options = options;
+  }
+
+  /** Rejects when this member must not serve. */
+  async checkBeforeServing(): Promise<void> {
+    if (this.#options.config.featureGates.InitialCorruptCheck) await this.#check().beforeServing();
+  }
+
+  /** Resolves after `stop`. */
+  async run(): Promise<void> {
+    const { config, api, log } = this.#options;
+    const { corruptCheckTimeMs, compactHashCheckTimeMs, featureGates } = config;
+    const all = this.#check();
+    // The hash of a compaction exists anyway, so it is always compared. Without the feature gate, different data is
+    // only logged, because an alarm would end all writes.
+    const quiet = this.#check({ log: onlyErrors(log), raiseAlarm() {} });
+    if (corruptCheckTimeMs > 0) {
+      log.info("enabled corruption checking", {
+        "local-member-id": hexId(api.replica.nodeId),
+        interval: formatDuration(corruptCheckTimeMs),
+      });
+    }
+    await Promise.all([
+      this.#repeat(corruptCheckTimeMs, () => all.everything()),
+      this.#repeat(compactHashCheckTimeMs, () =>
+        featureGates.CompactHashCheck ? all.compactions() : quiet.newestCompaction(),
+      ),
+    ]);
+  }
+
+  stop(): void {
+    this.#stopped.abort();
+  }
+
+  async #repeat(intervalMs: number, check: () => Promise<void>): Promise<void> {
+    const { signal } = this.#stopped;
+    if (intervalMs === 0) return;
+    while (!signal.aborted) {
+      await delay(intervalMs, undefined, { signal, ref: false }).catch(() => {});
+      if (signal.aborted || !this.#options.api.replica.isLeader) continue;
+      await untilStopped(check(), signal).catch((error: unknown) => {
+        if (!signal.aborted) this.#options.log.warn("failed to check hash KV", { error });
+      });
+    }
+  }
+
+  #check({
+    log = this.#options.log,
+    raiseAlarm = (id: NodeId) => this.#raiseAlarm(id),
+  }: {
+    log?: Logger;
+    raiseAlarm?: (id: NodeId) => void;
+  } = {}): HashCheck {
+    const { api } = this.#options;
+    const { replica } = api;
+    return new HashCheck({
+      memberId: replica.nodeId,
+      log,
+      ownHash: () => this.#ownHash(),
+      compactionHashes: () => replica.store.compaction.hashes,
+      peerHashes: (revision) => {
+        const others = replica.members.list().filter(({ id }) => id !== replica.nodeId);
+        return Promise.all(others.map((member) => this.#hashOf(member, revision, log)));
+      },
+      readBarrier: () => api.readBarrier(),
+      raiseAlarm,
+    });
+  }
+
+  async #ownHash(): Promise<OwnHash> {
+    const { maintenance } = this.#options;
+    const { signal } = this.#stopped;
+    const call = {
+      metadata: new Map<string, string>(),
+      get isCancelled() {
+        return signal.aborted;
+      },
+      onCancel() {},
+      abort() {},
+    };
+    const { header, ...hash } = await maintenance.hashKV({ revision: 0 }, call);
+    return { ok: true, currentRevision: header?.revision ?? 0, ...hash };
+  }
+
+  async #hashOf({ id, peerUrls }: Member, revision: number, log: Logger): Promise<PeerHash> {
+    let answer: PeerHash["answer"];
+    for (const url of peerUrls) {
+      const failed = (error: unknown): void =>
+        log.warn("failed hash kv request", {
+          "local-member-id": hexId(this.#options.api.replica.nodeId),
+          "requested-revision": revision,
+          "remote-peer-endpoint": url,
+          error,
+        });
+      try {
+        answer = await this.#options.calls.hashKv(new URL(url), revision);
+        if (answer.ok) break;
+        failed(answer.reason);
+      } catch (error) {
+        failed(error);
+      }
+    }
+    return { id, peerUrls, answer };
+  }
+
+  #raiseAlarm(memberID: NodeId): void {
+    const { api, log } = this.#options;
+    const alarm = { action: AlarmAction.ACTIVATE, memberID, alarm: AlarmType.CORRUPT };
+    api.replica.propose({ alarm }, (outcome) => {
+      if (!outcome.ok) log.warn("failed to raise the CORRUPT alarm", { error: outcome.refusal });
+    });
+  }
+}
+
+function onlyErrors(log: Logger): Logger {
+  return { ...log, info: log.debug, warn: log.debug };
+}

@@ -1,0 +1,35 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { mebibyte } from "../../lib/memory/memory-limit.ts";
+import { scratchFolder } from "../../lib/testing/scratch.ts";
+import { dataFileName, Environment } from "../../storage/lmdb/environment.ts";
+import { MappedPages, residentFileBytes } from "./mapped-pages.ts";
+
+test("pages of a store that were read leave the resident memory, and read the same afterwards", async (t) => {
+  const folder = scratchFolder(t);
+  const environment = new Environment(folder, { syncs: false });
+  const database = environment.database("key");
+  const keys = Array.from({ length: 50_000 }, (_, i) => Buffer.from(String(i).padStart(5, "0")));
+  environment.write(() => {
+    for (const [i, key] of keys.entries()) database.putSync(key, Buffer.alloc(3_000, i));
+  });
+  const transaction = environment.beginRead();
+  const pages = new MappedPages();
+  /** Reads so many keys. Returns the MiB that are dropped then, and whether the first and the last step were urgent. */
+  const after = (count: number, load: "idle" | "busy") => {
+    for (const [i, key] of keys.slice(0, count).entries())
+      assert.equal(database.getBinaryFast(key, { transaction })?.[2_999], i % 256);
+    const before = residentFileBytes();
+    const steps = Array.from({ length: 100 }, () => pages.step(`${folder}/${dataFileName}`, load));
+    return { droppedMib: (before - residentFileBytes()) / mebibyte, urgent: [steps[0], steps.at(-1)] };
+  };
+  assert.ok(after(10_000, "busy").droppedMib < 10, "a busy member keeps some tens of megabytes");
+  const some = after(10_000, "idle");
+  assert.ok(some.droppedMib > 20);
+  assert.deepEqual(some.urgent, [false, false]);
+  const all = after(keys.length, "busy");
+  assert.ok(all.droppedMib > 100);
+  assert.deepEqual(all.urgent, [true, false]);
+  transaction.done();
+  await new Promise<void>((done) => environment.close(done));
+});

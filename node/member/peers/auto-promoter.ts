@@ -1,0 +1,50 @@
+// `--auto-promote`: the leader makes a learner a voter once it has caught up, so that adding a member takes its
+// operator only one step. etcd has no such option; without it, this code does not run.
+
+import { setTimeout as delay } from "node:timers/promises";
+import type { ClusterService } from "../../api/cluster-service.ts";
+import { ApiError } from "../../api/errors.ts";
+import { hexId } from "../../lib/ids.ts";
+import type { Logger } from "../../lib/log.ts";
+import { untilStopped } from "../until-stopped.ts";
+
+const intervalMs = 1000;
+
+export class AutoPromoter {
+  readonly #cluster: ClusterService;
+  readonly #log: Logger;
+  readonly #stopped = new AbortController();
+
+  constructor(cluster: ClusterService, log: Logger) {
+    this.#cluster = cluster;
+    this.#log = log;
+  }
+
+  /** Resolves after `stop`. */
+  async run(): Promise<void> {
+    const { signal } = this.#stopped;
+    while (!signal.aborted) {
+      await untilStopped(this.#promote(), signal);
+      await delay(intervalMs, undefined, { signal, ref: false }).catch(() => {});
+    }
+  }
+
+  stop(): void {
+    this.#stopped.abort();
+  }
+
+  /** Promotes one learner at a time, because the next promotion is checked against the quorum that this one changes. */
+  async #promote(): Promise<void> {
+    const id = this.#cluster.learnerThatCaughtUp();
+    if (id === undefined) return;
+    const fields = { "promoted-member-id": hexId(id) };
+    try {
+      await this.#cluster.promoteHere(id);
+      this.#log.info("promoted a learner that has caught up", fields);
+    } catch (error) {
+      // The next round tries again.
+      if (!(error instanceof ApiError)) throw error;
+      this.#log.warn("failed to promote a learner that has caught up", { ...fields, error: error.message });
+    }
+  }
+}

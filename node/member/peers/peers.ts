@@ -1,0 +1,164 @@
+// Connects a member with its peers: it has the transport that the replica sends through, and the server that other
+// members connect to.
+
+import type { Server } from "node:net";
+import type { MemberConfig } from "../../config/member-config.ts";
+import type { EndpointUrl } from "../../config/values.ts";
+import type { LogContents } from "../../core/replica/log-store.ts";
+import type { Replica } from "../../core/replica/replica.ts";
+import { FatalError } from "../../lib/fatal.ts";
+import { hexId } from "../../lib/ids.ts";
+import type { Logger } from "../../lib/log.ts";
+import { hostPort } from "../../lib/net/ip-address.ts";
+import type { Connect } from "../../network/peer/dialer.ts";
+import { PeerCalls } from "../../network/peer/peer-calls.ts";
+import type { MemberPort, PeerMetrics } from "../../network/peer/port.ts";
+import { PeerServer } from "../../network/peer/server.ts";
+import { defaultLimits } from "../../network/peer/settings.ts";
+import { Transport } from "../../network/peer/transport.ts";
+import type { TlsPair } from "../../network/tls/open.ts";
+import { createTlsServer } from "../../network/tls/server.ts";
+import { realClock } from "../../observe/real-clock.ts";
+import type { ConnectionLimit } from "../clients/connection-limit.ts";
+import { hasTls, isUnix, listenError, listenUrlsOf, vacantAddress } from "../listen-address.ts";
+import type { PeerSnapshots } from "./peer-snapshots.ts";
+
+/** A message may be this much longer than the request in it. */
+const raftOverheadBytes = 1024 * 1024;
+
+export interface PeersOptions {
+  readonly config: MemberConfig;
+  readonly contents: Pick<LogContents, "nodeId" | "clusterId">;
+  readonly metrics: PeerMetrics;
+  readonly log: Logger;
+  readonly snapshots: PeerSnapshots;
+  /** Opens connections to other members. */
+  readonly connect: Connect;
+  /** The credentials for peers; undefined without a certificate. */
+  readonly tls: TlsPair | undefined;
+  readonly connections: ConnectionLimit;
+  readonly onFatal: (error: FatalError) => void;
+  readonly onUnexpected: (error: unknown) => void;
+}
+
+/**
+ * The parts of the member that handle what peers send. They are created after the peers, because the replica sends
+ * through them.
+ */
+export interface PeersSubject {
+  readonly replica: Replica;
+  readonly member: MemberPort;
+}
+
+export class Peers {
+  readonly transport: Transport;
+  readonly calls: PeerCalls;
+  readonly #options: PeersOptions;
+  #replica: Replica | undefined;
+  #server: PeerServer | undefined;
+  readonly #secureListeners: Server[] = [];
+
+  constructor(options: PeersOptions) {
+    const { config, contents, metrics, log, snapshots } = options;
+    this.#options = options;
+    this.transport = new Transport({
+      local: {
+        nodeId: contents.nodeId,
+        clusterId: contents.clusterId,
+        peerUrls: () =>
+          this.#replica?.members.get(contents.nodeId)?.peerUrls ?? config.initialAdvertisePeerUrls,
+      },
+      raft: {
+        receive: (message) => this.#replica?.receive(message),
+        receiveUnproven: (message) => {
+          if (message.type === "MsgSnap") this.#replica?.receiveSnapshot(message, snapshots.take(message));
+          else this.#replica?.receiveUnproven(message);
+        },
+        isRemoved: (id) => this.#replica?.members.isRemoved(id) ?? false,
+        reportUnreachable: (id) => this.#replica?.reportUnreachable(id),
+        reportGone: (id) => this.#replica?.reportGone(id),
+        reportSnapshot: (id, ok, index) => this.#replica?.reportSnapshot(id, ok, index),
+        onRemoved: () => options.onFatal(removedError(contents)),
+      },
+      snapshots,
+      clock: realClock,
+      logger: log,
+      metrics,
+      connect: options.connect,
+      limits: {
+        readTimeoutMs: config.raftReadTimeoutMs,
+        writeTimeoutMs: config.raftWriteTimeoutMs,
+        messageBytesMax: Math.max(defaultLimits.messageBytesMax, config.maxRequestBytes + raftOverheadBytes),
+      },
+    });
+    this.calls = new PeerCalls(this.transport.settings);
+  }
+
+  /** Opens the peer listeners, or none: rejects with the first address that cannot be bound. */
+  async listen({ replica, member }: PeersSubject): Promise<void> {
+    const { config, log, connections, onUnexpected } = this.#options;
+    this.#replica = replica;
+    const server = new PeerServer({
+      transport: this.transport,
+      member,
+      onUnexpected,
+      prepareListener: (listener) => connections.watch(listener, "member"),
+    });
+    this.#server = server;
+    for (const url of config.listenPeerUrls) {
+      const port = await this.#bind(server, url);
+      log.info("serving peer traffic", { address: url.port === 0 ? url.host : hostPort(url.host, port) });
+    }
+  }
+
+  async #bind(server: PeerServer, url: EndpointUrl): Promise<number> {
+    try {
+      return hasTls(url)
+        ? await this.#bindSecure(server, url)
+        : await server.listen(vacantAddress(url, listenUrlsOf(this.#options.config)));
+    } catch (error) {
+      throw listenError(url, error);
+    }
+  }
+
+  async #bindSecure(server: PeerServer, url: EndpointUrl): Promise<number> {
+    const { tls, log, connections } = this.#options;
+    if (tls === undefined) {
+      throw new Error(`cannot listen on TLS for ${url.text}: KeyFile and CertFile are not presented`);
+    }
+    const listener = createTlsServer({
+      credentials: tls.server,
+      protocols: ["http/1.1"],
+      endpoint: "peer",
+      log,
+      onConnection: (socket) => server.serve(socket),
+      // The client of a unix socket has no address.
+      checksClientAddress: tls.server.settings.checksClientAddress && !isUnix(url),
+    });
+    connections.watch(listener, "member");
+    this.#secureListeners.push(listener);
+    await new Promise<void>((resolve, reject) => {
+      listener.once("error", reject);
+      listener.listen(vacantAddress(url, listenUrlsOf(this.#options.config)), () => {
+        listener.off("error", reject);
+        resolve();
+      });
+    });
+    const bound = listener.address();
+    return typeof bound === "object" && bound !== null ? bound.port : 0;
+  }
+
+  /** Closes every connection. The replica must be stopped before, because what it still sends is lost. */
+  async stop(): Promise<void> {
+    for (const listener of this.#secureListeners) listener.close();
+    this.transport.stop();
+    await this.#server?.stop();
+  }
+}
+
+export function removedError({ nodeId, clusterId }: Pick<LogContents, "nodeId" | "clusterId">): FatalError {
+  return new FatalError(
+    "REMOVED",
+    `the member has been permanently removed from the cluster: member ${hexId(nodeId)} of cluster ${hexId(clusterId)}`,
+  );
+}

@@ -1,0 +1,62 @@
+// Keeps the growth that maintenance causes out of the size that a store reports, which the quota is checked against.
+//
+// While a defragmentation or a snapshot reads a state of the store, LMDB cannot reuse the pages that later flushes free.
+// A defragmentation also delays flushes, which then copy more pages at once, and its new file has few free pages for
+// them. So the file grows although the data does not. Those pages are free afterwards, and count once data fills them.
+
+import type { EngineSize } from "../../../lib/backend.ts";
+import type { HeldPages } from "../reader.ts";
+
+/** After so many flushes into a new file, the backlog is written and LMDB reuses the pages that it freed. */
+const catchUpFlushes = 3;
+
+/** One of these belongs to one store file. */
+export class MaintenanceOverhead {
+  #size: EngineSize;
+  #overheadBytes = 0;
+  #holdCount = 0;
+  /** So many of the next flushes are affected by maintenance, even if nothing is held any more. */
+  #flushesAffected = 0;
+
+  /** `defragmented` is the last reported size of the store that this file is the defragmented copy of. */
+  constructor(file: EngineSize, defragmented?: EngineSize) {
+    this.#size = file;
+    if (defragmented === undefined) return;
+    this.#count(file, Math.min(file.sizeBytes, defragmented.sizeBytes));
+    this.#flushesAffected = catchUpFlushes;
+  }
+
+  /** The size to report. */
+  get size(): EngineSize {
+    return this.#size;
+  }
+
+  /** Returns the same hold, which is counted until it is released. It must be released once. */
+  watch({ meta, release }: HeldPages): HeldPages {
+    this.#holdCount++;
+    return {
+      meta,
+      release: () => {
+        this.#holdCount--;
+        this.#flushesAffected = Math.max(1, this.#flushesAffected);
+        release();
+      },
+    };
+  }
+
+  /** Takes the size of the file after a flush. */
+  onFlushed(file: EngineSize, { isDefragmenting }: { readonly isDefragmenting: boolean }): void {
+    const isAffected = isDefragmenting || this.#holdCount > 0 || this.#flushesAffected > 0;
+    this.#flushesAffected = Math.max(0, this.#flushesAffected - 1);
+    const { sizeBytes } = file;
+    this.#count(
+      file,
+      isAffected ? Math.min(this.#size.sizeBytes, sizeBytes) : sizeBytes - this.#overheadBytes,
+    );
+  }
+
+  #count({ sizeBytes, sizeInUseBytes }: EngineSize, countedBytes: number): void {
+    this.#size = { sizeBytes: Math.max(countedBytes, sizeInUseBytes), sizeInUseBytes };
+    this.#overheadBytes = sizeBytes - this.#size.sizeBytes;
+  }
+}

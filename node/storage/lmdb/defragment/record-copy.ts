@@ -1,0 +1,147 @@
+// Copies all records of a store into an empty one, page by page and without the `lmdb` package. Each record is
+// checked once and keeps its trailer. LMDB has made the empty store, so its meta pages and the names of its databases are its
+// own; the copy adds the trees, and enters their roots. It is tested with the defragmentation.
+//
+// Each batch may read a newer state of the source, so that no state has to be held for long. A record that changes meanwhile
+// is then copied in any of its versions, or not at all. The caller replays all flushes since the start, which corrects that.
+
+import { assert } from "../../../lib/assert.ts";
+import { type Bucket, buckets } from "../../../lib/backend.ts";
+import { compareBytes, emptyBytes, successor } from "../../../lib/bytes.ts";
+import type { Disk, DiskFile } from "../../disk.ts";
+import { faultOf, faultOfRecord, seedOf } from "../envelope.ts";
+import { fatalOfPage, fatalOfRecord } from "../errors.ts";
+import { type Meta, readDataFile, writeLastPage } from "../pages/data-file.ts";
+import { type Page, PageFault } from "../pages/page.ts";
+import { pageBytes } from "../pages/page-size.ts";
+import { BucketTree, databaseBytes, TreeFile } from "../pages/tree.ts";
+import { PageAppender, TreeWriter } from "./tree-writer.ts";
+
+export interface CopyOptions {
+  readonly disk: Disk;
+  /** The path of the file to copy. */
+  readonly source: string;
+  /** The state that the first batch reads, which a read transaction must keep in place. */
+  readonly meta: Meta;
+  /** The path of the file of an empty store that nobody has open. It is a store again only after the last step. */
+  readonly target: string;
+  readonly batchBytes: number;
+}
+
+export interface CopiedBatch {
+  /** The size of the copy so far. */
+  readonly copiedBytes: number;
+  /** The caller syncs every batch, because one large sync at the end would hold up those of the WAL. */
+  sync(): void;
+}
+
+/** Yields after every batch, and takes the state for the next one. Nothing of the source is read in between. */
+export type Copy = Generator<CopiedBatch, void, Meta>;
+
+/**
+ * Throws STORE_DAMAGED when the source is damaged, and the system's error when a file cannot be read or written.
+ */
+export function* copyRecords(options: CopyOptions): Copy {
+  const { disk, source, meta, target } = options;
+  const old = new TreeFile(disk, disk.open(source, "readOnly"), meta);
+  let file: DiskFile | undefined;
+  try {
+    file = disk.open(target, "readWrite");
+    yield* copyBuckets(old, file, options);
+  } catch (error) {
+    throw error instanceof PageFault ? fatalOfPage(error, source) : error;
+  } finally {
+    old.close();
+    if (file !== undefined) disk.close(file);
+  }
+}
+
+function* copyBuckets(old: TreeFile, file: DiskFile, options: CopyOptions): Copy {
+  const { disk, source, target, batchBytes } = options;
+  const empty = new TreeFile(disk, file, readDataFile(disk, target).newest);
+  const pages = new PageAppender(disk, file, empty.meta);
+  let syncedPage = pages.lastPage;
+  for (const bucket of buckets) {
+    assert(empty.root(bucket) === undefined, "the target of a copy is not empty", { bucket });
+    const copy = { old, source, bucket, seed: seedOf(bucket), tree: new TreeWriter(pages) };
+    let walk = new BucketTree(old, bucket).walk(emptyBytes, undefined);
+    let leaf: Page | undefined;
+    let lastKey: Uint8Array = emptyBytes;
+    while (walk.next()) {
+      if (walk.page !== leaf) checkOrder(leaf, walk.page);
+      if (leaf === undefined && compareBytes(walk.page.key(walk.node), lastKey) <= 0)
+        throw new PageFault(walk.page.number, "has a key that was already copied");
+      leaf = walk.page;
+      copyRecord(copy, leaf, walk.node);
+      if ((pages.lastPage - syncedPage) * pageBytes < batchBytes) continue;
+      syncedPage = pages.lastPage;
+      lastKey = Uint8Array.from(leaf.key(walk.node));
+      old.renew(yield { copiedBytes: syncedPage * pageBytes, sync: () => disk.fdatasync(file) });
+      walk = new BucketTree(old, bucket).walk(successor(lastKey), undefined);
+      leaf = undefined;
+    }
+    const { page, start } = empty.findDatabase(bucket);
+    const database = Buffer.from(page.view(start, start + databaseBytes));
+    copy.tree.finish(database);
+    disk.pwrite(file, database, page.number * pageBytes + start);
+  }
+  pages.flush();
+  writeLastPage(disk, file, empty.meta, pages.lastPage);
+  disk.fdatasync(file);
+}
+
+/**
+ * Throws unless the finished copy has as many records in each bucket as the source. A damaged branch could make a batch
+ * begin too late, which no checksum shows.
+ */
+export function checkRecordCounts({ disk, source, meta, target }: Omit<CopyOptions, "batchBytes">): void {
+  const countsOf = (path: string, state: Meta): readonly number[] => {
+    const file = new TreeFile(disk, disk.open(path, "readOnly"), state);
+    try {
+      return buckets.map((bucket) => file.recordCount(bucket));
+    } finally {
+      file.close();
+    }
+  };
+  const [expected, got] = [countsOf(source, meta), countsOf(target, readDataFile(disk, target).newest)];
+  for (const [i, bucket] of buckets.entries()) {
+    if (got[i] === expected[i]) continue;
+    throw new Error(`the copy has ${got[i]} records in bucket ${bucket}, but ${source} has ${expected[i]}`);
+  }
+}
+
+interface BucketCopy {
+  readonly old: TreeFile;
+  readonly source: string;
+  readonly bucket: Bucket;
+  readonly seed: number;
+  readonly tree: TreeWriter;
+}
+
+function copyRecord({ old, source, bucket, seed, tree }: BucketCopy, page: Page, node: number): void {
+  const first = page.bigValueOf(node);
+  let fault: string | undefined;
+  if (first === undefined) {
+    const place = {
+      keyStart: page.keyStart(node),
+      valueStart: page.keyEnd(node),
+      valueEnd: page.valueEnd(node),
+    };
+    fault = faultOfRecord(page.bytes, place, seed);
+    if (fault === undefined) tree.addNode(page.view(node, place.valueEnd));
+  } else {
+    const value = old.bigValue(first, page.valueBytes(node));
+    fault = faultOf(page.key(node), value, value.length, seed);
+    if (fault === undefined) tree.addBig(page.key(node), value);
+  }
+  if (fault !== undefined) throw fatalOfRecord(source, bucket, page.key(node), fault);
+}
+
+/** A damaged branch or offset may lead to sound records in the wrong place, which no checksum shows. */
+function checkOrder(before: Page | undefined, leaf: Page): void {
+  let last = before?.key(before.node(before.count - 1)) ?? emptyBytes;
+  for (let i = 0; i < leaf.count; i++) {
+    if (leaf.compare(i, last) <= 0) throw new PageFault(leaf.number, `has key ${i} out of order`);
+    last = leaf.key(leaf.node(i));
+  }
+}

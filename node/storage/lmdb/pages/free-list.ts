@@ -1,0 +1,61 @@
+// Checks LMDB's list of free pages in a truncated file. The list is a tree of its own, which LMDB reads only when a
+// write needs a page. A truncated file may have lost it although every record is still there, and LMDB would notice in
+// the middle of a flush. So all pages of the list are visited before LMDB opens a file that ends before its last page.
+
+import type { Disk, DiskFile } from "../../disk.ts";
+import type { DataFile } from "./data-file.ts";
+import { depthMax, headerBytes, Page, PageFault, pageBuffer } from "./page.ts";
+import { pageBytes } from "./page-size.ts";
+
+/** Returns what is wrong with the list of free pages, or undefined when all of it is in the file. */
+export function faultOfFreeList(
+  disk: Disk,
+  path: string,
+  { newest, fileBytes }: DataFile,
+): string | undefined {
+  const { freeListRoot } = newest;
+  if (freeListRoot === undefined) return undefined;
+  const file = disk.open(path, "readOnly");
+  try {
+    visit({ disk, file, fileBytes }, freeListRoot, depthMax);
+    return undefined;
+  } catch (error) {
+    if (error instanceof PageFault) return `the list of free pages: ${error.message}`;
+    throw error;
+  } finally {
+    disk.close(file);
+  }
+}
+
+interface Place {
+  readonly disk: Disk;
+  readonly file: DiskFile;
+  readonly fileBytes: number;
+}
+
+function visit(place: Place, number: number, depthLeft: number): void {
+  if (depthLeft === 0) throw new PageFault(number, `is more than ${depthMax} levels below the root`);
+  const page = readPage(place, number);
+  for (let i = 0; i < page.count; i++) {
+    if (page.kind === "branch") visit(place, page.child(i), depthLeft - 1);
+    else checkValue(place, page, page.node(i));
+  }
+}
+
+function checkValue({ fileBytes }: Place, page: Page, node: number): void {
+  const first = page.bigValueOf(node);
+  if (first === undefined) return;
+  const end = (first + Math.ceil((headerBytes + page.valueBytes(node)) / pageBytes)) * pageBytes;
+  if (end > fileBytes)
+    throw new PageFault(page.number, `lists free pages up to byte ${end}, after the end of the file`);
+}
+
+function readPage({ disk, file, fileBytes }: Place, number: number): Page {
+  const bytes = pageBuffer(1);
+  const isWhole =
+    (number + 1) * pageBytes <= fileBytes && disk.pread(file, bytes, number * pageBytes) === pageBytes;
+  if (!isWhole) throw new PageFault(number, "is after the end of the file");
+  const page = new Page(number, bytes, 0);
+  if (page.kind === "big") throw new PageFault(number, "does not belong to a tree");
+  return page;
+}

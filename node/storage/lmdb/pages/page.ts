@@ -1,0 +1,185 @@
+// One page of a tree in LMDB's file. The bytes are not trusted: every position in a page is checked before it is used,
+// and a position outside the page counts as damage.
+//
+// A page begins with a header of 24 bytes: its number (8 bytes), the transaction that wrote it (8), padding (2), flags
+// (2), twice the number of its nodes (2), and the lowest of their offsets (2). For a large value, the last 4 bytes are the
+// number of its pages. Then follow two bytes per node, with the node's offset after the header.
+// A node consists of the lower 32 bits of a size or page number, 16 bits with flags or the upper part of the page
+// number, the size of the key (2), the key, and the data. It begins at an even offset. For a value that is too large
+// for the page, the data are the number of the first of its own pages, and the value begins after the header of that
+// page. The first key of a branch page stands for everything below the second key. All integers are little-endian.
+
+import { pageBytes } from "./page-size.ts";
+
+export const headerBytes = 24;
+export const nodeHeadBytes = 8;
+export const branchFlag = 0x01;
+export const leafFlag = 0x02;
+export const bigFlag = 0x04;
+const kindFlags = branchFlag | leafFlag | bigFlag;
+export const bigValue = 0x01;
+const namedDatabase = 0x02;
+const two16 = 0x1_0000;
+const two32 = 0x1_0000_0000;
+/** No tree of valid page numbers can have more levels than this. */
+export const depthMax = 32;
+
+export type PageKind = "branch" | "leaf" | "big";
+const kinds: Readonly<Record<number, PageKind>> = {
+  [branchFlag]: "branch",
+  [leafFlag]: "leaf",
+  [bigFlag]: "big",
+};
+
+/** Thrown when a page is damaged. */
+export class PageFault extends Error {
+  readonly page: number;
+
+  constructor(page: number, text: string) {
+    super(`page ${page} ${text}`);
+    this.page = page;
+  }
+}
+
+/** Returns memory for `count` pages in a buffer of its own. */
+export function pageBuffer(count: number): Uint8Array<ArrayBuffer> {
+  // The memory is not zeroed, because the caller fills it before anyone reads it.
+  return new Uint8Array(Buffer.allocUnsafeSlow(count * pageBytes).buffer);
+}
+
+export class Page {
+  readonly number: number;
+  /** The bytes of the whole page. */
+  readonly bytes: Uint8Array;
+  readonly kind: PageKind;
+  /** The number of nodes; zero for the page of a large value. */
+  readonly count: number;
+  readonly transactionId: number;
+  readonly #words: Uint16Array;
+  readonly #buffer: ArrayBufferLike;
+  readonly #offset: number;
+
+  /** The page begins at `start` in `block`, which must be even. Throws a PageFault when it is not page `number`. */
+  constructor(number: number, block: Uint8Array, start: number) {
+    this.number = number;
+    this.#buffer = block.buffer;
+    this.#offset = block.byteOffset + start;
+    this.bytes = this.view(0, pageBytes);
+    this.#words = new Uint16Array(this.#buffer, this.#offset, pageBytes / 2);
+    const ownNumber = this.#uint64(0);
+    if (ownNumber !== number) throw new PageFault(number, `has the number ${ownNumber}`);
+    this.transactionId = this.#uint64(8);
+    const flags = this.#word(18);
+    const kind = kinds[flags & kindFlags];
+    if (kind === undefined) throw new PageFault(number, `has the unknown flags ${flags.toString(16)}`);
+    this.kind = kind;
+    this.count = kind === "big" ? 0 : this.#word(20) >>> 1;
+    if (headerBytes + this.count * 2 > pageBytes)
+      throw new PageFault(number, `claims ${this.count} nodes, more than fit`);
+  }
+
+  /** Returns the offset of node `i`, after checking that its header and key are inside the page. */
+  node(i: number): number {
+    const at = headerBytes + (this.#words[headerBytes / 2 + i] as number);
+    if ((at & 1) !== 0 || at + nodeHeadBytes > pageBytes || this.keyEnd(at) > pageBytes) {
+      throw new PageFault(this.number, `has node ${i} of ${this.count} at the impossible offset ${at}`);
+    }
+    return at;
+  }
+
+  keyStart(node: number): number {
+    return node + nodeHeadBytes;
+  }
+
+  keyEnd(node: number): number {
+    return node + nodeHeadBytes + this.#word(node + 6);
+  }
+
+  /** Does what `bytes.subarray` does, without its call for the buffer. The positions must have been checked. */
+  view(start: number, end: number): Uint8Array {
+    return new Uint8Array(this.#buffer, this.#offset + start, end - start);
+  }
+
+  /** Returns the key as a view of the page. */
+  key(node: number): Uint8Array {
+    return this.view(this.keyStart(node), this.keyEnd(node));
+  }
+
+  /** Returns the number of the page below node `i` of a branch page. */
+  child(i: number): number {
+    const at = this.node(i);
+    return this.#uint32(at) + this.#word(at + 4) * two32;
+  }
+
+  valueBytes(node: number): number {
+    return this.#uint32(node);
+  }
+
+  /** Returns the end of a value that follows its key in this page. */
+  valueEnd(node: number): number {
+    const end = this.keyEnd(node) + this.valueBytes(node);
+    if (end > pageBytes)
+      throw new PageFault(this.number, `has a value that ends at offset ${end}, after the page`);
+    return end;
+  }
+
+  /** Returns the first page of a value that has pages of its own, or undefined for any other value. */
+  bigValueOf(node: number): number | undefined {
+    if ((this.#word(node + 4) & bigValue) === 0) return undefined;
+    const at = this.keyEnd(node);
+    if (at + 8 > pageBytes)
+      throw new PageFault(this.number, `has a page number at offset ${at}, after the page`);
+    // The key may end at an odd offset, where `#words` cannot be used.
+    const view = new DataView(this.bytes.buffer, this.bytes.byteOffset + at, 8);
+    return view.getUint32(0, true) + view.getUint32(4, true) * two32;
+  }
+
+  /** Says whether the value is the record of a named database. */
+  isNamedDatabase(node: number): boolean {
+    return (this.#word(node + 4) & namedDatabase) !== 0;
+  }
+
+  /** Compares the key of node `i` with `key` bytewise: the result is negative, zero or positive. */
+  compare(i: number, key: Uint8Array): number {
+    const { bytes } = this;
+    const at = this.node(i);
+    const start = at + nodeHeadBytes;
+    const length = this.#word(at + 6);
+    const common = Math.min(length, key.length);
+    for (let k = 0; k < common; k++) {
+      const difference = (bytes[start + k] as number) - (key[k] as number);
+      if (difference !== 0) return difference;
+    }
+    return length - key.length;
+  }
+
+  /** Returns the first node from `from` on whose key is not below `key`, or the number of nodes when there is none. */
+  lowerBound(key: Uint8Array, from = 0): number {
+    let low = from;
+    let high = this.count;
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      if (this.compare(middle, key) < 0) low = middle + 1;
+      else high = middle;
+    }
+    return low;
+  }
+
+  /** Returns the node of a branch page below which `key` belongs. */
+  branchOf(key: Uint8Array): number {
+    const i = this.lowerBound(key, 1);
+    return i < this.count && this.compare(i, key) === 0 ? i : i - 1;
+  }
+
+  #word(at: number): number {
+    return this.#words[at >>> 1] as number;
+  }
+
+  #uint32(at: number): number {
+    return this.#word(at) + this.#word(at + 2) * two16;
+  }
+
+  #uint64(at: number): number {
+    return this.#uint32(at) + this.#uint32(at + 4) * two32;
+  }
+}

@@ -1,0 +1,392 @@
+// Reads the trees of LMDB's file page by page, without the `lmdb` package. A call of the package costs about a
+// microsecond per record; reading a page costs little more for all its records together.
+//
+// A view is a state of the store, given by the roots in one meta page. The pages below these roots do not change while
+// a read transaction is open that began before the meta page was read. The reason is that LMDB never writes to a page
+// that is in use, and uses a freed page again only when no open transaction is as old as the one that freed it. LMDB
+// writes with pwrite, so pread sees what LMDB has written. A page that was written by a later transaction counts as
+// damage, as does every contradiction.
+//
+// This file does not know the trailers of values. It is tested against the package's own cursors, also during flushes.
+
+import type { Bucket } from "../../../lib/backend.ts";
+import { utf8 } from "../../../lib/bytes.ts";
+import type { Disk, DiskFile } from "../../disk.ts";
+import { type Meta, readDataFile } from "./data-file.ts";
+import { depthMax, headerBytes, Page, PageFault, type PageKind, pageBuffer } from "./page.ts";
+import { pageBytes } from "./page-size.ts";
+
+/** At most this many adjacent leaves are read in one call. A value that is kept keeps all of them in memory. */
+const leavesAtOnceMax = 4;
+/** The branches in this cache take at most two MiB, which is enough for the branches above half a million leaves. */
+const branchesMax = 256;
+/** A leaf that has answered this many reads has cost less than calls of the package. */
+const servedWorthwhile = 4;
+const passesMax = 63;
+
+/** The positions of the depth, the number of records and the root in the record of a named database. */
+const databaseDepth = 6;
+const databaseRecords = 32;
+const databaseRoot = 40;
+export const databaseBytes = 48;
+
+export interface Root {
+  readonly page: number;
+  /** The number of levels of the tree, leaves included. */
+  readonly depth: number;
+}
+
+export interface DatabasePlace {
+  readonly page: Page;
+  readonly start: number;
+}
+
+interface View {
+  readonly meta: Meta;
+  /** The root of each bucket that was looked up; undefined for a bucket without records. */
+  readonly roots: Map<Bucket, Root | undefined>;
+  readonly branches: Map<number, Page>;
+}
+
+export class TreeFile {
+  readonly #disk: Disk;
+  readonly #file: DiskFile;
+  #view: View;
+
+  /** A read transaction must be open that began before `meta` was read. */
+  constructor(disk: Disk, file: DiskFile, meta: Meta) {
+    this.#disk = disk;
+    this.#file = file;
+    this.#view = viewOf(meta);
+  }
+
+  /** Opens the file at its newest transaction. A read transaction must be open. */
+  static open(disk: Disk, path: string): TreeFile {
+    const { newest } = readDataFile(disk, path);
+    return new TreeFile(disk, disk.open(path, "readOnly"), newest);
+  }
+
+  /** The meta page of the view. Another thread can read the same view with it. */
+  get meta(): Meta {
+    return this.#view.meta;
+  }
+
+  /** An object that identifies the view. It is another one after `renew`. */
+  get view(): object {
+    return this.#view;
+  }
+
+  get transactionId(): number {
+    return this.#view.meta.transactionId;
+  }
+
+  /** Makes later reads see the transaction of `meta`. A read transaction must be open that began before it was read. */
+  renew(meta: Meta): void {
+    this.#view = viewOf(meta);
+  }
+
+  close(): void {
+    this.#disk.close(this.#file);
+  }
+
+  root(bucket: Bucket): Root | undefined {
+    const { roots } = this.#view;
+    const known = roots.get(bucket);
+    if (known !== undefined || roots.has(bucket)) return known;
+    const root = rootIn(this.findDatabase(bucket));
+    roots.set(bucket, root);
+    return root;
+  }
+
+  recordCount(bucket: Bucket): number {
+    const { page, start } = this.findDatabase(bucket);
+    const view = new DataView(page.bytes.buffer, page.bytes.byteOffset + start, databaseBytes);
+    return Number(view.getBigUint64(databaseRecords, true));
+  }
+
+  /** Returns the number of the leaf to which a key belongs; undefined in an empty bucket. Reads no leaf. */
+  leafOf(bucket: Bucket, key: Uint8Array): number | undefined {
+    const root = this.root(bucket);
+    if (root === undefined) return undefined;
+    let number = root.page;
+    for (let level = 1; level < root.depth; level++) {
+      const page = this.branch(number);
+      number = page.child(page.branchOf(key));
+    }
+    return number;
+  }
+
+  branch(number: number): Page {
+    const { branches } = this.#view;
+    const known = branches.get(number);
+    if (known !== undefined) return known;
+    const page = this.page(number, this.read(number, 1), 0, "branch");
+    if (branches.size >= branchesMax) branches.clear();
+    branches.set(number, page);
+    return page;
+  }
+
+  /** Reads `count` pages, or fewer when the view ends before that. */
+  read(first: number, count: number): Uint8Array {
+    const { lastPage } = this.#view.meta;
+    if (first < 2 || first > lastPage)
+      throw new PageFault(first, `does not exist: the last page is ${lastPage}`);
+    const room = pageBuffer(Math.min(count, lastPage + 1 - first));
+    const bytesRead = this.#disk.pread(this.#file, room, first * pageBytes);
+    if (bytesRead < pageBytes) throw new PageFault(first, "is after the end of the file");
+    return room.subarray(0, bytesRead);
+  }
+
+  page(number: number, block: Uint8Array, start: number, kind: PageKind): Page {
+    const page = new Page(number, block, start);
+    const { transactionId } = this.#view.meta;
+    if (page.kind !== kind) throw new PageFault(number, `is a ${page.kind} page, expected a ${kind} page`);
+    if (page.transactionId > transactionId)
+      throw new PageFault(number, `is of transaction ${page.transactionId}, newer than ${transactionId}`);
+    if (kind !== "big" && page.count === 0) throw new PageFault(number, "has no nodes");
+    return page;
+  }
+
+  /** Returns a value that has pages of its own. The result has its own memory. */
+  bigValue(first: number, valueBytes: number): Uint8Array {
+    const bytes = this.read(first, Math.ceil((headerBytes + valueBytes) / pageBytes));
+    this.page(first, bytes, 0, "big");
+    if (bytes.length < headerBytes + valueBytes)
+      throw new PageFault(first, `is too short for its value of ${valueBytes} bytes`);
+    return bytes.subarray(headerBytes, headerBytes + valueBytes);
+  }
+
+  /** Returns the place of the record that describes the tree of a bucket. */
+  findDatabase(bucket: Bucket): DatabasePlace {
+    const { mainRoot } = this.#view.meta;
+    if (mainRoot === undefined) throw new PageFault(0, "names no main database");
+    // The package appends a zero byte to the names of databases.
+    const name = utf8(`${bucket}\0`);
+    let number = mainRoot;
+    for (let depth = 0; depth < depthMax; depth++) {
+      const block = this.read(number, 1);
+      const page = new Page(number, block, 0);
+      if (page.kind === "branch") {
+        number = page.child(page.branchOf(name));
+        continue;
+      }
+      const i = page.lowerBound(name);
+      if (page.kind !== "leaf" || i === page.count || page.compare(i, name) !== 0)
+        throw new PageFault(number, `does not name the database of bucket ${bucket}`);
+      const node = page.node(i);
+      const start = page.keyEnd(node);
+      if (!page.isNamedDatabase(node) || page.valueEnd(node) - start !== databaseBytes)
+        throw new PageFault(page.number, `has no database at ${node}`);
+      return { page, start };
+    }
+    throw new PageFault(number, `is more than ${depthMax} levels below the root`);
+  }
+}
+
+function viewOf(meta: Meta): View {
+  return { meta, roots: new Map(), branches: new Map() };
+}
+
+function rootIn({ page, start }: DatabasePlace): Root | undefined {
+  const view = new DataView(page.bytes.buffer, page.bytes.byteOffset + start, databaseBytes);
+  const depth = view.getUint16(databaseDepth, true);
+  if (depth === 0) return undefined;
+  if (depth > depthMax) throw new PageFault(page.number, `has a database of ${depth} levels`);
+  return { page: Number(view.getBigUint64(databaseRoot, true)), depth };
+}
+
+/** Finds leaves of one bucket, and keeps the pages that were read last. */
+export class BucketTree {
+  readonly #file: TreeFile;
+  readonly #bucket: Bucket;
+  /** The view to which all pages that are kept here belong. */
+  #view: object | undefined;
+  /** The pages of the last read, and the first one's number. If the next read continues there, it reads more. */
+  #block: Uint8Array | undefined;
+  #blockFirst = 0;
+  #atOnce = 1;
+  /** The leaf that answers reads of single keys, the position of the last key in it, and the number of its answers. */
+  #leaf: Page | undefined;
+  #found = 0;
+  #isFound = false;
+  #served = 0;
+  /** How many reads are left to the package before a leaf is tried again, and how many they were the last time. */
+  #passes = 0;
+  #passesBefore = 0;
+
+  constructor(file: TreeFile, bucket: Bucket) {
+    this.#file = file;
+    this.#bucket = bucket;
+  }
+
+  /**
+   * Returns the leaf that must hold `key` if the bucket has it. Returns undefined when a call of the package is
+   * cheaper, which is so when the keys are far apart. This runs for every read of a single key.
+   */
+  leafFor(key: Uint8Array): Page | undefined {
+    this.#forgetOtherViews();
+    const leaf = this.#leaf;
+    if (leaf !== undefined) {
+      const next = this.#found + 1;
+      if (next < leaf.count && leaf.compare(next, key) === 0) {
+        this.#found = next;
+        this.#isFound = true;
+        this.#served++;
+        return leaf;
+      }
+      if (leaf.compare(0, key) <= 0 && leaf.compare(leaf.count - 1, key) >= 0) {
+        this.#find(leaf, key);
+        this.#served++;
+        return leaf;
+      }
+    }
+    if (this.#passes > 0) {
+      this.#passes--;
+      return undefined;
+    }
+    if (leaf !== undefined && this.#served < servedWorthwhile) {
+      this.#leaf = undefined;
+      this.#passesBefore = Math.min(this.#passesBefore * 2 + 1, passesMax);
+      this.#passes = this.#passesBefore;
+      return undefined;
+    }
+    if (leaf !== undefined) this.#passesBefore = 0;
+    return this.#loadLeafFor(key);
+  }
+
+  /** The node of the last key of `leafFor`, in the leaf that it returned; undefined when there is no such key. */
+  get node(): number | undefined {
+    return this.#isFound ? this.#leaf?.node(this.#found) : undefined;
+  }
+
+  #loadLeafFor(key: Uint8Array): Page | undefined {
+    const number = this.#file.leafOf(this.#bucket, key);
+    if (number === undefined) return undefined;
+    const leaf = this.leaf(number);
+    this.#leaf = leaf;
+    this.#find(leaf, key);
+    this.#served = 1;
+    return leaf;
+  }
+
+  #find(leaf: Page, key: Uint8Array): void {
+    this.#found = leaf.lowerBound(key);
+    this.#isFound = this.#found < leaf.count && leaf.compare(this.#found, key) === 0;
+  }
+
+  leaf(number: number): Page {
+    this.#forgetOtherViews();
+    const at = number - this.#blockFirst;
+    if (this.#block === undefined || at < 0 || (at + 1) * pageBytes > this.#block.length) {
+      const isNext = this.#block !== undefined && at * pageBytes === this.#block.length;
+      this.#atOnce = isNext ? Math.min(this.#atOnce * 2, leavesAtOnceMax) : 1;
+      this.#block = this.#file.read(number, this.#atOnce);
+      this.#blockFirst = number;
+    }
+    return this.#file.page(number, this.#block, (number - this.#blockFirst) * pageBytes, "leaf");
+  }
+
+  /** Returns the records of [start, end) in key order. */
+  walk(start: Uint8Array, end: Uint8Array | undefined): TreeWalk {
+    return new TreeWalk(this.#file, this, this.#file.root(this.#bucket), { start, end });
+  }
+
+  #forgetOtherViews(): void {
+    if (this.#view === this.#file.view) return;
+    this.#view = this.#file.view;
+    this.#block = undefined;
+    this.#leaf = undefined;
+  }
+}
+
+interface WalkRange {
+  readonly start: Uint8Array;
+  readonly end: Uint8Array | undefined;
+}
+
+/** A walk over a range of records. It is before the first record until `next` is called. */
+export class TreeWalk {
+  readonly #file: TreeFile;
+  readonly #tree: BucketTree;
+  readonly #end: Uint8Array | undefined;
+  readonly #view: object;
+  /** The branches above the current leaf, from the root on, and the position of the walk in each of them. */
+  readonly #branches: Page[] = [];
+  readonly #nodes: number[] = [];
+  #leaf: Page | undefined;
+  #i = 0;
+  /** The first node of the leaf after the end of the range. */
+  #stop = 0;
+
+  constructor(file: TreeFile, tree: BucketTree, root: Root | undefined, { start, end }: WalkRange) {
+    this.#file = file;
+    this.#tree = tree;
+    this.#end = end;
+    this.#view = file.view;
+    if (root === undefined) return;
+    let number = root.page;
+    for (let level = 1; level < root.depth; level++) {
+      const page = file.branch(number);
+      const node = page.branchOf(start);
+      this.#branches.push(page);
+      this.#nodes.push(node);
+      number = page.child(node);
+    }
+    const leaf = tree.leaf(number);
+    this.#enter(leaf);
+    this.#i = leaf.lowerBound(start) - 1;
+  }
+
+  /** True while the file still has the view in which the walk began. */
+  get isCurrent(): boolean {
+    return this.#file.view === this.#view;
+  }
+
+  /** Moves to the next record of the range, or returns false at its end. */
+  next(): boolean {
+    const leaf = this.#leaf;
+    if (leaf === undefined) return false;
+    this.#i++;
+    if (this.#i < this.#stop) return true;
+    if (this.#stop === leaf.count && this.#toNextLeaf()) return this.#stop > 0;
+    this.#leaf = undefined;
+    return false;
+  }
+
+  /** The page with the current record. `node` is the record's offset in it. */
+  get page(): Page {
+    return this.#leaf as Page;
+  }
+
+  get node(): number {
+    return this.page.node(this.#i);
+  }
+
+  #toNextLeaf(): boolean {
+    const branches = this.#branches;
+    let level = branches.length - 1;
+    for (; level >= 0; level--) {
+      const node = (this.#nodes[level] as number) + 1;
+      const page = branches[level] as Page;
+      if (node === page.count) continue;
+      this.#nodes[level] = node;
+      let number = page.child(node);
+      for (let below = level + 1; below < branches.length; below++) {
+        branches[below] = this.#file.branch(number);
+        this.#nodes[below] = 0;
+        number = (branches[below] as Page).child(0);
+      }
+      this.#enter(this.#tree.leaf(number));
+      this.#i = 0;
+      return true;
+    }
+    return false;
+  }
+
+  #enter(leaf: Page): void {
+    this.#leaf = leaf;
+    const end = this.#end;
+    const isInside = end === undefined || leaf.compare(leaf.count - 1, end) < 0;
+    this.#stop = isInside ? leaf.count : leaf.lowerBound(end);
+  }
+}

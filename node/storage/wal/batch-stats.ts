@@ -1,0 +1,48 @@
+// Carries the size and times of a batch from the log worker to the main thread in shared memory. The answer can then be a
+// number, and cloning an object would cost a sixth of the whole exchange between the threads.
+
+/** What the log has written with one call. */
+export interface WrittenBatch {
+  readonly bytes: number;
+  readonly writeSeconds: number;
+  /** Undefined when nobody had asked for a sync. */
+  readonly syncSeconds: number | undefined;
+}
+
+const statsCount = 3;
+
+export class BatchStats {
+  readonly memory: SharedArrayBuffer;
+  readonly #stats: Float64Array;
+  /** 1 from `put` until `take`. */
+  readonly #isFull: Int32Array;
+
+  constructor(memory = new SharedArrayBuffer((statsCount + 1) * Float64Array.BYTES_PER_ELEMENT)) {
+    this.memory = memory;
+    this.#stats = new Float64Array(memory, 0, statsCount);
+    this.#isFull = new Int32Array(memory, this.#stats.byteLength, 1);
+  }
+
+  /** Returns false while the stats of the batch before were not taken. */
+  put({ bytes, writeSeconds, syncSeconds }: WrittenBatch): boolean {
+    if (Atomics.load(this.#isFull, 0) === 1) return false;
+    this.#stats[0] = bytes;
+    this.#stats[1] = writeSeconds;
+    this.#stats[2] = syncSeconds ?? -1;
+    Atomics.store(this.#isFull, 0, 1);
+    return true;
+  }
+
+  /** Call it once after each `put` that returned true. */
+  take(): WrittenBatch {
+    const stats = this.#stats;
+    const syncSeconds = stats[2] as number;
+    const batch = {
+      bytes: stats[0] as number,
+      writeSeconds: stats[1] as number,
+      syncSeconds: syncSeconds < 0 ? undefined : syncSeconds,
+    };
+    Atomics.store(this.#isFull, 0, 0);
+    return batch;
+  }
+}

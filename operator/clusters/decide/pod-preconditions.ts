@@ -1,0 +1,56 @@
+// Checks what has to exist before a member's Pod is made, and before a running Pod is stopped for it.
+import type { Observation } from "../../model/observation.ts";
+import { problemOfIdentity } from "../../render/artifact.ts";
+import { problemOfImage } from "../../render/image.ts";
+import { problemOfPod } from "../../render/pod.ts";
+import type { Action } from "./action.ts";
+import { problemToStart } from "./certificates.ts";
+import { type Step, type WaitReason, wait } from "./decision.ts";
+import type { View } from "./view.ts";
+
+/** No Pod is made before what it mounts, and no member stops for one that cannot be made. */
+export function withPodPreconditions({ observation }: View, step: Step): Step {
+  const started = step.kind === "Act" ? startedBy(step.action, observation) : undefined;
+  if (started === undefined) return step;
+  const { member, isFirst } = started;
+  const obstacle = obstacleToPod(observation, member);
+  if (obstacle !== undefined) return wait(`${member} is not started: ${obstacle.message}`, obstacle.reason);
+  if (!isFirst) return step;
+  const source = observation.members.find(({ metadata }) => metadata.name === member)?.spec.restoreFrom
+    ?.source;
+  const identity = source === undefined ? undefined : problemOfIdentity(source, observation.settings);
+  const problem = identity ?? observation.brokenReference?.message;
+  return problem === undefined ? step : wait(`${member} is not started: ${problem}`, "RestoreRefused");
+}
+
+/** The member that the action starts, or makes room for. `isFirst`: it is to form a cluster. */
+function startedBy(
+  action: Action,
+  { cluster }: Observation,
+): { readonly member: string; readonly isFirst: boolean } | undefined {
+  switch (action.kind) {
+    case "CreatePod":
+      return { member: action.member, isFirst: action.initialClusterState === "new" };
+    case "DeletePod":
+      return action.isReplaced === true ? { member: action.name, isFirst: false } : undefined;
+    case "DeletePods": {
+      const { member } = cluster.status?.operation ?? {};
+      return member === undefined ? undefined : { member, isFirst: true };
+    }
+    default:
+      return undefined;
+  }
+}
+
+/** Why a member's Pod is not made as spec says now. */
+export function obstacleToPod(
+  observation: Observation,
+  member: string,
+): { readonly reason: WaitReason; readonly message: string } | undefined {
+  const image = problemOfImage(observation.cluster, observation.settings);
+  if (image !== undefined) return { reason: "ImageNotAllowed", message: image };
+  const template = problemOfPod(observation, member);
+  if (template !== undefined) return { reason: "TemplateRefused", message: template };
+  const certificate = problemToStart(observation, member);
+  return certificate === undefined ? undefined : { reason: "CertificateProblem", message: certificate };
+}

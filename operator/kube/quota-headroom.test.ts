@@ -1,0 +1,41 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { type CountedPod, hasRoomWithout } from "./quota-headroom.ts";
+
+const refusal = (requested: string, used: string, limited: string) =>
+  `pods "c-0" is forbidden: exceeded quota: q, requested: ${requested}, used: ${used}, limited: ${limited} (403 Forbidden)`;
+
+function podOf(cpu: string, memory: string): CountedPod {
+  return { containers: [{ resources: { requests: { cpu, memory }, limits: { memory } } }] };
+}
+
+test("there is room for a Pod where the one before it leaves enough", () => {
+  const old = podOf("500m", "1Gi");
+  const table: readonly (readonly [string, string, string, boolean])[] = [
+    ["pods=1", "pods=1", "pods=1", true],
+    ["requests.cpu=500m", "requests.cpu=1", "requests.cpu=1", true],
+    ["cpu=501m", "cpu=1", "cpu=1", false],
+    ["limits.memory=2Gi,pods=1", "limits.memory=2Gi,pods=3", "limits.memory=3Gi,pods=3", true],
+    ["limits.memory=2Gi,pods=1", "limits.memory=2Gi,pods=4", "limits.memory=3Gi,pods=3", false],
+    ["requests.memory=64Gi", "requests.memory=1Gi", "requests.memory=8Gi", false],
+    ["requests.example.com/disk=1", "requests.example.com/disk=1", "requests.example.com/disk=1", false],
+  ];
+  for (const [requested, used, limited, hasRoom] of table) {
+    assert.equal(hasRoomWithout([old], refusal(requested, used, limited)), hasRoom, requested);
+  }
+  assert.ok(hasRoomWithout([old, old], refusal("memory=2Gi", "memory=2Gi", "memory=2Gi")));
+});
+
+test("containers that run before the others count where they need more", () => {
+  const resources = { requests: { memory: "3Gi" } };
+  const needs = (amount: string, pod: CountedPod) =>
+    hasRoomWithout([pod], refusal(`memory=${amount}`, "memory=9Gi", "memory=9Gi"));
+  const restored = { ...podOf("1", "1Gi"), initContainers: [{ resources }] };
+  assert.deepEqual([needs("3Gi", restored), needs("4Gi", restored)], [true, false]);
+  const besideOthers = { ...restored, initContainers: [{ resources, restartPolicy: "Always" }] };
+  assert.deepEqual([needs("4Gi", besideOthers), needs("5Gi", besideOthers)], [true, false]);
+});
+
+test("a refusal without figures leaves no room", () => {
+  assert.ok(!hasRoomWithout([podOf("1", "1Gi")], "failed quota: q: must specify limits.memory"));
+});

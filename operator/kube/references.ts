@@ -1,0 +1,102 @@
+// Checks the Secrets and volume claims that a Pod names and that somebody else has created. When one is missing, the
+// Pod would hang for as long as its Job may take. When one is not meant for it, the Pod could show its user data that
+// the user may not read.
+import { isStatus, type KubeClient } from "./client.ts";
+import { type KubeObject, kinds, resourcePath } from "./objects.ts";
+
+export interface References {
+  readonly secrets: readonly SecretReference[];
+  /** A claim that has the label `foreignLabel` serves something else. */
+  readonly claims: readonly { readonly name: string; readonly foreignLabel: string }[];
+}
+
+export interface SecretReference {
+  readonly name: string;
+  readonly keys: readonly string[];
+  /** The Pod also runs without the Secret. */
+  readonly isOptional?: boolean;
+  /**
+   * A Secret that belongs to another object of this API group is not meant for the Pod, nor is one that has the label with
+   * another value.
+   */
+  readonly onlyOf?: {
+    readonly group: string;
+    readonly uid: string;
+    readonly label: { readonly name: string; readonly value: string };
+  };
+}
+
+export interface BrokenReference {
+  readonly reason: "SecretMissing" | "SecretUnfit" | "ClaimMissing" | "ClaimInUse";
+  readonly message: string;
+}
+
+/** Returns the first thing that is missing or unfit, or undefined when all is in order. */
+export async function findBrokenReference(
+  client: KubeClient,
+  namespace: string,
+  { secrets, claims }: References,
+): Promise<BrokenReference | undefined> {
+  for (const { name, keys, isOptional, onlyOf } of secrets) {
+    const secret = await readSecret(client, namespace, name);
+    if (secret === undefined && isOptional === true) continue;
+    if (secret === undefined) return { reason: "SecretMissing", message: `there is no Secret ${name}` };
+    const other = secret.metadata.ownerReferences?.find(
+      ({ apiVersion, uid }) =>
+        onlyOf !== undefined && apiVersion.startsWith(`${onlyOf.group}/`) && uid !== onlyOf.uid,
+    );
+    if (other !== undefined) {
+      const message = `Secret ${name} belongs to ${other.kind} ${other.name}, and is for nobody else`;
+      return { reason: "SecretUnfit", message };
+    }
+    const mark = onlyOf === undefined ? undefined : secret.metadata.labels?.[onlyOf.label.name];
+    if (mark !== undefined && mark !== onlyOf?.label.value) {
+      const cure = `name a copy of it without the label ${onlyOf?.label.name}`;
+      const message = `Secret ${name} belongs to ${mark}, and is for nobody else: ${cure}`;
+      return { reason: "SecretUnfit", message };
+    }
+    const missing = keys.filter((key) => secret.data?.[key] === undefined);
+    if (missing.length > 0) {
+      return { reason: "SecretUnfit", message: `Secret ${name} has no ${missing.join(" and no ")}` };
+    }
+  }
+  for (const { name, foreignLabel } of claims) {
+    const claim = await readClaim(client, namespace, name);
+    if (claim === undefined) {
+      return { reason: "ClaimMissing", message: `there is no PersistentVolumeClaim ${name}` };
+    }
+    const user = claim.metadata.labels?.[foreignLabel];
+    if (user !== undefined) {
+      return { reason: "ClaimInUse", message: `PersistentVolumeClaim ${name} holds the data of ${user}` };
+    }
+  }
+  return undefined;
+}
+
+type Secret = KubeObject & { readonly data?: Readonly<Record<string, string>> };
+
+async function readSecret(client: KubeClient, namespace: string, name: string): Promise<Secret | undefined> {
+  try {
+    return (await client.request({
+      method: "GET",
+      path: resourcePath(kinds.secret, { namespace, name }),
+    })) as Secret;
+  } catch (error) {
+    if (isStatus(error, 404)) return undefined;
+    throw error;
+  }
+}
+
+/** Reads the claim with a list request, which the operator may make anyway. */
+async function readClaim(
+  client: KubeClient,
+  namespace: string,
+  name: string,
+): Promise<KubeObject | undefined> {
+  const list = (await client.request({
+    method: "GET",
+    path: resourcePath(kinds.volumeClaim, { namespace }),
+    query: { fieldSelector: `metadata.name=${name}` },
+  })) as { readonly items: readonly KubeObject[] };
+  return list.items[0];
+}

@@ -1,1 +1,0 @@
-export type { Needs, UnmetNeed } from "../kube/needs.ts";

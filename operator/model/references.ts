@@ -1,0 +1,1 @@
+export type { BrokenReference, References } from "../kube/references.ts";
