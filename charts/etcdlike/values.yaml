@@ -1,74 +1,83 @@
-# -- Replaces the chart's name in the names of objects.
+# -- Replaces the chart name in the names of the objects that the chart creates.
 nameOverride: ""
-# -- Replaces the whole name of objects.
+# -- Replaces the whole generated prefix (release name and chart name) in the names of the objects that the chart
+# creates.
 fullnameOverride: ""
 
 image:
-  # -- Image of the operator.
+  # -- Repository of the operator image.
   repository: etcdlike-operator
-  # -- Tag of the image; the chart's appVersion when empty.
+  # -- Tag of the operator image. If empty, the chart's `appVersion` is used.
   tag: ""
-  # -- Takes the place of the tag: sha256:...
+  # -- Digest of the operator image (`sha256:...`). If set, it is used instead of `image.tag`.
   digest: ""
-  # -- When nodes pull the image.
+  # -- Pull policy of the operator image.
   pullPolicy: IfNotPresent
-  # -- Secrets that open the registry, as a list of names.
+  # -- Names of the image pull Secrets for the operator image. Members use `spec.image.pullSecrets` of their cluster.
   pullSecrets: []
 
 memberImage:
-  # -- Image of members whose cluster names none; its tag is the cluster's version.
+  # -- Repository of the member image for clusters that do not set `spec.image.repository`. The tag is the cluster's
+  # `spec.version`.
   repository: etcdlike
-  # -- Clusters may name images of or below these repositories alone; any when empty. Whoever chooses the image reads the
-  # Secrets that its Pods are given.
+  # -- Repositories, or parent paths of repositories, from which clusters may take their images. If empty, any image is
+  # allowed. A user who chooses the image can read the Secrets that are mounted into its Pods.
   allowedRepositories: []
 
-# -- Operators that run; one of them leads, the others stand by.
+# -- Number of operator Pods, from 1 to 5. One is elected leader and the others are on standby.
 replicaCount: 1
 
 scope:
-  # -- Namespaces whose clusters the operator looks after. Its token then reads Secrets and makes Pods there alone; when
-  # empty, in every namespace.
+  # -- Namespaces in which the operator manages clusters. Its RBAC permissions, which include reading Secrets and
+  # creating Pods, are limited to these namespaces. If empty, it manages all namespaces and gets a ClusterRole.
   namespaces: []
 
-# -- Service accounts that snapshots may name in the place of a Secret, for the role that the platform gives them in an
-# object store. Whoever may create clusters and snapshots has these roles then.
+# -- Service accounts that snapshots and restores may use instead of a Secret to access object storage, for example with
+# IRSA or EKS Pod Identity. Any user who can create clusters and snapshots can then use the cloud roles of these
+# accounts.
 snapshotServiceAccounts: []
 
-# -- Let clusters add containers, volumes, variables and a service account to their Pods by spec.template.pod. Whoever may
-# create a cluster then reaches every Secret and service account of its namespace.
+# -- Allow clusters to add containers, volumes, environment variables and a service account to their Pods with
+# `spec.template.pod`. Any user who can create a cluster can then use every Secret and service account in its namespace.
 allowPodTemplates: false
 
-# -- User and group ids that Pods name: fixed for 65532, platform for none, as OpenShift wants it.
+# -- User and group IDs of the operator, member and Job Pods. With `fixed` they run as 65532. With `platform` the IDs
+# are left unset so that the platform assigns them, as OpenShift requires.
 podIds: fixed
 
 crds:
-  # -- Install and upgrade the custom resource definitions.
+  # -- Install and upgrade the CRDs with the release.
   enabled: true
-  # -- Keep them when the release is uninstalled: deleting them deletes every cluster. An uninstall waits for that.
+  # -- Keep the CRDs when the release is uninstalled. If false, `helm uninstall` deletes every cluster, waits until they
+  # are gone, and then deletes the CRDs.
   keep: true
 
 rbac:
-  # -- Create the roles and bindings.
+  # -- Create the operator's RBAC roles and role bindings.
   create: true
 
 serviceAccount:
-  # -- Create the service account.
+  # -- Create the operator's service account.
   create: true
-  # -- Its name; made from the release when empty.
+  # -- Name of the operator's service account. If empty, the name is derived from the release name, or is `default` when
+  # `serviceAccount.create` is false.
   name: ""
-  # -- Its annotations.
+  # -- Annotations for the operator's service account.
   annotations: {}
 
-# -- Clusters worked on at a time.
+# -- Number of clusters that the operator reconciles concurrently, from 1 to 64.
 workers: 4
 
 networkPolicy:
-  # -- Limit who reaches the operator's port, which serves health and metrics.
+  # -- Create a NetworkPolicy that restricts access to the operator's health and metrics port (8080).
   enabled: true
-  # -- Who does, as under from in a NetworkPolicy. When empty: Pods of its namespace, and Prometheus by its usual label.
+  # -- Sources that may connect to the operator's port, in the format of a NetworkPolicy's `from` list. If empty, the
+  # policy allows Pods in the operator's namespace and Pods in any namespace with the label
+  # `app.kubernetes.io/name: prometheus`.
   from: []
 
-# -- Resources of the operator.
+# -- CPU and memory requests and limits of the operator container. Members use `spec.template.resources` of their
+# cluster.
 resources:
   requests:
     cpu: 50m
@@ -76,27 +85,30 @@ resources:
   limits:
     memory: 512Mi
 
-# -- Labels a node needs.
+# -- Node selector for the operator's Pods. Members use `spec.template.nodeSelector` of their cluster.
 nodeSelector: {}
-# -- Taints the operator stands.
+# -- Tolerations for the operator's Pods. Members use `spec.template.tolerations` of their cluster.
 tolerations: []
-# -- Affinity of the operator.
+# -- Affinity rules for the operator's Pods. Members use `spec.template.affinity` of their cluster.
 affinity: {}
-# -- Priority class of the operator.
+# -- Priority class of the operator's Pods. Members use `spec.template.priorityClassName` of their cluster.
 priorityClassName: ""
-# -- Further labels of the operator's Pods.
+# -- Additional labels for the operator's Pods.
 podLabels: {}
-# -- Further annotations of the operator's Pods.
+# -- Additional annotations for the operator's Pods.
 podAnnotations: {}
 
 firstCluster:
-  # -- Make a cluster at `helm install`, unless it is there already. Afterwards it is yours: upgrades and uninstall leave it.
+  # -- Create an `EtcdLikeCluster` during `helm install`, unless one with that name exists. The cluster is not part of
+  # the release, so `helm upgrade` does not change it, and `helm uninstall` keeps it unless `crds.keep` is false.
   enabled: false
-  # -- Its name.
+  # -- Name of the cluster that `firstCluster.enabled` creates.
   name: first
-  # -- Its namespace; the first of scope.namespaces, or the release's, when empty.
+  # -- Namespace of the cluster that `firstCluster.enabled` creates. If empty, the first entry of `scope.namespaces` is
+  # used, or else the release's namespace.
   namespace: ""
-  # -- Its spec. A member of a small cluster fits 128Mi, also as a limit. None is set, since it bounds the largest answer, too.
+  # -- Spec of the cluster that `firstCluster.enabled` creates. A member of a small cluster fits in 128Mi, even as a
+  # limit. The default sets no memory limit, because the limit also caps the size of a range response.
   spec:
     replicas: 3
     template:
@@ -104,31 +116,34 @@ firstCluster:
         requests:
           memory: 128Mi
 
-# These need the custom resources of the Prometheus operator in the cluster.
 monitoring:
   podMonitor:
-    # -- Have the operator and the members of all its clusters scraped.
+    # -- Create PodMonitors that scrape the operator and the members of all its clusters. This requires the Prometheus
+    # Operator CRDs.
     enabled: false
-    # -- Further labels, such as the one that your Prometheus selects by.
+    # -- Additional labels for the PodMonitors, such as the label that the `podMonitorSelector` of your Prometheus
+    # matches.
     labels: {}
-    # -- How often.
+    # -- Scrape interval of the PodMonitors.
     interval: 30s
   prometheusRule:
-    # -- Install the alerts; they need what podMonitor scrapes.
+    # -- Create a PrometheusRule with the alerts. This requires the Prometheus Operator CRDs, and the alerts use the
+    # metrics that `monitoring.podMonitor.enabled` collects.
     enabled: false
-    # -- Further labels, such as the one that your Prometheus selects by.
+    # -- Additional labels for the PrometheusRule, such as the label that the `ruleSelector` of your Prometheus matches.
     labels: {}
-    # -- Where the runbooks are: an alert's runbook_url is this, a slash, its name and .md.
+    # -- Base URL of the runbooks. The `runbook_url` annotation of each alert is this value followed by
+    # `/ALERT_NAME.md`.
     runbooks: charts/etcdlike/runbooks
   dashboard:
-    # -- Install the Grafana dashboard as a ConfigMap.
+    # -- Create a ConfigMap with the Grafana dashboard.
     enabled: false
-    # -- Labels by which Grafana's sidecar finds it.
+    # -- Labels for the dashboard ConfigMap. Grafana's sidecar uses them to discover the dashboard.
     labels:
       grafana_dashboard: "1"
-    # -- Its annotations, such as the one that names a folder.
+    # -- Annotations for the dashboard ConfigMap, such as the one that selects a Grafana folder.
     annotations: {}
 
 tests:
-  # -- Image of the Pod that `helm test` runs; the operator's own when empty.
+  # -- Image of the Pod that `helm test` runs. It must contain `node`. If empty, the operator image is used.
   image: ""
