@@ -37,7 +37,8 @@ import { logWriteReports } from "./log-writes.ts";
 import { openLogin } from "./login/open-login.ts";
 import { BcryptPasswords } from "./login/passwords.ts";
 import { replicaSizes } from "./memory/memory-budget.ts";
-import { keepMemoryLow } from "./memory/memory-keeper.ts";
+import { MemoryPolicy } from "./memory/memory-policy.ts";
+import { processMemory } from "./memory/process-memory.ts";
 import { hasData, openData } from "./open-data.ts";
 import { AutoPromoter } from "./peers/auto-promoter.ts";
 import { serverNameOf } from "./peers/find-cluster.ts";
@@ -177,7 +178,10 @@ export async function startMember(options: MemberOptions): Promise<RunningMember
   const hashes = new HashMonitor({ api, maintenance: services.maintenance, calls: peers.calls, config, log });
   // A member without data has nothing to compare.
   if (replica.appliedIndex > 0) await hashes.checkBeforeServing();
-  const stopKeepingMemory = keepMemoryLow(() => engine.pages.path);
+  const memory = new MemoryPolicy(
+    realClock,
+    processMemory(() => engine.pages.path),
+  );
   await new Promise<void>((resolve) => replica.start(resolve));
   defragmentFirst(replica, config.bootstrapDefragmentBytes, log);
   const versions = new VersionMonitor({ replica, calls: peers.calls, log });
@@ -202,7 +206,7 @@ export async function startMember(options: MemberOptions): Promise<RunningMember
       await leaveLeadership(api, log);
       await clientServers.stop();
       await Promise.all(running);
-      stopKeepingMemory();
+      memory.stop();
       await new Promise<void>((resolve) => replica.stop(resolve));
       await peers.stop();
       dataDir.unlock();

@@ -30,11 +30,6 @@ export function returnLargeBuffersAtOnce(): void {
   libraryFunction("int mallopt(int, int)")(mapThresholdOption, mapThresholdBytes);
 }
 
-export interface Mapping {
-  readonly address: number;
-  readonly bytes: number;
-}
-
 /**
  * Drops pages of a file from the process. The mapping must be shared or unchanged, since in any other memory this destroys the
  * contents.

@@ -1,10 +1,10 @@
-// Takes pages of the store's file out of the resident memory of the process. Every page that LMDB has looked at counts
-// there, and its neighbours too, so in time the whole store would, and people size their machines by that number. The pages
-// stay in the kernel's cache; the next look at one costs a few microseconds more.
+// Drops pages of the store's file from the resident set (RSS). Every page that LMDB has read counts there, and its neighbours
+// too, so in time the whole store would, and operators size their machines by that number. The pages stay in the page cache;
+// the next access to one costs a few microseconds more.
 
 import { readFileSync, realpathSync, statSync } from "node:fs";
 import { mebibyte } from "../../lib/memory/memory-limit.ts";
-import { dropPages, type Mapping } from "./allocator.ts";
+import { dropPages } from "./allocator.ts";
 
 /**
  * A round through the file begins when this much more of files is resident than after the last one. A busy member keeps more,
@@ -63,7 +63,7 @@ export function residentFileBytes(): number {
 }
 
 /** Returns the shared, read-only mappings of a file, each up to the file's end. None where the system does not tell. */
-function mappingsOf(path: string): readonly Mapping[] {
+function mappingsOf(path: string): readonly { readonly address: number; readonly bytes: number }[] {
   try {
     const [name, { size }] = [realpathSync(path), statSync(path)];
     const lines = readFileSync("/proc/self/maps", "utf8").matchAll(/^(\w+)-(\w+) r--s \S+ \S+ \d+ +(.*)$/gm);

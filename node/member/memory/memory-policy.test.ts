@@ -1,0 +1,136 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { Clock } from "../../lib/clock.ts";
+import { mebibyte } from "../../lib/memory/memory-limit.ts";
+import { MemoryPolicy } from "./memory-policy.ts";
+
+/** Sizes are in MiB, and `dropped`, `kept` and `objects` in MiB a second. */
+const idle = {
+  seconds: 10,
+  limit: 4096,
+  dropped: 0,
+  kept: 0,
+  objects: 0,
+  youngResident: 1,
+  heap: 0,
+  buffers: 0,
+  /** The busy share of the main thread, by the second. */
+  busy: (_second: number) => 0,
+  arePagesUrgent: (_second: number) => false,
+};
+const fullLoad = { busy: () => 1 };
+
+/** Runs the policy on a simulated heap. Returns the seconds at which each action happened. */
+function run(changes: Partial<typeof idle>) {
+  const load = { ...idle, ...changes };
+  const heap = { dropped: 0, kept: load.buffers, objects: 0 };
+  const seen = { check: [], young: [], all: [], trim: [], pages: [], cap: [], spacing: [] } as Record<
+    "check" | "young" | "all" | "trim" | "pages" | "cap" | "spacing",
+    number[]
+  >;
+  const timers = new Set<{ readonly delayMs: number; readonly fn: () => void }>();
+  let [nowMs, busyMs, mostDropped] = [0, 0, 0];
+  const note = (action: keyof typeof seen) => void seen[action].push(nowMs / 1000);
+  const clock: Clock = {
+    nowMs: () => nowMs,
+    after(delayMs, fn) {
+      const timer = { delayMs, fn };
+      assert.equal(timers.add(timer).size, 1, "there is one timer");
+      return { cancel: () => timers.delete(timer) };
+    },
+    defer() {},
+  };
+  const policy = new MemoryPolicy(clock, {
+    limitBytes: load.limit * mebibyte,
+    busyMs: () => busyMs,
+    heapBytes: () => load.heap * mebibyte,
+    bufferBytes: () => (heap.dropped + heap.kept) * mebibyte,
+    young: () => ({ residentBytes: load.youngResident * mebibyte, usedBytes: heap.objects * mebibyte }),
+    collectYoung() {
+      note("young");
+      heap.dropped = heap.objects = 0;
+    },
+    collectAll: () => note("all"),
+    capGarbage: () => note("cap") ?? false,
+    spaceFullCollections: () => note("spacing"),
+    boundYoung() {},
+    returnFreed: () => note("trim"),
+    returnLargeBuffersAtOnce() {},
+    dropStorePages: () => note("pages") ?? load.arePagesUrgent(nowMs / 1000),
+  });
+  for (const timer of timers) {
+    timers.delete(timer);
+    busyMs += timer.delayMs * load.busy(nowMs / 1000);
+    nowMs += timer.delayMs;
+    for (const part of ["dropped", "kept", "objects"] as const)
+      heap[part] += (load[part] * timer.delayMs) / 1000;
+    if (seen.check.length > 0) mostDropped = Math.max(mostDropped, heap.dropped);
+    note("check");
+    timer.fn();
+    if (nowMs >= load.seconds * 1000) policy.stop();
+  }
+  return { ...seen, mostDropped };
+}
+
+const shrinksOf = (changes: Partial<typeof idle>): number[] =>
+  run({ seconds: 700, youngResident: 50, ...changes }).all.map(Math.floor);
+
+test("dead buffers do not pile up in a busy member, however fast they come", () => {
+  for (const dropped of [10, 100, 1_000])
+    assert.ok(run({ ...fullLoad, dropped }).mostDropped <= 12, `${dropped} MiB a second`);
+});
+
+test("buffers that stay in use are no reason to collect again", () => {
+  assert.ok(run({ ...fullLoad, kept: 8 }).young.length <= 10);
+});
+
+test("objects are collected early only while there is time to spare", () => {
+  assert.equal(run({ ...fullLoad, objects: 20, dropped: 10 }).young.length, 0);
+  assert.equal(run({ objects: 20 }).young.length, 40);
+});
+
+test("an idle member is checked five times a second, and never collected", () => {
+  const { check, young, all } = run({});
+  assert.deepEqual([check.length, young, all], [52, [], []]);
+});
+
+test("under a low limit, garbage is capped at every check, and the heap may grow only from 512 MiB on", () => {
+  const low = run({ ...fullLoad, limit: 128, dropped: 100 });
+  assert.deepEqual([low.cap.length, low.spacing.length], [1_000, 0]);
+  assert.equal(run({ limit: 512 }).spacing.length, 20);
+});
+
+test("freed memory is returned only while there is time to spare", () => {
+  assert.equal(run({}).trim.length, 3);
+  assert.equal(run(fullLoad).trim.length, 0);
+});
+
+test("pages of the store are dropped every second, and every 20 ms while they are mapped fast", () => {
+  const { pages } = run({ arePagesUrgent: (second) => second < 3 });
+  const within = (from: number, to: number) => pages.filter((second) => from <= second && second < to).length;
+  assert.deepEqual([within(2, 3), within(6, 10)], [50, 4]);
+});
+
+test("the heap shrinks when a load has been over for two checks", () => {
+  const shares = [0.5, 0.9, 0.01, 0.3];
+  assert.deepEqual(
+    shrinksOf({ seconds: 80, busy: (second) => shares[Math.floor(second / 10)] ?? 0.01 }),
+    [60],
+  );
+});
+
+test("a small heap stays as it is", () => {
+  assert.deepEqual(shrinksOf({ youngResident: 1 }), []);
+});
+
+test("buffers are collected once, since those that are left are in use", () => {
+  assert.deepEqual(shrinksOf({ youngResident: 1, buffers: 500 }), [20]);
+});
+
+test("a heap with much in use stays, since collecting it takes long", () => {
+  assert.deepEqual(shrinksOf({ heap: 200 }), []);
+});
+
+test("the heap shrinks at most every five minutes", () => {
+  assert.deepEqual(shrinksOf({}), [20, 320, 620]);
+});

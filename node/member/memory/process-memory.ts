@@ -1,0 +1,42 @@
+// The memory policy's access to V8, the C library and the kernel. All sizes are in bytes.
+
+import { performance } from "node:perf_hooks";
+import { getHeapStatistics } from "node:v8";
+import {
+  boundYoungGeneration,
+  bufferBytes,
+  collectAllGarbage,
+  collectYoungGarbage,
+  GarbageLimit,
+  spaceFullCollections,
+  youngGeneration,
+} from "../../lib/memory/garbage.ts";
+import { memoryLimitBytes } from "../../lib/memory/memory-limit.ts";
+import { returnFreedMemory, returnLargeBuffersAtOnce } from "./allocator.ts";
+import { MappedPages } from "./mapped-pages.ts";
+
+export type ProcessMemory = ReturnType<typeof processMemory>;
+
+/** `storePath` returns the file of the live store. */
+export function processMemory(storePath: () => string) {
+  const garbage = new GarbageLimit();
+  const pages = new MappedPages();
+  return {
+    limitBytes: memoryLimitBytes(),
+    /** The milliseconds that the main thread has been busy since it started. */
+    busyMs: () => performance.eventLoopUtilization().active,
+    heapBytes: () => getHeapStatistics().used_heap_size,
+    bufferBytes,
+    young: youngGeneration,
+    collectYoung: collectYoungGarbage,
+    collectAll: collectAllGarbage,
+    /** Returns true after a full GC. */
+    capGarbage: () => garbage.check(),
+    spaceFullCollections,
+    boundYoung: boundYoungGeneration,
+    returnFreed: returnFreedMemory,
+    returnLargeBuffersAtOnce,
+    /** Returns true while pages are mapped so fast that the next call should follow soon. */
+    dropStorePages: (load: "busy" | "idle") => pages.step(storePath(), load),
+  };
+}
