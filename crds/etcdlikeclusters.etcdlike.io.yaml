@@ -26,24 +26,24 @@ spec:
       schema:
         openAPIV3Schema:
           type: object
-          description: A cluster of etcdlike members.
+          description: An etcd-compatible cluster of etcdlike members, managed by the operator.
           x-kubernetes-validations:
             - rule: size(self.metadata.name) <= 43 && self.metadata.name.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$')
-              message: the name is a DNS label of at most 43 characters that begins with a letter
+              message: metadata.name must be a DNS label of at most 43 characters that starts with a letter
             - rule: "!has(oldSelf.status) || !has(oldSelf.status.clusterId) || (has(self.spec.bootstrap) == has(oldSelf.spec.bootstrap) && (!has(self.spec.bootstrap) || self.spec.bootstrap == oldSelf.spec.bootstrap))"
               message: spec.bootstrap cannot change once the cluster is formed
             - rule: (has(oldSelf.status) && !has(oldSelf.status.clusterId)) || int(self.spec.version.split('.')[0]) == int(oldSelf.spec.version.split('.')[0])
               message: the major version cannot change
               fieldPath: .spec.version
             - rule: (has(oldSelf.status) && !has(oldSelf.status.clusterId)) || int(self.spec.version.split('.')[1]) - int(oldSelf.spec.version.split('.')[1]) in [0, 1] || (has(oldSelf.status) && has(oldSelf.status.settledVersion) && int(self.spec.version.split('.')[1]) - int(oldSelf.status.settledVersion.split('.')[1]) in [0, 1])
-              message: the minor version goes up by at most one, and never down
+              message: the minor version can only increase by one at a time, and cannot decrease
               fieldPath: .spec.version
             - rule: (oldSelf.spec.tls.client.mode == 'None' || (has(oldSelf.status) && has(oldSelf.status.plaintextMembers) && size(oldSelf.status.plaintextMembers) == oldSelf.status.replicas)) || self.spec.tls.client.mode != 'None'
               message: tls.client.mode cannot change to None once members serve TLS
             - rule: (oldSelf.spec.tls.client.mode == 'None' || (has(oldSelf.status) && has(oldSelf.status.plaintextMembers) && size(oldSelf.status.plaintextMembers) == oldSelf.status.replicas)) || (self.spec.tls.client.source == oldSelf.spec.tls.client.source && has(self.spec.tls.client.secretName) == has(oldSelf.spec.tls.client.secretName) && (!has(self.spec.tls.client.secretName) || self.spec.tls.client.secretName == oldSelf.spec.tls.client.secretName))
               message: source and secretName of tls.client cannot change once members serve TLS
             - rule: "string(self.spec.storage.size) == string(oldSelf.spec.storage.size) || (has(oldSelf.status) && !has(oldSelf.status.clusterId)) || !quantity(string(self.spec.storage.size)).isLessThan(quantity(has(oldSelf.status) && has(oldSelf.status.storageSize) ? oldSelf.status.storageSize : string(oldSelf.spec.storage.size)))"
-              message: size can grow, and never shrink
+              message: spec.storage.size cannot be decreased
           required:
             - spec
           properties:
@@ -55,39 +55,39 @@ spec:
               type: object
             spec:
               type: object
-              description: The cluster as it should be.
+              description: Desired state of the cluster.
               default: {}
               properties:
                 replicas:
                   type: integer
                   format: int32
-                  description: "Number of members: odd, or 0 to stop all of them and keep their volumes."
+                  description: Number of members. It must be odd, or 0 to hibernate the cluster, which stops all members and keeps their PVCs. When it changes, the operator adds or removes one member at a time. Defaults to 3.
                   default: 3
                   x-kubernetes-validations:
                     - rule: self == 0 || self % 2 == 1
-                      message: replicas is odd, or 0 to hibernate
+                      message: replicas must be odd, or 0 to hibernate
                   minimum: 0
                   maximum: 9
                 version:
                   type: string
-                  description: "Version of the members, x.y.z: the tag of their image."
+                  description: The etcdlike version of the members (x.y.z), which is also the image tag. Defaults to 0.2.0. Changing it triggers a rolling update. Once the cluster is formed, the major version cannot change and the minor version can only increase by one at a time.
                   default: 0.2.0
                   maxLength: 32
                   minLength: 5
                   pattern: ^(0|[1-9][0-9]{0,5})\.(0|[1-9][0-9]{0,5})\.(0|[1-9][0-9]{0,5})$
                 image:
                   type: object
-                  description: Where the members' image comes from.
+                  description: Container image of the members. Changing it triggers a rolling update.
                   default: {}
                   properties:
                     repository:
                       type: string
-                      description: Image without tag; the operator's own setting when absent.
+                      description: Image repository, without a tag. Defaults to the member image that the operator is configured with. If the chart value memberImage.allowedRepositories is set, it must allow this repository.
                       maxLength: 255
                       minLength: 1
                     digest:
                       type: string
-                      description: Takes the place of the tag; version then only says what the image holds.
+                      description: Image digest (sha256:...) to use instead of the tag. spec.version must still state the version that the image contains.
                       maxLength: 71
                       pattern: ^sha256:[0-9a-f]{64}$
                     pullPolicy:
@@ -96,11 +96,11 @@ spec:
                         - Always
                         - IfNotPresent
                         - Never
-                      description: When nodes pull the image.
+                      description: Image pull policy of the member containers. Defaults to IfNotPresent.
                       default: IfNotPresent
                     pullSecrets:
                       type: array
-                      description: Secrets of the same namespace that open the registry.
+                      description: Names of image pull Secrets in the same namespace.
                       maxItems: 8
                       x-kubernetes-list-type: atomic
                       items:
@@ -109,7 +109,7 @@ spec:
                         maxLength: 253
                 storage:
                   type: object
-                  description: Volumes of the members.
+                  description: Persistent storage of the members. Each member has its own PersistentVolumeClaim (PVC).
                   default: {}
                   properties:
                     size:
@@ -119,64 +119,64 @@ spec:
                         - type: string
                       pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?[0-9]+))?$
                       maxLength: 32
-                      description: Size of every member's volume. It grows where the storage class allows it.
+                      description: Size of each member's PVC. Defaults to 8Gi. Increasing it expands the existing PVCs if the StorageClass allows volume expansion. Once the cluster is formed, volumes cannot shrink.
                       default: 8Gi
                     storageClassName:
                       type: string
-                      description: Storage class of the volumes; the default class when absent. Naming another replaces the members one at a time.
+                      description: StorageClass of the PVCs. If unset, the default StorageClass is used. Changing it to another class replaces the members one at a time.
                       maxLength: 253
                     accessMode:
                       type: string
                       enum:
                         - ReadWriteOnce
                         - ReadWriteOncePod
-                      description: Access mode of volumes made from now on. ReadWriteOncePod lets no two Pods open one, and needs a CSI driver that has it.
+                      description: Access mode of the PVCs. Defaults to ReadWriteOnce. ReadWriteOncePod prevents two Pods from mounting the same volume, and requires a CSI driver that supports it. A change applies only to new PVCs.
                       default: ReadWriteOnce
                     reclaimPolicy:
                       type: string
                       enum:
                         - Retain
                         - Delete
-                      description: What becomes of the volume of a member that is removed, or of all of them with the cluster.
+                      description: Whether a member's PVC is kept (Retain, the default) or deleted (Delete) when the member is removed or the cluster is deleted. A change also applies to existing PVCs.
                       default: Retain
                 template:
                   type: object
-                  description: What the members' Pods look like beyond what the operator decides.
+                  description: Settings for the member Pods and for the Pods that take, verify and restore snapshots.
                   default: {}
                   x-kubernetes-validations:
                     - rule: "!has(self.labels) || self.labels.all(name, !name.startsWith('etcdlike.io/'))"
-                      message: labels that begin with etcdlike.io/ are the operator's
+                      message: labels with the prefix etcdlike.io/ are reserved for the operator
                       fieldPath: .labels
                     - rule: "!has(self.annotations) || self.annotations.all(name, !name.startsWith('etcdlike.io/'))"
-                      message: annotations that begin with etcdlike.io/ are the operator's
+                      message: annotations with the prefix etcdlike.io/ are reserved for the operator
                       fieldPath: .annotations
                     - rule: "!has(self.agentLabels) || self.agentLabels.all(name, !name.startsWith('etcdlike.io/'))"
-                      message: labels that begin with etcdlike.io/ are the operator's
+                      message: labels with the prefix etcdlike.io/ are reserved for the operator
                       fieldPath: .agentLabels
                   properties:
                     labels:
                       type: object
-                      description: Further labels of the Pods.
+                      description: Additional labels for the member Pods. Keys must not start with etcdlike.io/. Changing it triggers a rolling update.
                       maxProperties: 64
                       additionalProperties:
                         type: string
-                        description: The value.
+                        description: Value of the label or annotation.
                         maxLength: 4096
                     annotations:
                       type: object
-                      description: Further annotations of the Pods.
+                      description: Additional annotations for the member Pods. Keys must not start with etcdlike.io/. Changing it triggers a rolling update.
                       maxProperties: 64
                       additionalProperties:
                         type: string
-                        description: The value.
+                        description: Value of the label or annotation.
                         maxLength: 4096
                     resources:
                       type: object
-                      description: Processor and memory of a member.
+                      description: CPU and memory requests and limits of the member container. None are set by default. Changing it triggers a rolling update.
                       properties:
                         requests:
                           type: object
-                          description: What is reserved.
+                          description: Resource requests of the container, by resource name, such as cpu and memory.
                           maxProperties: 16
                           additionalProperties:
                             x-kubernetes-int-or-string: true
@@ -185,10 +185,10 @@ spec:
                               - type: string
                             pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?[0-9]+))?$
                             maxLength: 32
-                            description: Amount.
+                            description: A resource quantity, such as 500m or 1Gi.
                         limits:
                           type: object
-                          description: The most it gets.
+                          description: Resource limits of the container, by resource name, such as cpu and memory.
                           maxProperties: 16
                           additionalProperties:
                             x-kubernetes-int-or-string: true
@@ -197,14 +197,14 @@ spec:
                               - type: string
                             pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?[0-9]+))?$
                             maxLength: 32
-                            description: Amount.
+                            description: A resource quantity, such as 500m or 1Gi.
                     agentResources:
                       type: object
-                      description: Processor and memory of the containers that take, verify and restore snapshots; 100m and 256Mi reserved, at most 2 and 1Gi, when absent.
+                      description: CPU and memory requests and limits of the agent containers, which take, verify and restore snapshots. If unset, they request 100m CPU and 256Mi memory, with limits of 2 CPUs and 1Gi.
                       properties:
                         requests:
                           type: object
-                          description: What is reserved.
+                          description: Resource requests of the container, by resource name, such as cpu and memory.
                           maxProperties: 16
                           additionalProperties:
                             x-kubernetes-int-or-string: true
@@ -213,10 +213,10 @@ spec:
                               - type: string
                             pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?[0-9]+))?$
                             maxLength: 32
-                            description: Amount.
+                            description: A resource quantity, such as 500m or 1Gi.
                         limits:
                           type: object
-                          description: The most it gets.
+                          description: Resource limits of the container, by resource name, such as cpu and memory.
                           maxProperties: 16
                           additionalProperties:
                             x-kubernetes-int-or-string: true
@@ -225,62 +225,62 @@ spec:
                               - type: string
                             pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?[0-9]+))?$
                             maxLength: 32
-                            description: Amount.
+                            description: A resource quantity, such as 500m or 1Gi.
                     agentLabels:
                       type: object
-                      description: Further labels of the Pods that take, verify and restore snapshots, such as a policy asks for.
+                      description: Additional labels for the Pods that take, verify and restore snapshots, for example labels that an admission policy requires. Keys must not start with etcdlike.io/.
                       maxProperties: 64
                       additionalProperties:
                         type: string
-                        description: The value.
+                        description: Value of the label or annotation.
                         maxLength: 4096
                     agentAnnotations:
                       type: object
-                      description: Further annotations of these Pods.
+                      description: Additional annotations for the Pods that take, verify and restore snapshots.
                       maxProperties: 64
                       additionalProperties:
                         type: string
-                        description: The value.
+                        description: Value of the label or annotation.
                         maxLength: 4096
                     nodeSelector:
                       type: object
-                      description: Labels a node needs.
+                      description: Node selector for the member Pods. Changing it triggers a rolling update.
                       maxProperties: 64
                       additionalProperties:
                         type: string
-                        description: The value.
+                        description: Value of the label or annotation.
                         maxLength: 4096
                     tolerations:
                       type: array
-                      description: Taints the Pods stand.
+                      description: Tolerations for the member Pods. Changing it triggers a rolling update.
                       maxItems: 32
                       x-kubernetes-list-type: atomic
                       items:
                         type: object
-                        description: A toleration, as in a Pod.
+                        description: A toleration, in the same format as in a Pod spec.
                         x-kubernetes-preserve-unknown-fields: true
                     affinity:
                       type: object
-                      description: Affinity, as in a Pod, beside what spread gives.
+                      description: Affinity for the member Pods, in the same format as in a Pod spec. It applies in addition to spec.spread. Changing it triggers a rolling update.
                       x-kubernetes-preserve-unknown-fields: true
                     priorityClassName:
                       type: string
-                      description: Priority class of the Pods.
+                      description: Name of the PriorityClass of the member Pods. Changing it triggers a rolling update.
                       maxLength: 253
                     pod:
                       type: object
-                      description: "Merged into the spec of the Pods as kubectl patch does it: containers, environment, volumes, service account, security context. The operator has to allow it, as it gives more than the right to create a cluster."
+                      description: A strategic merge patch for the spec of the member Pods, for example to add sidecars, environment variables, volumes, a ServiceAccount or a security context. It requires the chart value allowPodTemplates, because it grants more access than the permission to create a cluster otherwise does. Changing it triggers a rolling update.
                       x-kubernetes-preserve-unknown-fields: true
                     terminationGracePeriodSeconds:
                       type: integer
                       format: int32
-                      description: How long a member may take to stop.
+                      description: Time that a member has to shut down gracefully, in seconds. Defaults to 30. Changing it triggers a rolling update.
                       default: 30
                       minimum: 1
                       maximum: 3600
                 spread:
                   type: object
-                  description: How members keep away from each other.
+                  description: Topology spread of the member Pods across nodes and zones. Changing it triggers a rolling update.
                   default: {}
                   properties:
                     mode:
@@ -289,11 +289,11 @@ spec:
                         - Preferred
                         - Required
                         - None
-                      description: Required leaves a member unscheduled rather than doubling up; Preferred does not.
+                      description: "How strictly members are spread. Preferred (the default): members share a node or zone if the scheduler has no better choice. Required: a Pod stays Pending rather than violate the spread, and nodes must have every label in topologyKeys. None: members are not spread."
                       default: Preferred
                     topologyKeys:
                       type: array
-                      description: Members are spread over the values of each of these.
+                      description: Node labels that define the topology domains to spread members across. Defaults to kubernetes.io/hostname and topology.kubernetes.io/zone.
                       default:
                         - kubernetes.io/hostname
                         - topology.kubernetes.io/zone
@@ -301,17 +301,17 @@ spec:
                       x-kubernetes-list-type: atomic
                       items:
                         type: string
-                        description: Label of nodes.
+                        description: Key of a node label.
                         maxLength: 317
                         minLength: 1
                 services:
                   type: object
-                  description: Services of the cluster.
+                  description: Settings for the Services that the operator creates for the cluster.
                   default: {}
                   properties:
                     client:
                       type: object
-                      description: The Service that clients use; only voting members stand behind it.
+                      description: The client Service, NAME-client, where NAME is the name of the cluster. It routes only to voting members.
                       default: {}
                       properties:
                         type:
@@ -320,23 +320,23 @@ spec:
                             - ClusterIP
                             - NodePort
                             - LoadBalancer
-                          description: Type of the Service NAME-client.
+                          description: Type of the client Service. Defaults to ClusterIP.
                           default: ClusterIP
                         labels:
                           type: object
-                          description: Further labels of the Service.
+                          description: Additional labels for the client Service.
                           maxProperties: 64
                           additionalProperties:
                             type: string
-                            description: The value.
+                            description: Value of the label or annotation.
                             maxLength: 4096
                         annotations:
                           type: object
-                          description: Annotations of the Service.
+                          description: Annotations for the client Service.
                           maxProperties: 64
                           additionalProperties:
                             type: string
-                            description: The value.
+                            description: Value of the label or annotation.
                             maxLength: 4096
                         ipFamilyPolicy:
                           type: string
@@ -344,31 +344,31 @@ spec:
                             - SingleStack
                             - PreferDualStack
                             - RequireDualStack
-                          description: Address families of the Service, as in a Service.
+                          description: IP family policy of the client Service (spec.ipFamilyPolicy of a Service).
                         loadBalancerClass:
                           type: string
-                          description: Which load balancer, as in a Service.
+                          description: Load balancer implementation for a client Service of type LoadBalancer (spec.loadBalancerClass of a Service).
                           maxLength: 253
                         externalTrafficPolicy:
                           type: string
                           enum:
                             - Cluster
                             - Local
-                          description: How outside traffic is led, as in a Service.
+                          description: Whether the client Service routes external traffic to all members (Cluster) or only to those on the receiving node (Local), as spec.externalTrafficPolicy of a Service does.
                 objectLabels:
                   type: object
-                  description: "Further labels of what is made for the cluster beside Pods, such as a policy asks for: Services, disruption budget, NetworkPolicy, and volume claims and Secrets from now on."
+                  description: Additional labels for the objects other than Pods that the operator creates for the cluster, for example labels that an admission policy requires. They apply to the Services, the PodDisruptionBudget and the NetworkPolicy, and to PVCs and Secrets created after the change. Keys must not start with etcdlike.io/.
                   x-kubernetes-validations:
                     - rule: self.all(name, !name.startsWith('etcdlike.io/'))
-                      message: labels that begin with etcdlike.io/ are the operator's
+                      message: labels with the prefix etcdlike.io/ are reserved for the operator
                   maxProperties: 64
                   additionalProperties:
                     type: string
-                    description: The value.
+                    description: Value of the label or annotation.
                     maxLength: 4096
                 access:
                   type: object
-                  description: Who reaches the port for clients, where the network enforces policies. Without it OwnNamespace, and Anywhere for a Service of another type than ClusterIP and for clusters made before there was this field.
+                  description: Restricts access to the client port with a NetworkPolicy, which takes effect only if the network plugin enforces NetworkPolicies. If unset, access is OwnNamespace, except that it is Anywhere if the client Service is not of type ClusterIP or the cluster was created before this field existed.
                   x-kubernetes-validations:
                     - rule: has(self.peers) == (self.from == 'Listed')
                       message: peers must be set when from is Listed, and only then
@@ -380,28 +380,28 @@ spec:
                         - OwnNamespace
                         - Listed
                         - Unmanaged
-                      description: "OwnNamespace: Pods of the cluster's namespace. Listed: those in peers alone. Unmanaged: no NetworkPolicy of the operator counts, only your own."
+                      description: "Which clients may connect. Anywhere: all clients. OwnNamespace: Pods in the cluster's namespace. Listed: only the sources in peers. Unmanaged: the operator's NetworkPolicy does not apply, so only your own NetworkPolicies do."
                     peers:
                       type: array
-                      description: Who may connect beside the operator and its Jobs.
+                      description: Sources that may connect in addition to the operator and its Jobs. Required when from is Listed, and not allowed otherwise.
                       maxItems: 32
                       x-kubernetes-list-type: atomic
                       items:
                         type: object
-                        description: podSelector, namespaceSelector or ipBlock, as under from in a NetworkPolicy.
+                        description: A podSelector, namespaceSelector or ipBlock, in the same format as an ingress from entry of a NetworkPolicy.
                         x-kubernetes-preserve-unknown-fields: true
                   required:
                     - from
                 auth:
                   type: object
-                  description: Users and passwords. EtcdLikeUser and EtcdLikeRole declare users beside root.
+                  description: Client authentication and the root password. Declare other users and roles with EtcdLikeUser and EtcdLikeRole objects.
                   properties:
                     enabled:
                       type: boolean
-                      description: Whether clients have to sign in. The operator enables or disables authentication accordingly, without a restart. When absent, it is left as it is.
+                      description: Whether clients must authenticate. The operator enables or disables authentication without restarting members. If unset, the operator leaves the cluster's current setting unchanged.
                     credentialsSecretRef:
                       type: object
-                      description: "A Secret of the same namespace with the keys username and password, of a user with the role root. With enabled it is the user root: the operator gives root this password, and follows its changes. When absent, enabled makes NAME-root-login with a random password."
+                      description: "Secret in the same namespace with the keys username and password of a user that has the root role. If enabled is true, the user must be root: the operator sets root's password from this Secret and updates it when the Secret changes. If unset and enabled is true, the operator creates the Secret NAME-root-login with a random password, where NAME is the name of the cluster."
                       properties:
                         name:
                           type: string
@@ -413,86 +413,86 @@ spec:
                     tokenTtlSeconds:
                       type: integer
                       format: int32
-                      description: --auth-token-ttl. A change restarts the members one by one.
+                      description: Idle time after which an auth token expires, in seconds (--auth-token-ttl). Defaults to 300. Changing it triggers a rolling update.
                       minimum: 1
                       maximum: 2592000
                 binding:
                   type: object
-                  description: The Secrets with everything that an application needs to connect.
+                  description: Settings for the binding Secrets, which hold everything that an application needs to connect.
                   properties:
                     deliverTo:
                       type: array
-                      description: Copies in other namespaces.
+                      description: Copies of binding Secrets that the operator maintains in other namespaces. Removing an entry deletes its copy.
                       default: []
                       maxItems: 32
                       x-kubernetes-list-type: atomic
                       items:
                         type: object
-                        description: One copy of a binding Secret, named NAMESPACE.NAME after the original.
+                        description: One copy of a binding Secret. The copy is named NAMESPACE.NAME, after the namespace and name of the original.
                         properties:
                           namespace:
                             type: string
-                            description: The namespace that gets the copy.
+                            description: Namespace to copy the binding Secret to. It must be in the operator's scope.
                             maxLength: 63
                             pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
                           user:
                             type: string
-                            description: Name of the EtcdLikeUser whose binding is copied. Without it the cluster's is, which has root's password.
+                            description: Name of the EtcdLikeUser whose binding Secret is copied. If unset, the cluster's own binding Secret is copied, which contains the root password.
                             maxLength: 170
                             minLength: 1
                         required:
                           - namespace
                 tls:
                   type: object
-                  description: Encryption between members, and between clients and members.
+                  description: TLS for peer and client traffic. By default, peer traffic uses mutual TLS and client traffic is not encrypted.
                   default: {}
                   properties:
                     peer:
                       type: object
-                      description: Between members.
+                      description: TLS for peer traffic between members. Immutable.
                       default:
                         mode: Mutual
                         source: Auto
                       x-kubernetes-validations:
                         - rule: (self.source == 'Secret') == has(self.secretName)
-                          message: secretName is there with source Secret, and only then
+                          message: secretName must be set when source is Secret, and only then
                         - rule: self.mode != 'None' || self.source == 'Auto'
-                          message: with mode None there are no certificates, so source is left out
+                          message: source must be unset or Auto when mode is None, because no certificates are used
                         - rule: self == oldSelf
-                          message: tls.peer cannot change once the cluster exists; other certificates of the same CA go into the same Secret
+                          message: tls.peer cannot change once the cluster exists; to use new certificates from the same CA, update the existing Secret
                       properties:
                         mode:
                           type: string
                           enum:
                             - Mutual
                             - None
-                          description: "Mutual: members show each other certificates. None: they talk in clear text."
+                          description: "Mutual (the default): members authenticate each other with mutual TLS (mTLS). None: peer traffic is not encrypted."
                           default: Mutual
                         source:
                           type: string
                           enum:
                             - Auto
                             - Secret
-                          description: "Auto: the operator makes a certificate authority and certificates, and renews them."
+                          description: "Source of the certificates. Auto (the default): the operator creates a CA, and issues and renews the certificates. Secret: you provide them in the Secret named by secretName."
                           default: Auto
                         secretName:
                           type: string
-                          description: Secret with tls.crt, tls.key and ca.crt, as cert-manager writes them; all members use it. With source Secret only.
+                          description: Name of a Secret in the same namespace with the keys tls.crt, tls.key and ca.crt, as cert-manager writes them. All members use it. Required when source is Secret, and not allowed otherwise.
                           maxLength: 253
                           pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
                     client:
                       type: object
-                      description: Between clients and members.
+                      description: TLS for traffic between clients and members. Once members serve TLS, source and secretName are immutable.
                       default:
                         mode: None
                         source: Auto
                       x-kubernetes-validations:
                         - rule: (self.source == 'Secret') == has(self.secretName)
-                          message: secretName is there with source Secret, and only then
+                          message: secretName must be set when source is Secret, and only then
                         - rule: self.mode != 'None' || self.source == 'Auto'
-                          message: with mode None there are no certificates, so source is left out
+                          message: source must be unset or Auto when mode is None, because no certificates are used
                         - rule: "!has(self.hosts) || (self.mode != 'None' && self.source == 'Auto')"
-                          message: "hosts go into certificates that the operator makes: with mode Server or Mutual and source Auto"
+                          message: hosts requires mode Server or Mutual and source Auto, because it applies to certificates that the operator issues
                       properties:
                         mode:
                           type: string
@@ -500,91 +500,91 @@ spec:
                             - None
                             - Server
                             - Mutual
-                          description: "Server: clients verify the members. Mutual: members demand certificates of clients, too. None: clear text."
+                          description: "None (the default): client traffic is not encrypted. Server: members serve TLS, and clients verify their certificates. Mutual: members also require client certificates (mTLS). Changing it triggers a rolling update. Once members serve TLS, it cannot be set back to None."
                           default: None
                         source:
                           type: string
                           enum:
                             - Auto
                             - Secret
-                          description: "Auto: the operator makes a certificate authority and certificates, and renews them."
+                          description: "Source of the certificates. Auto (the default): the operator creates a CA, and issues and renews the certificates. Secret: you provide them in the Secret named by secretName."
                           default: Auto
                         secretName:
                           type: string
-                          description: Secret with tls.crt, tls.key and ca.crt, as cert-manager writes them; all members use it. With source Secret only.
+                          description: Name of a Secret in the same namespace with the keys tls.crt, tls.key and ca.crt, as cert-manager writes them. All members use it. Required when source is Secret, and not allowed otherwise.
                           maxLength: 253
                           pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
                         allowPlaintext:
                           type: boolean
-                          description: Members also accept clients without TLS, on the same port. Set it while you move the clients of a running cluster to TLS.
+                          description: If true, members also accept clients without TLS on the same port. Set it while you migrate the clients of a running cluster to TLS. Defaults to false. Changing it triggers a rolling update.
                         hosts:
                           type: array
-                          description: Further names and addresses that clients use, such as a load balancer's. With source Auto only.
+                          description: Additional DNS names and IP addresses (subject alternative names) for the members' certificates, such as those of a load balancer. Requires source Auto and mode Server or Mutual. Changing it reissues the certificates.
                           maxItems: 32
                           x-kubernetes-list-type: atomic
                           items:
                             type: string
-                            description: A name, which may begin with *., or an address.
+                            description: A DNS name, which may start with the wildcard *., or an IP address.
                             maxLength: 253
                             pattern: ^(\*\.)?[A-Za-z0-9]([-A-Za-z0-9.]*[A-Za-z0-9])?$|^[0-9a-fA-F:]*:[0-9a-fA-F:.]*$
                     rotation:
                       type: object
-                      description: How certificates of source Auto are renewed.
+                      description: Renewal of certificates and rotation of CAs, for source Auto.
                       default: {}
                       properties:
                         renewBeforeSeconds:
                           type: integer
                           format: int32
-                          description: How long before its end a certificate, valid for 90 days, is renewed.
+                          description: Time before expiry at which a certificate is renewed, in seconds. Certificates are valid for 90 days, and renewal does not restart members. Defaults to 2592000 (30 days).
                           default: 2592000
                           minimum: 3600
                           maximum: 6912000
                         caOverlapSeconds:
                           type: integer
                           format: int32
-                          description: How long clients have to take over a new ca.crt before the new certificate authority signs, and a new certificate before the old one is no longer trusted.
+                          description: Duration of each of the two phases of a client CA rotation, in seconds. In the first, clients must load the new ca.crt before the new CA starts signing. In the second, they must load their new certificate before the old CA is no longer trusted. Defaults to 604800 (7 days).
                           default: 604800
                           minimum: 300
                           maximum: 31536000
                 options:
                   type: object
-                  description: Settings of the members; each is the flag of etcd that its description names.
+                  description: Configuration of the members. Each field sets the etcd flag that its description names. Changing any of them triggers a rolling update.
                   default: {}
                   x-kubernetes-validations:
                     - rule: "!has(self.heartbeatIntervalMs) || !has(self.electionTimeoutMs) || self.electionTimeoutMs >= 5 * self.heartbeatIntervalMs"
-                      message: electionTimeoutMs is at least five times heartbeatIntervalMs
+                      message: electionTimeoutMs must be at least five times heartbeatIntervalMs
                     - rule: "!has(self.electionTimeoutMs) || has(self.heartbeatIntervalMs) || self.electionTimeoutMs >= 500"
-                      message: electionTimeoutMs is at least 500 while heartbeatIntervalMs is its default of 100
+                      message: electionTimeoutMs must be at least 500 when heartbeatIntervalMs has its default of 100
                     - rule: "!has(self.heartbeatIntervalMs) || has(self.electionTimeoutMs) || self.heartbeatIntervalMs <= 200"
-                      message: heartbeatIntervalMs is at most 200 while electionTimeoutMs is its default of 1000
+                      message: heartbeatIntervalMs must be at most 200 when electionTimeoutMs has its default of 1000
                   properties:
                     quotaBackendBytes:
                       type: integer
                       format: int64
-                      description: --quota-backend-bytes; made from storage.size when absent. It has to fit there beside the log and a copy.
+                      description: "Storage quota of each member, in bytes (--quota-backend-bytes). If unset, it is derived from spec.storage.size: 3.5 GiB for an 8Gi volume, and at most 8 GiB. The volume must hold a database of this size, a copy of it for defragmentation or a snapshot, and the WAL."
                       minimum: 1
                     maxRequestBytes:
                       type: integer
                       format: int32
-                      description: --max-request-bytes
+                      description: Maximum size of a client request, in bytes (--max-request-bytes). Defaults to 1572864 (1.5 MiB).
                       minimum: 1
                       maximum: 67108864
                     snapshotCount:
                       type: integer
                       format: int32
-                      description: --snapshot-count
+                      description: Number of applied Raft entries between Raft snapshots (--snapshot-count). Defaults to 10000.
                       minimum: 100
                       maximum: 10000000
                     heartbeatIntervalMs:
                       type: integer
                       format: int32
-                      description: --heartbeat-interval
+                      description: Interval between the leader's Raft heartbeats, in milliseconds (--heartbeat-interval). Defaults to 100.
                       minimum: 10
                       maximum: 10000
                     electionTimeoutMs:
                       type: integer
                       format: int32
-                      description: --election-timeout
+                      description: Time without a heartbeat after which a follower starts an election, in milliseconds (--election-timeout). It must be at least five times heartbeatIntervalMs. Defaults to 1000.
                       minimum: 50
                       maximum: 50000
                     logLevel:
@@ -594,37 +594,37 @@ spec:
                         - info
                         - warn
                         - error
-                      description: --log-level
+                      description: Log level of the members (--log-level). Defaults to info.
                     corruptionCheck:
                       type: object
-                      description: Checks that raise the CORRUPT alarm. From spec.version 0.2.0 on, both are on by default, with an interval of 6 hours.
+                      description: Data corruption checks, which raise the CORRUPT alarm if the members' data differs. With spec.version 0.2.0 or newer, both checks are enabled by default.
                       properties:
                         intervalSeconds:
                           type: integer
                           format: int32
-                          description: "--corrupt-check-time: how often the leader compares the data of all members; 0 never does."
+                          description: Interval at which the leader compares the KV hashes of all members, in seconds (--corrupt-check-time). 0 disables the check. Defaults to 21600 (6 hours) with spec.version 0.2.0 or newer.
                           minimum: 0
                           maximum: 2592000
                         afterCompaction:
                           type: boolean
-                          description: "The feature gate CompactHashCheck: the leader compares the members after each compaction."
+                          description: Whether the leader compares the KV hashes of the members after each compaction (feature gate CompactHashCheck). Defaults to true with spec.version 0.2.0 or newer.
                     autoCompaction:
                       type: object
-                      description: Compaction by the members themselves.
+                      description: Automatic compaction of the key history by the members. If unset, the history grows until a client compacts it, as kube-apiserver does.
                       x-kubernetes-validations:
                         - rule: self.mode != 'revision' || self.retention.matches('^[0-9]+$')
-                          message: with mode revision, retention is a number of revisions
+                          message: retention must be a number of revisions when mode is revision
                       properties:
                         mode:
                           type: string
                           enum:
                             - periodic
                             - revision
-                          description: --auto-compaction-mode
+                          description: Whether retention is a duration (periodic, the default) or a number of revisions (revision). Sets --auto-compaction-mode.
                           default: periodic
                         retention:
                           type: string
-                          description: "--auto-compaction-retention: a duration such as 1h, or a number of revisions."
+                          description: "Amount of history to keep (--auto-compaction-retention): a duration such as 1h in periodic mode, or a number of revisions in revision mode."
                           maxLength: 32
                           minLength: 1
                           pattern: ^([0-9]+|([0-9]+(\.[0-9]+)?(ms|s|m|h))+)$
@@ -632,7 +632,7 @@ spec:
                         - retention
                 updateStrategy:
                   type: object
-                  description: How a change of the members' Pods is brought in.
+                  description: How changes to the member Pods are rolled out.
                   default: {}
                   properties:
                     type:
@@ -640,45 +640,45 @@ spec:
                       enum:
                         - RollingMember
                         - OnDelete
-                      description: RollingMember restarts one member at a time, the leader last; OnDelete waits for the user to delete Pods.
+                      description: "RollingMember (the default) performs a rolling update: it restarts one member at a time, the leader last. OnDelete updates a member only when you delete its Pod."
                       default: RollingMember
                 healing:
                   type: object
-                  description: How failed members are replaced.
+                  description: Automatic replacement of failed members.
                   default: {}
                   properties:
                     replaceAfterSeconds:
                       type: integer
                       format: int32
-                      description: How long a member may be away or crash without a stated reason before it is replaced by a new one.
+                      description: Time that a member may be unreachable, or keep crashing without a known exit reason, before the operator replaces it, in seconds. Defaults to 900 (15 minutes).
                       default: 900
                       minimum: 10
                       maximum: 86400
                     maintenanceSeconds:
                       type: integer
                       format: int32
-                      description: How long a member may be away whose Pod finds no node because one is cordoned; never less than replaceAfterSeconds.
+                      description: Time that a member may be down before the operator replaces it if its Pod cannot be scheduled because a node is cordoned, in seconds. If replaceAfterSeconds is larger, that value applies. Defaults to 14400 (4 hours).
                       default: 14400
                       minimum: 10
                       maximum: 604800
                     maxReplacementsPerHour:
                       type: integer
                       format: int32
-                      description: More replacements than these wait, so that a bad image cannot eat the cluster.
+                      description: Maximum number of automatic member replacements per hour. Further replacements wait, so that a bad image cannot destroy the cluster. 0 disables automatic replacement. Deleting an EtcdLikeMember replaces it regardless of this limit. Defaults to 2.
                       default: 2
                       minimum: 0
                       maximum: 20
                 maintenance:
                   type: object
-                  description: What the operator does by itself to keep the cluster well.
+                  description: Maintenance that the operator performs automatically.
                   default: {}
                   properties:
                     defrag:
                       type: object
-                      description: An EtcdLikeDefrag is made whenever a member is above one of these.
+                      description: Automatic defragmentation. The operator creates an EtcdLikeDefrag whenever a member reaches freeSpaceAbove or quotaUsageAbove. Set at least one of the two. If defrag is unset, members are not defragmented automatically.
                       x-kubernetes-validations:
                         - rule: has(self.freeSpaceAbove) || has(self.quotaUsageAbove)
-                          message: freeSpaceAbove, quotaUsageAbove or both say when
+                          message: at least one of freeSpaceAbove and quotaUsageAbove must be set
                       properties:
                         freeSpaceAbove:
                           x-kubernetes-int-or-string: true
@@ -687,13 +687,13 @@ spec:
                             - type: string
                           pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?[0-9]+))?$
                           maxLength: 32
-                          description: Members whose store has at least this much free space.
+                          description: Selects members whose database has at least this much free space (its size minus the size in use), such as 200Mi.
                           x-kubernetes-validations:
                             - rule: "!quantity(string(self)).isLessThan(quantity('0'))"
-                              message: the amount is not negative
+                              message: the quantity must not be negative
                         quotaUsageAbove:
                           type: string
-                          description: Members whose store takes at least this part of its quota, such as 80%.
+                          description: Selects members whose database size is at least this percentage of the storage quota, such as 80%.
                           maxLength: 4
                           pattern: ^([1-9][0-9]?|100)%$
                         minReclaim:
@@ -703,21 +703,21 @@ spec:
                             - type: string
                           pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?[0-9]+))?$
                           maxLength: 32
-                          description: Members that would free less are left alone by both.
+                          description: Skips members where less than this much space would be reclaimed, even if freeSpaceAbove or quotaUsageAbove selects them. Defaults to 32Mi.
                           default: 32Mi
                           x-kubernetes-validations:
                             - rule: "!quantity(string(self)).isLessThan(quantity('0'))"
-                              message: the amount is not negative
+                              message: the quantity must not be negative
                         minIntervalSeconds:
                           type: integer
                           format: int32
-                          description: The least time between the last defragmentation of a member and a further run.
+                          description: Minimum time between the last defragmentation of a member and the next automatic run, in seconds. Defaults to 3600 (1 hour).
                           default: 3600
                           minimum: 600
                           maximum: 2592000
                 monitoring:
                   type: object
-                  description: Metrics of the members, on port 2381 of their Pods.
+                  description: Scraping of the members' metrics, which each Pod serves on port 2381.
                   default: {}
                   properties:
                     scrape:
@@ -726,22 +726,22 @@ spec:
                         - PodMonitor
                         - Annotations
                         - None
-                      description: "How Prometheus finds the members. PodMonitor: by the chart's, if it is enabled. Annotations: by prometheus.io annotations of the Pods. None: not at all. A change goes through all Pods."
+                      description: "How Prometheus discovers the members. PodMonitor (the default): through the chart's PodMonitor, if that is enabled. Annotations: through prometheus.io annotations on the Pods. None: members are not scraped. Changing it triggers a rolling update."
                       default: PodMonitor
                 bootstrap:
                   type: object
-                  description: What the cluster is made from, if not from nothing.
+                  description: Initial data of the cluster. Set exactly one of adoptFrom and restoreFrom. If bootstrap is unset, the cluster starts empty. Immutable once the cluster is formed.
                   x-kubernetes-validations:
                     - rule: has(self.adoptFrom) != has(self.restoreFrom)
-                      message: exactly one of adoptFrom and restoreFrom is given
+                      message: exactly one of adoptFrom and restoreFrom must be set
                   properties:
                     adoptFrom:
                       type: object
-                      description: Volumes that a former cluster of this name left behind become its members again.
+                      description: Adopts the PVCs that a deleted cluster with the same name left behind, and starts members on them.
                       properties:
                         clusterId:
                           type: string
-                          description: Id of that cluster in hexadecimal, as its status and its volumes' annotations say.
+                          description: ID of the deleted cluster, in hexadecimal, as shown in its status.clusterId and in the annotation etcdlike.io/cluster-id of its PVCs.
                           maxLength: 16
                           minLength: 1
                           pattern: ^[0-9a-f]+$
@@ -749,87 +749,87 @@ spec:
                         - clusterId
                     restoreFrom:
                       type: object
-                      description: A snapshot that the first member begins with; of etcdlike or of etcd.
+                      description: Restores the first member from an etcdlike or etcd snapshot. Set exactly one of snapshotRef, source and latest.
                       x-kubernetes-validations:
                         - rule: "[has(self.snapshotRef), has(self.source), has(self.latest)].filter(given, given).size() == 1"
-                          message: exactly one of snapshotRef, source and latest is given
+                          message: exactly one of snapshotRef, source and latest must be set
                       properties:
                         snapshotRef:
                           type: object
-                          description: A snapshot that was taken and not found damaged.
+                          description: Restores an EtcdLikeSnapshot. The snapshot must have completed and must not have failed verification.
                           properties:
                             name:
                               type: string
-                              description: Name of an EtcdLikeSnapshot of the same namespace.
+                              description: Name of an EtcdLikeSnapshot in the same namespace.
                               maxLength: 253
                               minLength: 1
                           required:
                             - name
                         source:
                           type: object
-                          description: A snapshot file, of etcdlike or of etcd.
+                          description: Restores a snapshot file written by etcdlike or etcd. Set exactly one of s3 and pvc.
                           x-kubernetes-validations:
                             - rule: has(self.s3) != has(self.pvc)
-                              message: exactly one of s3 and pvc is given
+                              message: exactly one of s3 and pvc must be set
                           properties:
                             s3:
                               type: object
-                              description: An object in a store that speaks S3.
+                              description: A snapshot file in S3-compatible object storage.
                               x-kubernetes-validations:
                                 - rule: has(self.credentialsSecretRef) != has(self.serviceAccountName)
-                                  message: exactly one of credentialsSecretRef and serviceAccountName is given
+                                  message: exactly one of credentialsSecretRef and serviceAccountName must be set
                               properties:
                                 bucket:
                                   type: string
-                                  description: Bucket.
+                                  description: Name of the bucket.
                                   maxLength: 63
                                   minLength: 3
                                   pattern: ^[a-z0-9][a-z0-9.-]*[a-z0-9]$
                                 endpoint:
                                   type: string
-                                  description: URL of a server other than AWS' own.
+                                  description: URL of an S3-compatible endpoint, such as https://storage.googleapis.com. If unset, AWS S3 is used.
                                   maxLength: 512
                                   pattern: ^https?://[^/ ]+$
                                 region:
                                   type: string
-                                  description: Region.
+                                  description: Region of the bucket. Defaults to us-east-1.
                                   default: us-east-1
                                   maxLength: 64
                                   minLength: 1
                                 forcePathStyle:
                                   type: boolean
-                                  description: The bucket in the path instead of in the host name, as many servers want it.
+                                  description: Whether to use path-style URLs (the bucket in the path instead of the host name), which many S3-compatible servers require. Defaults to false.
                                   default: false
                                 credentialsSecretRef:
                                   type: object
-                                  description: "Who asks: a Secret of the same namespace."
+                                  description: Secret in the same namespace with the object storage credentials. Set exactly one of credentialsSecretRef and serviceAccountName.
                                   properties:
                                     name:
                                       type: string
-                                      description: Name of a Secret with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and AWS_SESSION_TOKEN for temporary ones.
+                                      description: Name of a Secret with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, plus AWS_SESSION_TOKEN for temporary credentials.
                                       maxLength: 253
                                       minLength: 1
                                   required:
                                     - name
                                 serviceAccountName:
                                   type: string
-                                  description: "Who asks, in the place of a Secret: a service account of the same namespace that the platform gives a role in the store, as EKS does. The operator has to allow it."
+                                  description: ServiceAccount in the same namespace that gets access to the bucket through workload identity, such as IRSA or Pod Identity on EKS. It is an alternative to credentialsSecretRef, and must be listed in the chart value snapshotServiceAccounts.
                                   maxLength: 253
                                   minLength: 1
                                 caSecretRef:
                                   type: object
-                                  description: Authority of the server's certificate, beside the usual ones.
+                                  description: CA certificate for verifying the endpoint's TLS certificate. It is trusted in addition to the default CAs.
                                   properties:
                                     name:
                                       type: string
-                                      description: Name of a Secret with the key ca.crt.
+                                      description: Name of a Secret in the same namespace with the key ca.crt.
                                       maxLength: 253
                                       minLength: 1
                                   required:
                                     - name
                                 key:
                                   type: string
-                                  description: Key of the object.
+                                  description: Key of the snapshot object in the bucket.
                                   maxLength: 1024
                                   minLength: 1
                               required:
@@ -837,16 +837,16 @@ spec:
                                 - key
                             pvc:
                               type: object
-                              description: A file on a volume.
+                              description: A snapshot file on a PersistentVolumeClaim.
                               properties:
                                 claimName:
                                   type: string
-                                  description: Name of a PersistentVolumeClaim of the same namespace.
+                                  description: Name of a PersistentVolumeClaim in the same namespace.
                                   maxLength: 253
                                   minLength: 1
                                 path:
                                   type: string
-                                  description: Path of the file in the volume.
+                                  description: Path of the snapshot file, relative to the root of the volume.
                                   maxLength: 512
                                   minLength: 1
                                   pattern: ^[A-Za-z0-9_-][A-Za-z0-9._-]*(/[A-Za-z0-9_-][A-Za-z0-9._-]*)*$
@@ -855,74 +855,74 @@ spec:
                                 - path
                             sha256:
                               type: string
-                              description: SHA-256 of the file, in hexadecimal. Without it the sum in the file itself has to do.
+                              description: Expected SHA-256 of the file, in hexadecimal. If unset, only the checksum embedded in the file is verified.
                               maxLength: 64
                               pattern: ^[0-9a-f]{64}$
                         latest:
                           type: object
-                          description: The newest verified snapshot in this destination, written as in the schedule that took it. Needs members of 0.2.0 or newer.
+                          description: Restores the newest verified snapshot in a destination. Set s3 or pvc as in the schedule that took the snapshots. Requires a cluster with spec.version 0.2.0 or newer.
                           x-kubernetes-validations:
                             - rule: has(self.s3) != has(self.pvc)
-                              message: exactly one of s3 and pvc is given
+                              message: exactly one of s3 and pvc must be set
                           properties:
                             s3:
                               type: object
-                              description: A store that speaks S3.
+                              description: A bucket in S3-compatible object storage.
                               x-kubernetes-validations:
                                 - rule: has(self.credentialsSecretRef) != has(self.serviceAccountName)
-                                  message: exactly one of credentialsSecretRef and serviceAccountName is given
+                                  message: exactly one of credentialsSecretRef and serviceAccountName must be set
                               properties:
                                 bucket:
                                   type: string
-                                  description: Bucket.
+                                  description: Name of the bucket.
                                   maxLength: 63
                                   minLength: 3
                                   pattern: ^[a-z0-9][a-z0-9.-]*[a-z0-9]$
                                 endpoint:
                                   type: string
-                                  description: URL of a server other than AWS' own.
+                                  description: URL of an S3-compatible endpoint, such as https://storage.googleapis.com. If unset, AWS S3 is used.
                                   maxLength: 512
                                   pattern: ^https?://[^/ ]+$
                                 region:
                                   type: string
-                                  description: Region.
+                                  description: Region of the bucket. Defaults to us-east-1.
                                   default: us-east-1
                                   maxLength: 64
                                   minLength: 1
                                 forcePathStyle:
                                   type: boolean
-                                  description: The bucket in the path instead of in the host name, as many servers want it.
+                                  description: Whether to use path-style URLs (the bucket in the path instead of the host name), which many S3-compatible servers require. Defaults to false.
                                   default: false
                                 credentialsSecretRef:
                                   type: object
-                                  description: "Who asks: a Secret of the same namespace."
+                                  description: Secret in the same namespace with the object storage credentials. Set exactly one of credentialsSecretRef and serviceAccountName.
                                   properties:
                                     name:
                                       type: string
-                                      description: Name of a Secret with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and AWS_SESSION_TOKEN for temporary ones.
+                                      description: Name of a Secret with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, plus AWS_SESSION_TOKEN for temporary credentials.
                                       maxLength: 253
                                       minLength: 1
                                   required:
                                     - name
                                 serviceAccountName:
                                   type: string
-                                  description: "Who asks, in the place of a Secret: a service account of the same namespace that the platform gives a role in the store, as EKS does. The operator has to allow it."
+                                  description: ServiceAccount in the same namespace that gets access to the bucket through workload identity, such as IRSA or Pod Identity on EKS. It is an alternative to credentialsSecretRef, and must be listed in the chart value snapshotServiceAccounts.
                                   maxLength: 253
                                   minLength: 1
                                 caSecretRef:
                                   type: object
-                                  description: Authority of the server's certificate, beside the usual ones.
+                                  description: CA certificate for verifying the endpoint's TLS certificate. It is trusted in addition to the default CAs.
                                   properties:
                                     name:
                                       type: string
-                                      description: Name of a Secret with the key ca.crt.
+                                      description: Name of a Secret in the same namespace with the key ca.crt.
                                       maxLength: 253
                                       minLength: 1
                                   required:
                                     - name
                                 prefix:
                                   type: string
-                                  description: What the keys begin with.
+                                  description: Prefix of the object keys in the bucket, such as backups/etcd.
                                   maxLength: 512
                                   minLength: 1
                                   pattern: ^[A-Za-z0-9_-][A-Za-z0-9._-]*(/[A-Za-z0-9_-][A-Za-z0-9._-]*)*$
@@ -930,16 +930,16 @@ spec:
                                 - bucket
                             pvc:
                               type: object
-                              description: A volume.
+                              description: A directory on a PersistentVolumeClaim.
                               properties:
                                 claimName:
                                   type: string
-                                  description: Name of a PersistentVolumeClaim of the same namespace.
+                                  description: Name of a PersistentVolumeClaim in the same namespace.
                                   maxLength: 253
                                   minLength: 1
                                 subPath:
                                   type: string
-                                  description: Folder in the volume.
+                                  description: Directory in the volume. Defaults to the root of the volume.
                                   maxLength: 512
                                   minLength: 1
                                   pattern: ^[A-Za-z0-9_-][A-Za-z0-9._-]*(/[A-Za-z0-9_-][A-Za-z0-9._-]*)*$
@@ -947,27 +947,27 @@ spec:
                                 - claimName
                             cluster:
                               type: string
-                              description: The cluster that the snapshots were taken of, as NAME or NAMESPACE/NAME. The default is the name of the cluster that is restored.
+                              description: The cluster that the snapshots were taken from, as NAME or NAMESPACE/NAME. Defaults to the name of the cluster that is being restored.
                               maxLength: 107
                               pattern: ^([a-z0-9][-a-z0-9]*/)?[a-z][-a-z0-9]*$
                             before:
                               type: string
                               format: date-time
-                              description: Only snapshots that were taken before this time count.
+                              description: If set, only snapshots taken before this time (RFC 3339) are considered.
                         bumpRevision:
                           type: integer
                           format: int64
-                          description: How far the revision moves on, everything below being compacted; 0 keeps it.
+                          description: Number of revisions to add to the restored revision. All earlier revisions are marked as compacted, so that watchers do not mistake the restored history for the old one. 0 keeps the revision. Defaults to 1000000000.
                           default: 1000000000
                           minimum: 0
                           maximum: 1000000000000
                 restartedAt:
                   type: string
-                  description: Any text, usually a time. A change of it restarts the members in a rolling update.
+                  description: Set this to a new value, usually the current time, to trigger a rolling restart of the members.
                   maxLength: 253
                 fencedMembers:
                   type: array
-                  description: Members that are stopped and keep their volumes. They still count as voters, and are not replaced.
+                  description: Names of members to fence. A fenced member is stopped and keeps its PVC. It still counts as a voter and is not replaced. The operator only fences as many members as the quorum can tolerate. Remove a name to start that member again.
                   maxItems: 9
                   x-kubernetes-list-type: atomic
                   items:
@@ -976,88 +976,88 @@ spec:
                     maxLength: 253
                 paused:
                   type: boolean
-                  description: The operator only reports, and changes nothing.
+                  description: If true, the operator keeps updating the status but makes no changes to the cluster. Defaults to false.
                   default: false
                 progressDeadlineSeconds:
                   type: integer
                   format: int32
-                  description: How long one change may take before it is reported as stuck, and a joining member given up.
+                  description: Time that one operation may take before it is reported as stuck, in seconds. A new member that has not joined by then is removed again. Defaults to 600 (10 minutes).
                   default: 600
                   minimum: 30
                   maximum: 86400
             status:
               type: object
-              description: The cluster as it is.
+              description: Observed state of the cluster.
               properties:
                 observedGeneration:
                   type: integer
                   format: int64
-                  description: metadata.generation this status was made from.
+                  description: The metadata.generation that this status is based on.
                   minimum: 0
                 replicas:
                   type: integer
                   format: int32
-                  description: Number of members there are.
+                  description: Current number of members.
                   minimum: 0
                 readyReplicas:
                   type: integer
                   format: int32
-                  description: Number of members that are healthy.
+                  description: Number of healthy members.
                   minimum: 0
                 updatedReplicas:
                   type: integer
                   format: int32
-                  description: Number of members that run what spec says.
+                  description: Number of members whose Pod matches the current spec.
                   minimum: 0
                 votingMembers:
                   type: integer
                   format: int32
-                  description: Number of voters in the live member list.
+                  description: Number of voting members in the cluster's member list.
                   minimum: 0
                 learners:
                   type: integer
                   format: int32
-                  description: Number of learners in the live member list.
+                  description: Number of learners in the cluster's member list.
                   minimum: 0
                 quorum:
                   type: string
-                  description: Healthy voters, how many are needed, and how many more may fail, as H/N (+T).
+                  description: "Quorum summary in the form H/N (+T): H voters are healthy, N are needed for quorum, and T more may fail."
                   maxLength: 32
                 selector:
                   type: string
-                  description: Label selector of the Pods, for scale.
+                  description: Label selector of the member Pods, for the scale subresource.
                   maxLength: 512
                 clusterId:
                   type: string
-                  description: Cluster id in hexadecimal. Once set, no member is ever started as a new cluster.
+                  description: Cluster ID, in hexadecimal. Once it is set, the operator never starts a member as a new cluster.
                   maxLength: 16
                   pattern: ^[0-9a-f]*$
                 clusterToken:
                   type: string
-                  description: The initial cluster token.
+                  description: The initial cluster token (--initial-cluster-token).
                   maxLength: 253
                 operator:
                   type: string
-                  description: The operator that looks after the cluster, as NAMESPACE/NAME of its Lease. Another one leaves it alone while lastProbeTime moves on.
+                  description: The operator that manages this cluster, as NAMESPACE/NAME of its leader election Lease. Other operators ignore the cluster as long as lastProbeTime keeps advancing.
                   maxLength: 253
                 quotaBackendBytes:
                   type: integer
                   format: int64
-                  description: Quota of the members' stores where spec.options has none, made from the size of the volumes.
+                  description: Storage quota of each member, in bytes, derived from the volume size. It applies if spec.options.quotaBackendBytes is unset.
                   minimum: 0
                 storageSize:
                   type: string
-                  description: "Bytes that the largest volume was given: spec.storage.size cannot be less."
+                  description: Size of the largest provisioned volume, in bytes. spec.storage.size cannot be set below it.
                   maxLength: 20
                   pattern: ^[0-9]+$
                 accessFrom:
                   type: string
                   enum:
                     - OwnNamespace
-                  description: Who may connect where spec.access is absent; missing on clusters that were open before.
+                  description: Which clients may connect if spec.access is unset. It is missing on clusters that were open to all clients before spec.access existed.
                 leader:
                   type: string
-                  description: Name of the leader.
+                  description: Name of the member that is the Raft leader.
                   maxLength: 253
                 currentVersion:
                   type: string
@@ -1069,40 +1069,40 @@ spec:
                   maxLength: 253
                 settledVersion:
                   type: string
-                  description: "The spec.version that all members ran last: one that failed since can be taken back."
+                  description: The last spec.version that all members ran. If a later upgrade fails, spec.version can be set back to it.
                   maxLength: 253
                 lastProbeTime:
                   type: string
                   format: date-time
-                  description: When the members were last asked.
+                  description: Time when the operator last probed the members.
                 incarnations:
                   type: integer
                   format: int64
-                  description: How many member names were ever given out.
+                  description: Number of member names that the operator has assigned so far.
                   minimum: 0
                 members:
                   type: array
-                  description: Every member.
+                  description: Status of each member.
                   maxItems: 20
                   x-kubernetes-list-type: map
                   x-kubernetes-list-map-keys:
                     - name
                   items:
                     type: object
-                    description: One member as it was last seen.
+                    description: Last observed state of one member.
                     properties:
                       name:
                         type: string
-                        description: Name of the member, its EtcdLikeMember and its Pod.
+                        description: Name of the member, which is also the name of its EtcdLikeMember and its Pod.
                         maxLength: 253
                       id:
                         type: string
-                        description: Member id in hexadecimal.
+                        description: Member ID, in hexadecimal.
                         maxLength: 16
                         pattern: ^[0-9a-f]*$
                       nodeName:
                         type: string
-                        description: Node its Pod is on.
+                        description: Name of the node that the member's Pod is scheduled on.
                         maxLength: 253
                       role:
                         type: string
@@ -1110,7 +1110,7 @@ spec:
                           - Leader
                           - Follower
                           - Learner
-                        description: Its part in the cluster.
+                        description: Raft role of the member.
                       health:
                         type: string
                         enum:
@@ -1121,15 +1121,15 @@ spec:
                           - Failed
                           - Stopped
                           - Fenced
-                        description: Healthy answers linearizable reads; Lagging only local ones; Failed ended with a reason that a restart does not cure.
+                        description: "Health of the member. Healthy: it serves linearizable reads. Lagging: it serves only serializable (local) reads. Failed: it exited for a reason that a restart does not fix."
                       reason:
                         type: string
-                        description: Why it is not healthy.
+                        description: Why the member is not healthy.
                         maxLength: 256
                       since:
                         type: string
                         format: date-time
-                        description: Since when it is healthy, or is not.
+                        description: Time when the member last changed between healthy and unhealthy.
                       version:
                         type: string
                         description: The etcd version that the member is compatible with.
@@ -1141,40 +1141,40 @@ spec:
                       dbSizeBytes:
                         type: integer
                         format: int64
-                        description: Size of its store.
+                        description: Size of the member's database, in bytes.
                         minimum: 0
                       dbInUseBytes:
                         type: integer
                         format: int64
-                        description: Used part of its store.
+                        description: Part of the member's database that is in use, in bytes.
                         minimum: 0
                       raftIndex:
                         type: integer
                         format: int64
-                        description: "Up to where it knows entries as committed: roughly with a quorum, exactly without one."
+                        description: Raft commit index of the member. It is approximate while the cluster has quorum, and exact otherwise.
                         minimum: 0
                       lastLogTerm:
                         type: integer
                         format: int64
-                        description: Term of the last entry of its log; told without a quorum.
+                        description: Term of the last entry in the member's Raft log. Reported while the cluster has no quorum.
                         minimum: 0
                       lastLogIndex:
                         type: integer
                         format: int64
-                        description: Index of the last entry of its log; told without a quorum.
+                        description: Index of the last entry in the member's Raft log. Reported while the cluster has no quorum.
                         minimum: 0
                       seenAt:
                         type: string
                         format: date-time
-                        description: When it said its sizes and its index.
+                        description: Time when the member reported its database sizes and Raft index.
                       alarms:
                         type: array
-                        description: Alarms raised for it.
+                        description: Active alarms of the member.
                         maxItems: 4
                         x-kubernetes-list-type: atomic
                         items:
                           type: string
-                          description: Alarm, as etcd calls it.
+                          description: Name of an etcd alarm, such as NOSPACE or CORRUPT.
                           maxLength: 253
                     required:
                       - name
@@ -1182,72 +1182,72 @@ spec:
                       - since
                 certificates:
                   type: array
-                  description: Certificates in use, by side.
+                  description: Status of the certificates in use, with one entry each for peer and client TLS.
                   maxItems: 2
                   x-kubernetes-list-type: map
                   x-kubernetes-list-map-keys:
                     - plane
                   items:
                     type: object
-                    description: The certificates of one side of the members.
+                    description: Status of the peer or the client certificates.
                     properties:
                       plane:
                         type: string
                         enum:
                           - Peer
                           - Client
-                        description: Between members, or between clients and members.
+                        description: "Traffic that the certificates protect: Peer (between members) or Client (between clients and members)."
                       source:
                         type: string
                         enum:
                           - Auto
                           - Secret
-                        description: Who makes the certificates.
+                        description: "Source of the certificates: the operator (Auto) or a Secret that you provide (Secret)."
                       expiresAt:
                         type: string
                         format: date-time
-                        description: When the first of the certificates ends.
+                        description: Earliest expiry time of the certificates.
                       authorityExpiresAt:
                         type: string
                         format: date-time
-                        description: When the certificate authority of source Auto ends.
+                        description: Expiry time of the CA, for source Auto.
                       authorityPhase:
                         type: string
                         enum:
                           - Steady
                           - Introducing
                           - Retiring
-                        description: "Introducing: a new certificate authority is made known before it signs. Retiring: it signs, and the old one is still trusted."
+                        description: "Phase of the CA rotation. Steady: no rotation is in progress. Introducing: the new CA is being distributed and does not sign yet. Retiring: the new CA signs, and the old one is still trusted."
                       phaseSince:
                         type: string
                         format: date-time
-                        description: Since when, if a certificate authority is being replaced.
+                        description: Time when the current phase started, during a CA rotation.
                       message:
                         type: string
-                        description: What is wrong, or waited for.
+                        description: The current problem with the certificates, or what the CA rotation is waiting for.
                         maxLength: 1024
                     required:
                       - plane
                       - source
                 accounts:
                   type: object
-                  description: Users and roles that the operator made inside the cluster.
+                  description: Users and roles that the operator created in the cluster. It does not change or delete any others.
                   properties:
                     clusterId:
                       type: string
-                      description: Id of the cluster that has them.
+                      description: ID of the cluster that holds these users and roles, in hexadecimal.
                       maxLength: 16
                       pattern: ^[0-9a-f]*$
                     users:
                       type: array
-                      description: Users that the operator made.
+                      description: Users that the operator created.
                       maxItems: 1000
                       x-kubernetes-list-type: map
                       x-kubernetes-list-map-keys:
                         - name
                       items:
                         type: object
-                        description: One user.
+                        description: A user that the operator manages.
                         properties:
                           name:
                             type: string
@@ -1255,21 +1255,21 @@ spec:
                             maxLength: 253
                           object:
                             type: string
-                            description: Uid of its EtcdLikeUser.
+                            description: UID of the EtcdLikeUser that declares the user.
                             maxLength: 64
                           password:
                             type: string
-                            description: Uid and version of the Secret whose password it has.
+                            description: UID and version of the Secret that the user's current password came from.
                             maxLength: 128
                           secret:
                             type: string
-                            description: Name of that Secret, unless the operator made it.
+                            description: Name of the user's password Secret. Unset if the operator created the Secret.
                             maxLength: 253
                         required:
                           - name
                     roles:
                       type: array
-                      description: Roles that the operator made.
+                      description: Roles that the operator created.
                       maxItems: 1000
                       x-kubernetes-list-type: atomic
                       items:
@@ -1282,7 +1282,7 @@ spec:
                     - roles
                 operation:
                   type: object
-                  description: The one change in flight. It is recorded before anything is done.
+                  description: The operation in progress. The operator runs one operation at a time, and records it here before its first step.
                   properties:
                     type:
                       type: string
@@ -1296,63 +1296,63 @@ spec:
                         - Adopt
                         - Restore
                         - Fence
-                      description: What is being done.
+                      description: Type of the operation.
                     member:
                       type: string
-                      description: The member it is done to.
+                      description: Name of the member that the operation acts on.
                       maxLength: 253
                     replacement:
                       type: string
-                      description: The new member, when one takes another's place.
+                      description: Name of the new member, if the operation replaces one.
                       maxLength: 253
                     runUid:
                       type: string
-                      description: The uid of the EtcdLikeRestore.
+                      description: UID of the EtcdLikeRestore that the operation belongs to.
                       maxLength: 253
                     run:
                       type: string
-                      description: The EtcdLikeDefrag or EtcdLikeRestore it is part of.
+                      description: Name of the EtcdLikeDefrag or EtcdLikeRestore that the operation belongs to.
                       maxLength: 253
                     runCreatedAt:
                       type: string
                       format: date-time
-                      description: When the EtcdLikeRestore was made.
+                      description: Creation time of the EtcdLikeRestore that the operation belongs to.
                     isPreparing:
                       type: boolean
-                      description: No member was stopped for the restore yet; those that are there go on serving.
+                      description: True while the restore has not stopped any member yet. The existing members keep serving.
                     clusterId:
                       type: string
-                      description: The former cluster whose volumes are taken over.
+                      description: ID of the deleted cluster whose PVCs are being adopted.
                       maxLength: 16
                       pattern: ^[0-9a-f]*$
                     survivor:
                       type: string
-                      description: The member whose data the cluster goes on with.
+                      description: Name of the surviving member whose data is being restored.
                       maxLength: 253
                     startedAt:
                       type: string
                       format: date-time
-                      description: When it was recorded, before its first step.
+                      description: Time when the operation was recorded, before its first step.
                     holder:
                       type: string
-                      description: Identity of the operator that recorded it.
+                      description: Identity of the operator instance that recorded the operation.
                       maxLength: 253
                     order:
                       type: string
                       enum:
                         - LearnerFirst
                         - RemoveFirst
-                      description: Whether the old member leaves after or before the new one has caught up.
+                      description: "Order of a replacement. LearnerFirst: the old member is removed after the new one has caught up. RemoveFirst: it is removed before."
                     isAbandoned:
                       type: boolean
-                      description: The joining member is being taken back.
+                      description: True if the operation was abandoned and the joining member is being removed again.
                     reason:
                       type: string
-                      description: Why it is done.
+                      description: Why the operation was started.
                       maxLength: 256
                     message:
                       type: string
-                      description: What it waits for.
+                      description: What the operation is waiting for.
                       maxLength: 1024
                   required:
                     - type
@@ -1362,7 +1362,7 @@ spec:
                     - reason
                 lastRestore:
                   type: object
-                  description: The last restore in place, done or refused.
+                  description: The last in-place restore, whether it completed or was rejected.
                   properties:
                     name:
                       type: string
@@ -1370,19 +1370,19 @@ spec:
                       maxLength: 253
                     uid:
                       type: string
-                      description: Its uid.
+                      description: UID of the EtcdLikeRestore.
                       maxLength: 253
                     completedAt:
                       type: string
                       format: date-time
-                      description: When it ended.
+                      description: Time when the restore finished.
                     createdAt:
                       type: string
                       format: date-time
-                      description: "When the EtcdLikeRestore was made that was carried out last: older ones are not any more."
+                      description: Creation time of the last EtcdLikeRestore that was performed. Restores created before it no longer run.
                     refusal:
                       type: string
-                      description: Why nothing was restored.
+                      description: Why the restore was rejected, if it was.
                       maxLength: 4096
                   required:
                     - name
@@ -1390,7 +1390,7 @@ spec:
                     - completedAt
                 restored:
                   type: array
-                  description: The restores that were carried out. None of them runs again.
+                  description: Restores that have been performed. The operator never runs one of them again.
                   maxItems: 1000
                   x-kubernetes-list-type: atomic
                   items:
@@ -1399,7 +1399,7 @@ spec:
                     maxLength: 16
                 restoredFrom:
                   type: string
-                  description: The file that spec.bootstrap.restoreFrom.latest chose.
+                  description: The snapshot file that spec.bootstrap.restoreFrom.latest selected.
                   maxLength: 2048
                 lastBackup:
                   type: object
@@ -1412,15 +1412,15 @@ spec:
                     takenAt:
                       type: string
                       format: date-time
-                      description: When it was started.
+                      description: Time when the snapshot was started.
                     uri:
                       type: string
-                      description: Where the file is.
+                      description: URI of the snapshot file.
                       maxLength: 2048
                     revision:
                       type: integer
                       format: int64
-                      description: The revision that it holds.
+                      description: Revision of the snapshot.
                       minimum: 0
                   required:
                     - name
@@ -1429,7 +1429,7 @@ spec:
                     - revision
                 binding:
                   type: object
-                  description: The Secret with everything that an application needs to connect.
+                  description: The binding Secret, which holds everything that an application needs to connect, in the format of the Service Binding specification.
                   properties:
                     name:
                       type: string
@@ -1439,7 +1439,7 @@ spec:
                     - name
                 plaintextMembers:
                   type: array
-                  description: Members that do not serve TLS yet, although spec.tls.client asks for it.
+                  description: Members that do not serve client TLS yet, although spec.tls.client enables it.
                   maxItems: 20
                   x-kubernetes-list-type: atomic
                   items:
@@ -1448,51 +1448,51 @@ spec:
                     maxLength: 253
                 compaction:
                   type: object
-                  description: The last compaction, on clusters without spec.options.autoCompaction.
+                  description: The last observed compaction. It is only tracked if spec.options.autoCompaction is unset.
                   properties:
                     revision:
                       type: integer
                       format: int64
-                      description: The compacted revision; 0 if there is none.
+                      description: The compacted revision, or 0 if the history has never been compacted.
                       minimum: 0
                     since:
                       type: string
                       format: date-time
-                      description: When it was first seen.
+                      description: Time when the operator first observed this compacted revision.
                   required:
                     - revision
                     - since
                 retryAfter:
                   type: string
                   format: date-time
-                  description: No further member is added before; set when one did not join in time.
+                  description: The operator adds no member before this time. It is set when a new member fails to join in time.
                 replacedAt:
                   type: array
-                  description: Replacements of the last hour.
+                  description: Start times of the member replacements in the last hour, for spec.healing.maxReplacementsPerHour.
                   maxItems: 20
                   x-kubernetes-list-type: atomic
                   items:
                     type: string
                     format: date-time
-                    description: When a replacement began.
+                    description: Start time of a member replacement.
                 defragmentedAt:
                   type: string
                   format: date-time
-                  description: When the last defragmentation of a member began.
+                  description: Time when the last defragmentation of a member started.
                 conditions:
                   type: array
-                  description: Observations about the resource, one of each type.
+                  description: Current conditions of the resource, at most one of each type.
                   maxItems: 16
                   x-kubernetes-list-type: map
                   x-kubernetes-list-map-keys:
                     - type
                   items:
                     type: object
-                    description: One observation about the resource.
+                    description: One aspect of the current state of the resource.
                     properties:
                       type:
                         type: string
-                        description: What the condition is about.
+                        description: Type of the condition, in CamelCase.
                         maxLength: 63
                         pattern: ^[A-Z][A-Za-z]*$
                       status:
@@ -1501,25 +1501,25 @@ spec:
                           - "True"
                           - "False"
                           - Unknown
-                        description: Whether it holds.
+                        description: "Status of the condition: True, False or Unknown."
                       observedGeneration:
                         type: integer
                         format: int64
-                        description: metadata.generation this condition was made from.
+                        description: The metadata.generation that this condition is based on.
                         minimum: 0
                       lastTransitionTime:
                         type: string
                         format: date-time
-                        description: When status changed last.
+                        description: Time when the status of the condition last changed.
                       reason:
                         type: string
-                        description: Why, as one word for programs.
+                        description: Machine-readable reason for the status, in CamelCase.
                         maxLength: 63
                         minLength: 1
                         pattern: ^[A-Z][A-Za-z]*$
                       message:
                         type: string
-                        description: Why, for people.
+                        description: Human-readable details about the status.
                         maxLength: 4096
                     required:
                       - type

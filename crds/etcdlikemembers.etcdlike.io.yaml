@@ -24,7 +24,7 @@ spec:
       schema:
         openAPIV3Schema:
           type: object
-          description: One member of an EtcdLikeCluster. Written by the operator; deleting it replaces the member.
+          description: One member of an EtcdLikeCluster. The operator creates and updates it. Delete it to have the member replaced.
           required:
             - spec
           properties:
@@ -36,7 +36,7 @@ spec:
               type: object
             spec:
               type: object
-              description: The member's identity.
+              description: Identity and storage of the member. The operator sets these fields.
               x-kubernetes-validations:
                 - rule: self.clusterName == oldSelf.clusterName && self.slot == oldSelf.slot && self.role == oldSelf.role && self.volumeName == oldSelf.volumeName && self.clusterToken == oldSelf.clusterToken
                   message: a member's identity cannot change
@@ -47,21 +47,21 @@ spec:
               properties:
                 clusterName:
                   type: string
-                  description: The EtcdLikeCluster it belongs to.
+                  description: Name of the EtcdLikeCluster that the member belongs to. Immutable.
                   maxLength: 253
                 clusterToken:
                   type: string
-                  description: The initial cluster token.
+                  description: The initial cluster token (--initial-cluster-token). Immutable.
                   maxLength: 253
                 clusterId:
                   type: string
-                  description: "Id of the formed cluster in hexadecimal: the latch that keeps this member from forming another."
+                  description: ID of the cluster, in hexadecimal. It is set once the cluster is formed, and prevents this member from bootstrapping another cluster. Immutable once set.
                   maxLength: 16
                   pattern: ^[0-9a-f]+$
                 slot:
                   type: integer
                   format: int32
-                  description: Its place among the members, reused by its replacement.
+                  description: Ordinal of the member in the cluster. A replacement reuses the slot of the member that it replaces. Immutable.
                   minimum: 0
                   maximum: 19
                 role:
@@ -69,80 +69,80 @@ spec:
                   enum:
                     - Seed
                     - Joiner
-                  description: The seed formed the cluster; joiners were added to it.
+                  description: "How the member entered the cluster. Seed: it bootstrapped the cluster. Joiner: it was added later. Immutable."
                 initialCluster:
                   type: string
-                  description: Members it starts with, as NAME=URL pairs. Its Pod waits for it.
+                  description: The members that this member starts with (--initial-cluster), as NAME=URL pairs. The operator creates the Pod only after this is set.
                   maxLength: 8192
                 restoreFrom:
                   type: object
-                  description: What its data begins with.
+                  description: Source of the member's initial data, if it is the first member of a restored cluster. Immutable.
                   properties:
                     source:
                       type: object
-                      description: A snapshot file, of etcdlike or of etcd.
+                      description: Restores a snapshot file written by etcdlike or etcd. Set exactly one of s3 and pvc.
                       x-kubernetes-validations:
                         - rule: has(self.s3) != has(self.pvc)
-                          message: exactly one of s3 and pvc is given
+                          message: exactly one of s3 and pvc must be set
                       properties:
                         s3:
                           type: object
-                          description: An object in a store that speaks S3.
+                          description: A snapshot file in S3-compatible object storage.
                           x-kubernetes-validations:
                             - rule: has(self.credentialsSecretRef) != has(self.serviceAccountName)
-                              message: exactly one of credentialsSecretRef and serviceAccountName is given
+                              message: exactly one of credentialsSecretRef and serviceAccountName must be set
                           properties:
                             bucket:
                               type: string
-                              description: Bucket.
+                              description: Name of the bucket.
                               maxLength: 63
                               minLength: 3
                               pattern: ^[a-z0-9][a-z0-9.-]*[a-z0-9]$
                             endpoint:
                               type: string
-                              description: URL of a server other than AWS' own.
+                              description: URL of an S3-compatible endpoint, such as https://storage.googleapis.com. If unset, AWS S3 is used.
                               maxLength: 512
                               pattern: ^https?://[^/ ]+$
                             region:
                               type: string
-                              description: Region.
+                              description: Region of the bucket. Defaults to us-east-1.
                               default: us-east-1
                               maxLength: 64
                               minLength: 1
                             forcePathStyle:
                               type: boolean
-                              description: The bucket in the path instead of in the host name, as many servers want it.
+                              description: Whether to use path-style URLs (the bucket in the path instead of the host name), which many S3-compatible servers require. Defaults to false.
                               default: false
                             credentialsSecretRef:
                               type: object
-                              description: "Who asks: a Secret of the same namespace."
+                              description: Secret in the same namespace with the object storage credentials. Set exactly one of credentialsSecretRef and serviceAccountName.
                               properties:
                                 name:
                                   type: string
-                                  description: Name of a Secret with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and AWS_SESSION_TOKEN for temporary ones.
+                                  description: Name of a Secret with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, plus AWS_SESSION_TOKEN for temporary credentials.
                                   maxLength: 253
                                   minLength: 1
                               required:
                                 - name
                             serviceAccountName:
                               type: string
-                              description: "Who asks, in the place of a Secret: a service account of the same namespace that the platform gives a role in the store, as EKS does. The operator has to allow it."
+                              description: ServiceAccount in the same namespace that gets access to the bucket through workload identity, such as IRSA or Pod Identity on EKS. It is an alternative to credentialsSecretRef, and must be listed in the chart value snapshotServiceAccounts.
                               maxLength: 253
                               minLength: 1
                             caSecretRef:
                               type: object
-                              description: Authority of the server's certificate, beside the usual ones.
+                              description: CA certificate for verifying the endpoint's TLS certificate. It is trusted in addition to the default CAs.
                               properties:
                                 name:
                                   type: string
-                                  description: Name of a Secret with the key ca.crt.
+                                  description: Name of a Secret in the same namespace with the key ca.crt.
                                   maxLength: 253
                                   minLength: 1
                               required:
                                 - name
                             key:
                               type: string
-                              description: Key of the object.
+                              description: Key of the snapshot object in the bucket.
                               maxLength: 1024
                               minLength: 1
                           required:
@@ -150,16 +150,16 @@ spec:
                             - key
                         pvc:
                           type: object
-                          description: A file on a volume.
+                          description: A snapshot file on a PersistentVolumeClaim.
                           properties:
                             claimName:
                               type: string
-                              description: Name of a PersistentVolumeClaim of the same namespace.
+                              description: Name of a PersistentVolumeClaim in the same namespace.
                               maxLength: 253
                               minLength: 1
                             path:
                               type: string
-                              description: Path of the file in the volume.
+                              description: Path of the snapshot file, relative to the root of the volume.
                               maxLength: 512
                               minLength: 1
                               pattern: ^[A-Za-z0-9_-][A-Za-z0-9._-]*(/[A-Za-z0-9_-][A-Za-z0-9._-]*)*$
@@ -168,29 +168,29 @@ spec:
                             - path
                         sha256:
                           type: string
-                          description: SHA-256 of the file, in hexadecimal. Without it the sum in the file itself has to do.
+                          description: Expected SHA-256 of the file, in hexadecimal. If unset, only the checksum embedded in the file is verified.
                           maxLength: 64
                           pattern: ^[0-9a-f]{64}$
                     latest:
                       type: object
-                      description: The source is a folder, whose newest verified snapshot is restored.
+                      description: If set, source is a directory, and the newest verified snapshot in it is restored.
                       properties:
                         cluster:
                           type: string
-                          description: The cluster that the snapshots were taken of, as NAME or NAMESPACE/NAME. The default is the name of the cluster that is restored.
+                          description: The cluster that the snapshots were taken from, as NAME or NAMESPACE/NAME. Defaults to the name of the cluster that is being restored.
                           maxLength: 107
                           pattern: ^([a-z0-9][-a-z0-9]*/)?[a-z][-a-z0-9]*$
                         before:
                           type: string
                           format: date-time
-                          description: Only snapshots that were taken before this time count.
+                          description: If set, only snapshots taken before this time (RFC 3339) are considered.
                     survivor:
                       type: object
-                      description: A member of before whose data is taken over.
+                      description: The surviving member of the previous cluster whose data is restored.
                       properties:
                         volumeName:
                           type: string
-                          description: Name of its PersistentVolumeClaim.
+                          description: Name of the surviving member's PersistentVolumeClaim.
                           maxLength: 253
                           minLength: 1
                       required:
@@ -198,17 +198,17 @@ spec:
                     bumpRevision:
                       type: integer
                       format: int64
-                      description: How far the revision moves on, everything below being compacted; 0 keeps it.
+                      description: Number of revisions to add to the restored revision. All earlier revisions are marked as compacted, so that watchers do not mistake the restored history for the old one. 0 keeps the revision. Defaults to 1000000000.
                       default: 1000000000
                       minimum: 0
                       maximum: 1000000000000
                 volumeName:
                   type: string
-                  description: Name of its PersistentVolumeClaim.
+                  description: Name of the member's PersistentVolumeClaim. Immutable.
                   maxLength: 253
                 storage:
                   type: object
-                  description: Its volume.
+                  description: Storage settings of the member's PVC.
                   properties:
                     size:
                       x-kubernetes-int-or-string: true
@@ -217,10 +217,10 @@ spec:
                         - type: string
                       pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?[0-9]+))?$
                       maxLength: 32
-                      description: Size of its volume.
+                      description: Requested size of the member's PVC.
                     storageClassName:
                       type: string
-                      description: Storage class of its volume.
+                      description: StorageClass of the member's PVC. If unset, the default StorageClass is used.
                       maxLength: 253
                   required:
                     - size
@@ -233,11 +233,11 @@ spec:
                 - storage
             status:
               type: object
-              description: The member as it was last seen.
+              description: Last observed state of the member.
               properties:
                 memberId:
                   type: string
-                  description: Member id in hexadecimal.
+                  description: Member ID, in hexadecimal.
                   maxLength: 16
                 phase:
                   type: string
@@ -248,7 +248,7 @@ spec:
                     - Failed
                     - Stopped
                     - Terminating
-                  description: Where the member stands.
+                  description: Lifecycle phase of the member.
                 version:
                   type: string
                   description: The etcd version that the member is compatible with.

@@ -24,10 +24,10 @@ spec:
       schema:
         openAPIV3Schema:
           type: object
-          description: An EtcdLikeCluster that exists gets the content of a snapshot in place of its own.
+          description: An in-place restore, which replaces the data of an existing EtcdLikeCluster with that of a snapshot or a surviving member.
           x-kubernetes-validations:
             - rule: size(self.metadata.name) <= 52 && self.metadata.name.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')
-              message: the name is a DNS label of at most 52 characters
+              message: metadata.name must be a DNS label of at most 52 characters
           required:
             - spec
           properties:
@@ -39,108 +39,108 @@ spec:
               type: object
             spec:
               type: object
-              description: What is restored, and from where. It cannot change.
+              description: The cluster to restore and the source of its data. Set exactly one of snapshotRef, source, latest and survivor. Immutable.
               x-kubernetes-validations:
                 - rule: self == oldSelf
                   message: the spec of a restore cannot change
                 - rule: self.consent == self.clusterRef.name
-                  message: consent is the name of the cluster whose content is replaced
+                  message: consent must equal clusterRef.name, the cluster whose data is replaced
                   fieldPath: .consent
                 - rule: "[has(self.snapshotRef), has(self.source), has(self.latest), has(self.survivor)].filter(given, given).size() == 1"
-                  message: exactly one of snapshotRef, source, latest and survivor is given
+                  message: exactly one of snapshotRef, source, latest and survivor must be set
               properties:
                 clusterRef:
                   type: object
-                  description: The cluster.
+                  description: The EtcdLikeCluster that this object applies to. It must be in the same namespace. Immutable.
                   properties:
                     name:
                       type: string
-                      description: Name of an EtcdLikeCluster of the same namespace.
+                      description: Name of the EtcdLikeCluster.
                       maxLength: 43
                       minLength: 1
                   required:
                     - name
                 consent:
                   type: string
-                  description: "The cluster's name again: whatever was written to it since the snapshot is lost, and all of its members stop."
+                  description: Must equal clusterRef.name. It confirms that all members will be stopped and that everything written since the snapshot will be lost.
                   maxLength: 43
                   minLength: 1
                 snapshotRef:
                   type: object
-                  description: A snapshot that was taken and not found damaged.
+                  description: Restores an EtcdLikeSnapshot. The snapshot must have completed and must not have failed verification.
                   properties:
                     name:
                       type: string
-                      description: Name of an EtcdLikeSnapshot of the same namespace.
+                      description: Name of an EtcdLikeSnapshot in the same namespace.
                       maxLength: 253
                       minLength: 1
                   required:
                     - name
                 source:
                   type: object
-                  description: A snapshot file, of etcdlike or of etcd.
+                  description: Restores a snapshot file written by etcdlike or etcd. Set exactly one of s3 and pvc.
                   x-kubernetes-validations:
                     - rule: has(self.s3) != has(self.pvc)
-                      message: exactly one of s3 and pvc is given
+                      message: exactly one of s3 and pvc must be set
                   properties:
                     s3:
                       type: object
-                      description: An object in a store that speaks S3.
+                      description: A snapshot file in S3-compatible object storage.
                       x-kubernetes-validations:
                         - rule: has(self.credentialsSecretRef) != has(self.serviceAccountName)
-                          message: exactly one of credentialsSecretRef and serviceAccountName is given
+                          message: exactly one of credentialsSecretRef and serviceAccountName must be set
                       properties:
                         bucket:
                           type: string
-                          description: Bucket.
+                          description: Name of the bucket.
                           maxLength: 63
                           minLength: 3
                           pattern: ^[a-z0-9][a-z0-9.-]*[a-z0-9]$
                         endpoint:
                           type: string
-                          description: URL of a server other than AWS' own.
+                          description: URL of an S3-compatible endpoint, such as https://storage.googleapis.com. If unset, AWS S3 is used.
                           maxLength: 512
                           pattern: ^https?://[^/ ]+$
                         region:
                           type: string
-                          description: Region.
+                          description: Region of the bucket. Defaults to us-east-1.
                           default: us-east-1
                           maxLength: 64
                           minLength: 1
                         forcePathStyle:
                           type: boolean
-                          description: The bucket in the path instead of in the host name, as many servers want it.
+                          description: Whether to use path-style URLs (the bucket in the path instead of the host name), which many S3-compatible servers require. Defaults to false.
                           default: false
                         credentialsSecretRef:
                           type: object
-                          description: "Who asks: a Secret of the same namespace."
+                          description: Secret in the same namespace with the object storage credentials. Set exactly one of credentialsSecretRef and serviceAccountName.
                           properties:
                             name:
                               type: string
-                              description: Name of a Secret with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and AWS_SESSION_TOKEN for temporary ones.
+                              description: Name of a Secret with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, plus AWS_SESSION_TOKEN for temporary credentials.
                               maxLength: 253
                               minLength: 1
                           required:
                             - name
                         serviceAccountName:
                           type: string
-                          description: "Who asks, in the place of a Secret: a service account of the same namespace that the platform gives a role in the store, as EKS does. The operator has to allow it."
+                          description: ServiceAccount in the same namespace that gets access to the bucket through workload identity, such as IRSA or Pod Identity on EKS. It is an alternative to credentialsSecretRef, and must be listed in the chart value snapshotServiceAccounts.
                           maxLength: 253
                           minLength: 1
                         caSecretRef:
                           type: object
-                          description: Authority of the server's certificate, beside the usual ones.
+                          description: CA certificate for verifying the endpoint's TLS certificate. It is trusted in addition to the default CAs.
                           properties:
                             name:
                               type: string
-                              description: Name of a Secret with the key ca.crt.
+                              description: Name of a Secret in the same namespace with the key ca.crt.
                               maxLength: 253
                               minLength: 1
                           required:
                             - name
                         key:
                           type: string
-                          description: Key of the object.
+                          description: Key of the snapshot object in the bucket.
                           maxLength: 1024
                           minLength: 1
                       required:
@@ -148,16 +148,16 @@ spec:
                         - key
                     pvc:
                       type: object
-                      description: A file on a volume.
+                      description: A snapshot file on a PersistentVolumeClaim.
                       properties:
                         claimName:
                           type: string
-                          description: Name of a PersistentVolumeClaim of the same namespace.
+                          description: Name of a PersistentVolumeClaim in the same namespace.
                           maxLength: 253
                           minLength: 1
                         path:
                           type: string
-                          description: Path of the file in the volume.
+                          description: Path of the snapshot file, relative to the root of the volume.
                           maxLength: 512
                           minLength: 1
                           pattern: ^[A-Za-z0-9_-][A-Za-z0-9._-]*(/[A-Za-z0-9_-][A-Za-z0-9._-]*)*$
@@ -166,74 +166,74 @@ spec:
                         - path
                     sha256:
                       type: string
-                      description: SHA-256 of the file, in hexadecimal. Without it the sum in the file itself has to do.
+                      description: Expected SHA-256 of the file, in hexadecimal. If unset, only the checksum embedded in the file is verified.
                       maxLength: 64
                       pattern: ^[0-9a-f]{64}$
                 latest:
                   type: object
-                  description: The newest verified snapshot in this destination, written as in the schedule that took it. Needs members of 0.2.0 or newer.
+                  description: Restores the newest verified snapshot in a destination. Set s3 or pvc as in the schedule that took the snapshots. Requires a cluster with spec.version 0.2.0 or newer.
                   x-kubernetes-validations:
                     - rule: has(self.s3) != has(self.pvc)
-                      message: exactly one of s3 and pvc is given
+                      message: exactly one of s3 and pvc must be set
                   properties:
                     s3:
                       type: object
-                      description: A store that speaks S3.
+                      description: A bucket in S3-compatible object storage.
                       x-kubernetes-validations:
                         - rule: has(self.credentialsSecretRef) != has(self.serviceAccountName)
-                          message: exactly one of credentialsSecretRef and serviceAccountName is given
+                          message: exactly one of credentialsSecretRef and serviceAccountName must be set
                       properties:
                         bucket:
                           type: string
-                          description: Bucket.
+                          description: Name of the bucket.
                           maxLength: 63
                           minLength: 3
                           pattern: ^[a-z0-9][a-z0-9.-]*[a-z0-9]$
                         endpoint:
                           type: string
-                          description: URL of a server other than AWS' own.
+                          description: URL of an S3-compatible endpoint, such as https://storage.googleapis.com. If unset, AWS S3 is used.
                           maxLength: 512
                           pattern: ^https?://[^/ ]+$
                         region:
                           type: string
-                          description: Region.
+                          description: Region of the bucket. Defaults to us-east-1.
                           default: us-east-1
                           maxLength: 64
                           minLength: 1
                         forcePathStyle:
                           type: boolean
-                          description: The bucket in the path instead of in the host name, as many servers want it.
+                          description: Whether to use path-style URLs (the bucket in the path instead of the host name), which many S3-compatible servers require. Defaults to false.
                           default: false
                         credentialsSecretRef:
                           type: object
-                          description: "Who asks: a Secret of the same namespace."
+                          description: Secret in the same namespace with the object storage credentials. Set exactly one of credentialsSecretRef and serviceAccountName.
                           properties:
                             name:
                               type: string
-                              description: Name of a Secret with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and AWS_SESSION_TOKEN for temporary ones.
+                              description: Name of a Secret with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, plus AWS_SESSION_TOKEN for temporary credentials.
                               maxLength: 253
                               minLength: 1
                           required:
                             - name
                         serviceAccountName:
                           type: string
-                          description: "Who asks, in the place of a Secret: a service account of the same namespace that the platform gives a role in the store, as EKS does. The operator has to allow it."
+                          description: ServiceAccount in the same namespace that gets access to the bucket through workload identity, such as IRSA or Pod Identity on EKS. It is an alternative to credentialsSecretRef, and must be listed in the chart value snapshotServiceAccounts.
                           maxLength: 253
                           minLength: 1
                         caSecretRef:
                           type: object
-                          description: Authority of the server's certificate, beside the usual ones.
+                          description: CA certificate for verifying the endpoint's TLS certificate. It is trusted in addition to the default CAs.
                           properties:
                             name:
                               type: string
-                              description: Name of a Secret with the key ca.crt.
+                              description: Name of a Secret in the same namespace with the key ca.crt.
                               maxLength: 253
                               minLength: 1
                           required:
                             - name
                         prefix:
                           type: string
-                          description: What the keys begin with.
+                          description: Prefix of the object keys in the bucket, such as backups/etcd.
                           maxLength: 512
                           minLength: 1
                           pattern: ^[A-Za-z0-9_-][A-Za-z0-9._-]*(/[A-Za-z0-9_-][A-Za-z0-9._-]*)*$
@@ -241,16 +241,16 @@ spec:
                         - bucket
                     pvc:
                       type: object
-                      description: A volume.
+                      description: A directory on a PersistentVolumeClaim.
                       properties:
                         claimName:
                           type: string
-                          description: Name of a PersistentVolumeClaim of the same namespace.
+                          description: Name of a PersistentVolumeClaim in the same namespace.
                           maxLength: 253
                           minLength: 1
                         subPath:
                           type: string
-                          description: Folder in the volume.
+                          description: Directory in the volume. Defaults to the root of the volume.
                           maxLength: 512
                           minLength: 1
                           pattern: ^[A-Za-z0-9_-][A-Za-z0-9._-]*(/[A-Za-z0-9_-][A-Za-z0-9._-]*)*$
@@ -258,41 +258,41 @@ spec:
                         - claimName
                     cluster:
                       type: string
-                      description: The cluster that the snapshots were taken of, as NAME or NAMESPACE/NAME. The default is the name of the cluster that is restored.
+                      description: The cluster that the snapshots were taken from, as NAME or NAMESPACE/NAME. Defaults to the name of the cluster that is being restored.
                       maxLength: 107
                       pattern: ^([a-z0-9][-a-z0-9]*/)?[a-z][-a-z0-9]*$
                     before:
                       type: string
                       format: date-time
-                      description: Only snapshots that were taken before this time count.
+                      description: If set, only snapshots taken before this time (RFC 3339) are considered.
                 survivor:
                   type: object
-                  description: "A member of the cluster whose disk is left, in place of a snapshot: what its log holds is kept."
+                  description: Restores from the volume of a surviving member instead of a snapshot, for example after quorum is permanently lost. All entries in that member's Raft log are kept.
                   x-kubernetes-validations:
                     - rule: "!has(self.acceptBehind) || (has(self.member) && self.acceptBehind == self.member)"
-                      message: acceptBehind is the name that member has
+                      message: acceptBehind must equal member
                   properties:
                     member:
                       type: string
-                      description: Name of a member; without it the one that is furthest. One that is behind another is refused.
+                      description: Name of the member to restore from. Defaults to the member with the most up-to-date Raft log. A member that is behind another is rejected unless acceptBehind is set.
                       maxLength: 63
                       minLength: 1
                     acceptBehind:
                       type: string
-                      description: "The member's name again: it is taken although others are further, whose writes are lost."
+                      description: Set this to the same name as member to restore from that member even if others are ahead of it. Writes that only the others have are lost.
                       maxLength: 63
                       minLength: 1
                 bumpRevision:
                   type: integer
                   format: int64
-                  description: How far the revision moves on, everything below being compacted; 0 keeps it.
+                  description: Number of revisions to add to the restored revision. All earlier revisions are marked as compacted, so that watchers do not mistake the restored history for the old one. 0 keeps the revision. Defaults to 1000000000.
                   default: 1000000000
                   minimum: 0
                   maximum: 1000000000000
                 activeDeadlineSeconds:
                   type: integer
                   format: int32
-                  description: How long the Job may take, its retries included.
+                  description: Time that the Job which takes or verifies the snapshot may run, including retries, in seconds. Defaults to 3600 (1 hour).
                   default: 3600
                   minimum: 30
                   maximum: 86400
@@ -301,7 +301,7 @@ spec:
                 - consent
             status:
               type: object
-              description: What has become of it.
+              description: Observed state of the restore.
               properties:
                 phase:
                   type: string
@@ -311,19 +311,19 @@ spec:
                     - Restoring
                     - Succeeded
                     - Failed
-                  description: Where it stands.
+                  description: Phase of the restore.
                 revision:
                   type: integer
                   format: int64
-                  description: Revision that the snapshot holds.
+                  description: Revision of the snapshot.
                   minimum: 0
                 chosen:
                   type: object
-                  description: "With latest: the snapshot that was chosen and verified."
+                  description: The snapshot that was selected and verified, if spec.latest is set.
                   properties:
                     name:
                       type: string
-                      description: Path of the file below the cluster's folder.
+                      description: Path of the snapshot file, relative to the cluster's directory in the destination.
                       maxLength: 1024
                     sha256:
                       type: string
@@ -334,14 +334,14 @@ spec:
                     - sha256
                 members:
                   type: array
-                  description: "With survivor: how far the members were that answered, and the volumes of the others."
+                  description: Raft log position of each member, if spec.survivor is set. For members that did not respond, it is read from their volumes.
                   maxItems: 20
                   x-kubernetes-list-type: map
                   x-kubernetes-list-map-keys:
                     - name
                   items:
                     type: object
-                    description: A member before the restore.
+                    description: Raft log position of one member before the restore.
                     properties:
                       name:
                         type: string
@@ -350,43 +350,43 @@ spec:
                       raftIndex:
                         type: integer
                         format: int64
-                        description: Up to where it knew entries as committed.
+                        description: Raft commit index of the member.
                         minimum: 0
                       lastLogTerm:
                         type: integer
                         format: int64
-                        description: Term of the last entry of its log.
+                        description: Term of the last entry in the member's Raft log.
                         minimum: 0
                       lastLogIndex:
                         type: integer
                         format: int64
-                        description: Index of the last entry of its log.
+                        description: Index of the last entry in the member's Raft log.
                         minimum: 0
                       seenAt:
                         type: string
                         format: date-time
-                        description: When it said so.
+                        description: Time when this position was reported.
                     required:
                       - name
                       - raftIndex
                 completedAt:
                   type: string
                   format: date-time
-                  description: When it ended.
+                  description: Time when the restore finished.
                 conditions:
                   type: array
-                  description: Observations about the resource, one of each type.
+                  description: Current conditions of the resource, at most one of each type.
                   maxItems: 16
                   x-kubernetes-list-type: map
                   x-kubernetes-list-map-keys:
                     - type
                   items:
                     type: object
-                    description: One observation about the resource.
+                    description: One aspect of the current state of the resource.
                     properties:
                       type:
                         type: string
-                        description: What the condition is about.
+                        description: Type of the condition, in CamelCase.
                         maxLength: 63
                         pattern: ^[A-Z][A-Za-z]*$
                       status:
@@ -395,25 +395,25 @@ spec:
                           - "True"
                           - "False"
                           - Unknown
-                        description: Whether it holds.
+                        description: "Status of the condition: True, False or Unknown."
                       observedGeneration:
                         type: integer
                         format: int64
-                        description: metadata.generation this condition was made from.
+                        description: The metadata.generation that this condition is based on.
                         minimum: 0
                       lastTransitionTime:
                         type: string
                         format: date-time
-                        description: When status changed last.
+                        description: Time when the status of the condition last changed.
                       reason:
                         type: string
-                        description: Why, as one word for programs.
+                        description: Machine-readable reason for the status, in CamelCase.
                         maxLength: 63
                         minLength: 1
                         pattern: ^[A-Z][A-Za-z]*$
                       message:
                         type: string
-                        description: Why, for people.
+                        description: Human-readable details about the status.
                         maxLength: 4096
                     required:
                       - type

@@ -1,5 +1,5 @@
 // EtcdLikeUser and EtcdLikeRole: users and roles inside a cluster, each an object of its own, so that teams declare
-// theirs without a right to change the cluster.
+// theirs without the RBAC permission to change the cluster.
 import { secretRef } from "./auth-spec.ts";
 import { bindingStatus } from "./binding.ts";
 import { conditions } from "./conditions.ts";
@@ -7,43 +7,48 @@ import { boolean, type Infer, integer, list, object, oneOf, optional, string } f
 
 const clusterRef = object(
   { name: string({ description: "Name of the EtcdLikeCluster.", minLength: 1, maxLength: 253 }) },
-  { description: "The cluster, in the same namespace." },
+  { description: "The EtcdLikeCluster that this object belongs to. It must be in the same namespace." },
 );
 
 const storedName = (description: string) => optional(string({ description, minLength: 1, maxLength: 253 }));
 const adopt = (what: string) =>
   boolean({
-    description: `Whether a ${what} of this name that is in the cluster already is taken over. Otherwise it stays as it is.`,
+    description:
+      `Whether to take over a ${what} with this name that already exists in the cluster. If false ` +
+      `(the default), the existing ${what} is left unchanged and the Ready condition reports ` +
+      "NameTaken.",
     default: false,
   });
 const key = (description: string) => string({ description, maxLength: 1_024 });
 
 const permission = object(
   {
-    access: oneOf(["Read", "Write", "ReadWrite"], { description: "What may be done with the keys." }),
-    key: optional(key("This key alone.")),
-    prefix: optional(key("All keys that begin with this; all keys when it is empty.")),
+    access: oneOf(["Read", "Write", "ReadWrite"], {
+      description: "Type of access that is granted: Read, Write or ReadWrite.",
+    }),
+    key: optional(key("Grants access to this single key.")),
+    prefix: optional(key("Grants access to all keys with this prefix. An empty prefix matches all keys.")),
     range: optional(
       object(
         {
-          from: key("The first key."),
-          to: optional(key("The first key that is not in the range. Without it the range has no end.")),
+          from: key("First key of the range (inclusive)."),
+          to: optional(key("End of the range (exclusive). If unset, the range has no upper bound.")),
         },
-        { description: "All keys from one up to another, in the order of their bytes." },
+        { description: "Grants access to a range of keys, in byte order." },
       ),
     ),
   },
   {
-    description: "What may be done with some keys.",
+    description: "A permission on a key, a prefix or a range. Set exactly one of key, prefix and range.",
     rules: [
       {
         rule: "(has(self.key) ? 1 : 0) + (has(self.prefix) ? 1 : 0) + (has(self.range) ? 1 : 0) == 1",
-        message: "exactly one of key, prefix and range is given",
+        message: "exactly one of key, prefix and range must be set",
       },
-      { rule: "!has(self.key) || size(self.key) > 0", message: "a key is not empty" },
+      { rule: "!has(self.key) || size(self.key) > 0", message: "key must not be empty" },
       {
         rule: "!has(self.range) || !has(self.range.to) || self.range.from < self.range.to",
-        message: "range.from comes before range.to",
+        message: "range.from must be less than range.to",
       },
     ],
   },
@@ -54,15 +59,17 @@ export type DeclaredPermission = Infer<typeof permission>;
 export const roleSpec = object(
   {
     clusterRef,
-    name: storedName("Name of the role in the cluster; the name of this object when absent."),
+    name: storedName("Name of the role in the cluster. Defaults to metadata.name."),
     permissions: list(permission, {
-      description: "What users with this role may do. Other permissions of the role are revoked.",
+      description:
+        "Permissions that the role grants. The operator revokes any permission of the role that is not " +
+        "listed here.",
       maxItems: 100,
       default: [],
     }),
     adopt: adopt("role"),
   },
-  { description: "The role as it should be." },
+  { description: "Desired state of the role." },
 );
 
 export type RoleSpec = Infer<typeof roleSpec>;
@@ -70,35 +77,40 @@ export type RoleSpec = Infer<typeof roleSpec>;
 export const userSpec = object(
   {
     clusterRef,
-    name: storedName("Name that the user signs in with; the name of this object when absent."),
+    name: storedName("User name that clients authenticate with. Defaults to metadata.name."),
     roles: list(string({ description: "Name of a role.", minLength: 1, maxLength: 253 }), {
       description:
-        "Roles of the user, each declared by an EtcdLikeRole of the same cluster. Other roles are revoked.",
+        "Roles granted to the user. Each must be declared by an EtcdLikeRole of the same cluster. The " +
+        "operator revokes any role of the user that is not listed here.",
       maxItems: 50,
       default: [],
     }),
     authentication: oneOf(["Password", "Certificate"], {
       description:
-        "Certificate: the user has no password, and signs in with a certificate whose common name is the user's.",
+        "How the user authenticates. Password (the default): with a password from a Secret. " +
+        "Certificate: the user has no password and presents a client certificate whose common name " +
+        "(CN) is the user name. Immutable.",
       default: "Password",
     }),
     passwordSecretRef: optional(
       secretRef(
-        "A Secret of the same namespace with the keys username, which is the user's name, and password. The operator follows its changes. When absent, the operator makes NAME-login with a random password.",
+        "Secret in the same namespace with the keys username (which must match the user name) and " +
+          "password. When the Secret changes, the operator updates the password. If unset, the operator " +
+          "creates the Secret NAME-login with a random password, where NAME is the name of this object.",
       ),
     ),
     adopt: adopt("user"),
   },
   {
-    description: "The user as it should be.",
+    description: "Desired state of the user.",
     rules: [
       {
         rule: "self.authentication == oldSelf.authentication",
-        message: "authentication cannot change; create another user",
+        message: "authentication is immutable; create another user",
       },
       {
         rule: "self.authentication == 'Password' || !has(self.passwordSecretRef)",
-        message: "a user with authentication Certificate has no password",
+        message: "passwordSecretRef must not be set when authentication is Certificate",
       },
     ],
   },
@@ -108,7 +120,7 @@ export type UserSpec = Infer<typeof userSpec>;
 
 const observedGeneration = optional(
   integer({
-    description: "metadata.generation this status was made from.",
+    description: "The metadata.generation that this status is based on.",
     minimum: 0,
     format: "int64",
   }),
@@ -116,24 +128,28 @@ const observedGeneration = optional(
 
 /** They say that it is the operator's, even if the status of the cluster forgets it. */
 const place = {
-  clusterId: optional(string({ description: "Id of the cluster that has it.", maxLength: 16 })),
-  name: optional(string({ description: "Its name there.", maxLength: 253 })),
+  clusterId: optional(
+    string({ description: "ID of the cluster that holds this user or role, in hexadecimal.", maxLength: 16 }),
+  ),
+  name: optional(string({ description: "Name of this user or role in the cluster.", maxLength: 253 })),
 } as const;
 
 export const roleStatus = object(
   { observedGeneration, ...place, conditions: optional(conditions) },
-  { description: "The role as it is." },
+  { description: "Observed state of the role." },
 );
 
 export const userStatus = object(
   {
     observedGeneration,
     ...place,
-    secretName: optional(string({ description: "The Secret with the password.", maxLength: 253 })),
+    secretName: optional(
+      string({ description: "Name of the Secret that holds the user's password.", maxLength: 253 }),
+    ),
     binding: optional(bindingStatus),
     conditions: optional(conditions),
   },
-  { description: "The user as it is." },
+  { description: "Observed state of the user." },
 );
 
 export type AccountStatus = Infer<typeof userStatus>;

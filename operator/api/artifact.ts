@@ -5,51 +5,70 @@ const name = (description: string) => string({ description, minLength: 1, maxLen
 const oneIdentity: readonly Rule[] = [
   {
     rule: "has(self.credentialsSecretRef) != has(self.serviceAccountName)",
-    message: "exactly one of credentialsSecretRef and serviceAccountName is given",
+    message: "exactly one of credentialsSecretRef and serviceAccountName must be set",
   },
 ];
 const exactlyOne: readonly Rule[] = [
-  { rule: "has(self.s3) != has(self.pvc)", message: "exactly one of s3 and pvc is given" },
+  { rule: "has(self.s3) != has(self.pvc)", message: "exactly one of s3 and pvc must be set" },
 ];
 
 const s3Server = {
   bucket: string({
-    description: "Bucket.",
+    description: "Name of the bucket.",
     minLength: 3,
     maxLength: 63,
     pattern: "^[a-z0-9][a-z0-9.-]*[a-z0-9]$",
   }),
   endpoint: optional(
     string({
-      description: "URL of a server other than AWS' own.",
+      description:
+        "URL of an S3-compatible endpoint, such as https://storage.googleapis.com. If unset, AWS S3 is used.",
       maxLength: 512,
       pattern: "^https?://[^/ ]+$",
     }),
   ),
-  region: string({ description: "Region.", minLength: 1, maxLength: 64, default: "us-east-1" }),
+  region: string({
+    description: "Region of the bucket. Defaults to us-east-1.",
+    minLength: 1,
+    maxLength: 64,
+    default: "us-east-1",
+  }),
   forcePathStyle: boolean({
-    description: "The bucket in the path instead of in the host name, as many servers want it.",
+    description:
+      "Whether to use path-style URLs (the bucket in the path instead of the host name), which many " +
+      "S3-compatible servers require. Defaults to false.",
     default: false,
   }),
   credentialsSecretRef: optional(
     object(
       {
         name: name(
-          "Name of a Secret with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and AWS_SESSION_TOKEN for temporary ones.",
+          "Name of a Secret with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, plus " +
+            "AWS_SESSION_TOKEN for temporary credentials.",
         ),
       },
-      { description: "Who asks: a Secret of the same namespace." },
+      {
+        description:
+          "Secret in the same namespace with the object storage credentials. Set exactly one of " +
+          "credentialsSecretRef and serviceAccountName.",
+      },
     ),
   ),
   serviceAccountName: optional(
     name(
-      "Who asks, in the place of a Secret: a service account of the same namespace that the platform gives a role in the store, as EKS does. The operator has to allow it.",
+      "ServiceAccount in the same namespace that gets access to the bucket through workload " +
+        "identity, such as IRSA or Pod Identity on EKS. It is an alternative to credentialsSecretRef, " +
+        "and must be listed in the chart value snapshotServiceAccounts.",
     ),
   ),
   caSecretRef: optional(
     object(
-      { name: name("Name of a Secret with the key ca.crt.") },
-      { description: "Authority of the server's certificate, beside the usual ones." },
+      { name: name("Name of a Secret in the same namespace with the key ca.crt.") },
+      {
+        description:
+          "CA certificate for verifying the endpoint's TLS certificate. It is trusted in addition to the " +
+          "default CAs.",
+      },
     ),
   ),
 };
@@ -65,23 +84,29 @@ const subPath = (description: string) =>
 const folder = {
   s3: optional(
     object(
-      { ...s3Server, prefix: optional(subPath("What the keys begin with.")) },
-      { description: "A store that speaks S3.", rules: oneIdentity },
+      {
+        ...s3Server,
+        prefix: optional(subPath("Prefix of the object keys in the bucket, such as backups/etcd.")),
+      },
+      { description: "A bucket in S3-compatible object storage.", rules: oneIdentity },
     ),
   ),
   pvc: optional(
     object(
       {
-        claimName: name("Name of a PersistentVolumeClaim of the same namespace."),
-        subPath: optional(subPath("Folder in the volume.")),
+        claimName: name("Name of a PersistentVolumeClaim in the same namespace."),
+        subPath: optional(subPath("Directory in the volume. Defaults to the root of the volume.")),
       },
-      { description: "A volume." },
+      { description: "A directory on a PersistentVolumeClaim." },
     ),
   ),
 };
 
 /** A place for snapshots. Each snapshot gets a name of its own there. */
-export const destination = object(folder, { description: "Where the snapshot is put.", rules: exactlyOne });
+export const destination = object(folder, {
+  description: "Where the snapshot file is stored. Set exactly one of s3 and pvc.",
+  rules: exactlyOne,
+});
 
 export type Destination = Infer<typeof destination>;
 
@@ -89,12 +114,13 @@ const choice = {
   cluster: optional(
     string({
       description:
-        "The cluster that the snapshots were taken of, as NAME or NAMESPACE/NAME. The default is the name of the cluster that is restored.",
+        "The cluster that the snapshots were taken from, as NAME or NAMESPACE/NAME. Defaults to the " +
+        "name of the cluster that is being restored.",
       maxLength: 107,
       pattern: "^([a-z0-9][-a-z0-9]*/)?[a-z][-a-z0-9]*$",
     }),
   ),
-  before: optional(dateTime("Only snapshots that were taken before this time count.")),
+  before: optional(dateTime("If set, only snapshots taken before this time (RFC 3339) are considered.")),
 };
 
 /** The newest verified snapshot in a destination, which the agent finds by the manifests there. */
@@ -102,7 +128,8 @@ export const latestSource = object(
   { ...folder, ...choice },
   {
     description:
-      "The newest verified snapshot in this destination, written as in the schedule that took it. Needs members of 0.2.0 or newer.",
+      "Restores the newest verified snapshot in a destination. Set s3 or pvc as in the schedule that " +
+      "took the snapshots. Requires a cluster with spec.version 0.2.0 or newer.",
     rules: exactlyOne,
   },
 );
@@ -116,29 +143,38 @@ export const artifactSource = object(
       object(
         {
           ...s3Server,
-          key: string({ description: "Key of the object.", minLength: 1, maxLength: 1024 }),
+          key: string({
+            description: "Key of the snapshot object in the bucket.",
+            minLength: 1,
+            maxLength: 1024,
+          }),
         },
-        { description: "An object in a store that speaks S3.", rules: oneIdentity },
+        { description: "A snapshot file in S3-compatible object storage.", rules: oneIdentity },
       ),
     ),
     pvc: optional(
       object(
         {
-          claimName: name("Name of a PersistentVolumeClaim of the same namespace."),
-          path: subPath("Path of the file in the volume."),
+          claimName: name("Name of a PersistentVolumeClaim in the same namespace."),
+          path: subPath("Path of the snapshot file, relative to the root of the volume."),
         },
-        { description: "A file on a volume." },
+        { description: "A snapshot file on a PersistentVolumeClaim." },
       ),
     ),
     sha256: optional(
       string({
-        description: "SHA-256 of the file, in hexadecimal. Without it the sum in the file itself has to do.",
+        description:
+          "Expected SHA-256 of the file, in hexadecimal. If unset, only the checksum embedded in the " +
+          "file is verified.",
         maxLength: 64,
         pattern: "^[0-9a-f]{64}$",
       }),
     ),
   },
-  { description: "A snapshot file, of etcdlike or of etcd.", rules: exactlyOne },
+  {
+    description: "Restores a snapshot file written by etcdlike or etcd. Set exactly one of s3 and pvc.",
+    rules: exactlyOne,
+  },
 );
 
 export type ArtifactSource = Infer<typeof artifactSource>;
@@ -148,7 +184,10 @@ export type ArtifactSource = Infer<typeof artifactSource>;
  * the old one.
  */
 export const bumpRevision = integer({
-  description: "How far the revision moves on, everything below being compacted; 0 keeps it.",
+  description:
+    "Number of revisions to add to the restored revision. All earlier revisions are marked as " +
+    "compacted, so that watchers do not mistake the restored history for the old one. 0 keeps the " +
+    "revision. Defaults to 1000000000.",
   minimum: 0,
   maximum: 1_000_000_000_000,
   default: 1_000_000_000,
@@ -160,17 +199,22 @@ export const restoreOrigin = object(
   {
     source: optional(artifactSource),
     latest: optional(
-      object(choice, { description: "The source is a folder, whose newest verified snapshot is restored." }),
+      object(choice, {
+        description: "If set, source is a directory, and the newest verified snapshot in it is restored.",
+      }),
     ),
     survivor: optional(
       object(
-        { volumeName: name("Name of its PersistentVolumeClaim.") },
-        { description: "A member of before whose data is taken over." },
+        { volumeName: name("Name of the surviving member's PersistentVolumeClaim.") },
+        { description: "The surviving member of the previous cluster whose data is restored." },
       ),
     ),
     bumpRevision,
   },
-  { description: "What its data begins with." },
+  {
+    description:
+      "Source of the member's initial data, if it is the first member of a restored cluster. Immutable.",
+  },
 );
 
 export type RestoreOrigin = Infer<typeof restoreOrigin>;

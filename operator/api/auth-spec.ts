@@ -1,4 +1,4 @@
-// spec.auth of EtcdLikeCluster: whether clients have to sign in, and the user that the operator signs in as.
+// spec.auth of EtcdLikeCluster: whether clients must authenticate, and the user that the operator authenticates as.
 import { boolean, type Infer, integer, object, optional, string } from "./schema.ts";
 
 export const secretRef = (description: string) =>
@@ -12,23 +12,34 @@ export const authSpec = object(
     enabled: optional(
       boolean({
         description:
-          "Whether clients have to sign in. The operator enables or disables authentication accordingly, without a restart. When absent, it is left as it is.",
+          "Whether clients must authenticate. The operator enables or disables authentication without " +
+          "restarting members. If unset, the operator leaves the cluster's current setting unchanged.",
       }),
     ),
     credentialsSecretRef: optional(
       secretRef(
-        "A Secret of the same namespace with the keys username and password, of a user with the role root. With enabled it is the user root: the operator gives root this password, and follows its changes. When absent, enabled makes NAME-root-login with a random password.",
+        "Secret in the same namespace with the keys username and password of a user that has the root " +
+          "role. If enabled is true, the user must be root: the operator sets root's password from this " +
+          "Secret and updates it when the Secret changes. If unset and enabled is true, the operator " +
+          "creates the Secret NAME-root-login with a random password, where NAME is the name of the " +
+          "cluster.",
       ),
     ),
     tokenTtlSeconds: optional(
       integer({
-        description: "--auth-token-ttl. A change restarts the members one by one.",
+        description:
+          "Idle time after which an auth token expires, in seconds (--auth-token-ttl). Defaults to 300. Changing it triggers " +
+          "a rolling update.",
         minimum: 1,
         maximum: 2_592_000,
       }),
     ),
   },
-  { description: "Users and passwords. EtcdLikeUser and EtcdLikeRole declare users beside root." },
+  {
+    description:
+      "Client authentication and the root password. Declare other users and roles with EtcdLikeUser " +
+      "and EtcdLikeRole objects.",
+  },
 );
 
 export type AuthSpec = Infer<typeof authSpec>;

@@ -3,5 +3,9 @@ import { object, string } from "./schema.ts";
 
 export const bindingStatus = object(
   { name: string({ description: "Name of the Secret.", maxLength: 253 }) },
-  { description: "The Secret with everything that an application needs to connect." },
+  {
+    description:
+      "The binding Secret, which holds everything that an application needs to connect, in the " +
+      "format of the Service Binding specification.",
+  },
 );

@@ -30,7 +30,7 @@ export const replicasMax = 9;
 
 const smallText = (description: string) => string({ description, maxLength: 253 });
 const stringMap = (description: string, rules?: readonly Rule[]) =>
-  map(string({ description: "The value.", maxLength: 4096 }), {
+  map(string({ description: "Value of the label or annotation.", maxLength: 4096 }), {
     ...{ description, maxProperties: 64 },
     ...(rules === undefined ? {} : { rules }),
   });
@@ -39,56 +39,67 @@ const image = object(
   {
     repository: optional(
       string({
-        description: "Image without tag; the operator's own setting when absent.",
+        description:
+          "Image repository, without a tag. Defaults to the member image that the operator is configured " +
+          "with. If the chart value memberImage.allowedRepositories is set, it must allow this " +
+          "repository.",
         minLength: 1,
         maxLength: 255,
       }),
     ),
     digest: optional(
       string({
-        description: "Takes the place of the tag; version then only says what the image holds.",
+        description:
+          "Image digest (sha256:...) to use instead of the tag. spec.version must still state the " +
+          "version that the image contains.",
         maxLength: 71,
         pattern: "^sha256:[0-9a-f]{64}$",
       }),
     ),
     pullPolicy: oneOf(["Always", "IfNotPresent", "Never"], {
-      description: "When nodes pull the image.",
+      description: "Image pull policy of the member containers. Defaults to IfNotPresent.",
       default: "IfNotPresent",
     }),
     pullSecrets: optional(
       list(smallText("Name of a Secret."), {
-        description: "Secrets of the same namespace that open the registry.",
+        description: "Names of image pull Secrets in the same namespace.",
         maxItems: 8,
       }),
     ),
   },
-  { description: "Where the members' image comes from.", default: {} },
+  { description: "Container image of the members. Changing it triggers a rolling update.", default: {} },
 );
 
 const storage = object(
   {
     size: quantity({
-      description: "Size of every member's volume. It grows where the storage class allows it.",
+      description:
+        "Size of each member's PVC. Defaults to 8Gi. Increasing it expands the existing PVCs if the " +
+        "StorageClass allows volume expansion. Once the cluster is formed, volumes cannot shrink.",
       default: "8Gi",
     }),
     storageClassName: optional(
       smallText(
-        "Storage class of the volumes; the default class when absent. Naming another replaces the members one at a time.",
+        "StorageClass of the PVCs. If unset, the default StorageClass is used. Changing it to another " +
+          "class replaces the members one at a time.",
       ),
     ),
     accessMode: oneOf(["ReadWriteOnce", "ReadWriteOncePod"], {
       description:
-        "Access mode of volumes made from now on. ReadWriteOncePod lets no two Pods open one, and needs a CSI driver that has it.",
+        "Access mode of the PVCs. Defaults to ReadWriteOnce. ReadWriteOncePod prevents two Pods from " +
+        "mounting the same volume, and requires a CSI driver that supports it. A change applies only " +
+        "to new PVCs.",
       default: "ReadWriteOnce",
     }),
     reclaimPolicy: oneOf(["Retain", "Delete"], {
       description:
-        "What becomes of the volume of a member that is removed, or of all of them with the cluster.",
+        "Whether a member's PVC is kept (Retain, the default) or deleted (Delete) when the member is " +
+        "removed or the cluster is deleted. A change also applies to existing PVCs.",
       default: "Retain",
     }),
   },
   {
-    description: "Volumes of the members.",
+    description: "Persistent storage of the members. Each member has its own PersistentVolumeClaim (PVC).",
     default: {},
   },
 );
@@ -97,10 +108,16 @@ const containerResources = (description: string) =>
   object(
     {
       requests: optional(
-        map(quantity({ description: "Amount." }), { description: "What is reserved.", maxProperties: 16 }),
+        map(quantity({ description: "A resource quantity, such as 500m or 1Gi." }), {
+          description: "Resource requests of the container, by resource name, such as cpu and memory.",
+          maxProperties: 16,
+        }),
       ),
       limits: optional(
-        map(quantity({ description: "Amount." }), { description: "The most it gets.", maxProperties: 16 }),
+        map(quantity({ description: "A resource quantity, such as 500m or 1Gi." }), {
+          description: "Resource limits of the container, by resource name, such as cpu and memory.",
+          maxProperties: 16,
+        }),
       ),
     },
     { description },
@@ -108,58 +125,91 @@ const containerResources = (description: string) =>
 
 const template = object(
   {
-    labels: optional(stringMap("Further labels of the Pods.")),
-    annotations: optional(stringMap("Further annotations of the Pods.")),
-    resources: optional(containerResources("Processor and memory of a member.")),
+    labels: optional(
+      stringMap(
+        "Additional labels for the member Pods. Keys must not start with etcdlike.io/. Changing it " +
+          "triggers a rolling update.",
+      ),
+    ),
+    annotations: optional(
+      stringMap(
+        "Additional annotations for the member Pods. Keys must not start with etcdlike.io/. Changing " +
+          "it triggers a rolling update.",
+      ),
+    ),
+    resources: optional(
+      containerResources(
+        "CPU and memory requests and limits of the member container. None are set by default. Changing " +
+          "it triggers a rolling update.",
+      ),
+    ),
     agentResources: optional(
       containerResources(
-        "Processor and memory of the containers that take, verify and restore snapshots; 100m and 256Mi reserved, at most 2 and 1Gi, when absent.",
+        "CPU and memory requests and limits of the agent containers, which take, verify and restore " +
+          "snapshots. If unset, they request 100m CPU and 256Mi memory, with limits of 2 CPUs and 1Gi.",
       ),
     ),
     agentLabels: optional(
       stringMap(
-        "Further labels of the Pods that take, verify and restore snapshots, such as a policy asks for.",
+        "Additional labels for the Pods that take, verify and restore snapshots, for example labels " +
+          "that an admission policy requires. Keys must not start with etcdlike.io/.",
       ),
     ),
-    agentAnnotations: optional(stringMap("Further annotations of these Pods.")),
-    nodeSelector: optional(stringMap("Labels a node needs.")),
+    agentAnnotations: optional(
+      stringMap("Additional annotations for the Pods that take, verify and restore snapshots."),
+    ),
+    nodeSelector: optional(
+      stringMap("Node selector for the member Pods. Changing it triggers a rolling update."),
+    ),
     tolerations: optional(
-      list(passedOn("A toleration, as in a Pod."), {
-        description: "Taints the Pods stand.",
+      list(passedOn("A toleration, in the same format as in a Pod spec."), {
+        description: "Tolerations for the member Pods. Changing it triggers a rolling update.",
         maxItems: 32,
       }),
     ),
-    affinity: optional(passedOn("Affinity, as in a Pod, beside what spread gives.")),
-    priorityClassName: optional(smallText("Priority class of the Pods.")),
+    affinity: optional(
+      passedOn(
+        "Affinity for the member Pods, in the same format as in a Pod spec. It applies in addition to " +
+          "spec.spread. Changing it triggers a rolling update.",
+      ),
+    ),
+    priorityClassName: optional(
+      smallText("Name of the PriorityClass of the member Pods. Changing it triggers a rolling update."),
+    ),
     pod: optional(
       passedOn(
-        "Merged into the spec of the Pods as kubectl patch does it: containers, environment, volumes, service account, security context. The operator has to allow it, as it gives more than the right to create a cluster.",
+        "A strategic merge patch for the spec of the member Pods, for example to add sidecars, " +
+          "environment variables, volumes, a ServiceAccount or a security context. It requires the chart " +
+          "value allowPodTemplates, because it grants more access than the permission to create a " +
+          "cluster otherwise does. Changing it triggers a rolling update.",
       ),
     ),
     terminationGracePeriodSeconds: integer({
-      description: "How long a member may take to stop.",
+      description:
+        "Time that a member has to shut down gracefully, in seconds. Defaults to 30. Changing it " +
+        "triggers a rolling update.",
       minimum: 1,
       maximum: 3600,
       default: 30,
     }),
   },
   {
-    description: "What the members' Pods look like beyond what the operator decides.",
+    description: "Settings for the member Pods and for the Pods that take, verify and restore snapshots.",
     default: {},
     rules: [
       {
         rule: "!has(self.labels) || self.labels.all(name, !name.startsWith('etcdlike.io/'))",
-        message: "labels that begin with etcdlike.io/ are the operator's",
+        message: "labels with the prefix etcdlike.io/ are reserved for the operator",
         fieldPath: ".labels",
       },
       {
         rule: "!has(self.annotations) || self.annotations.all(name, !name.startsWith('etcdlike.io/'))",
-        message: "annotations that begin with etcdlike.io/ are the operator's",
+        message: "annotations with the prefix etcdlike.io/ are reserved for the operator",
         fieldPath: ".annotations",
       },
       {
         rule: "!has(self.agentLabels) || self.agentLabels.all(name, !name.startsWith('etcdlike.io/'))",
-        message: "labels that begin with etcdlike.io/ are the operator's",
+        message: "labels with the prefix etcdlike.io/ are reserved for the operator",
         fieldPath: ".agentLabels",
       },
     ],
@@ -170,16 +220,25 @@ const spread = object(
   {
     // This value is not "Off", because YAML 1.1 reads that as false.
     mode: oneOf(["Preferred", "Required", "None"], {
-      description: "Required leaves a member unscheduled rather than doubling up; Preferred does not.",
+      description:
+        "How strictly members are spread. Preferred (the default): members share a node or zone if the " +
+        "scheduler has no better choice. Required: a Pod stays Pending rather than violate the spread, " +
+        "and nodes must have every label in topologyKeys. None: members are not spread.",
       default: "Preferred",
     }),
-    topologyKeys: list(string({ description: "Label of nodes.", minLength: 1, maxLength: 317 }), {
-      description: "Members are spread over the values of each of these.",
+    topologyKeys: list(string({ description: "Key of a node label.", minLength: 1, maxLength: 317 }), {
+      description:
+        "Node labels that define the topology domains to spread members across. Defaults to " +
+        "kubernetes.io/hostname and topology.kubernetes.io/zone.",
       maxItems: 4,
       default: ["kubernetes.io/hostname", "topology.kubernetes.io/zone"],
     }),
   },
-  { description: "How members keep away from each other.", default: {} },
+  {
+    description:
+      "Topology spread of the member Pods across nodes and zones. Changing it triggers a rolling update.",
+    default: {},
+  },
 );
 
 const services = object(
@@ -187,43 +246,70 @@ const services = object(
     client: object(
       {
         type: oneOf(["ClusterIP", "NodePort", "LoadBalancer"], {
-          description: "Type of the Service NAME-client.",
+          description: "Type of the client Service. Defaults to ClusterIP.",
           default: "ClusterIP",
         }),
-        labels: optional(stringMap("Further labels of the Service.")),
-        annotations: optional(stringMap("Annotations of the Service.")),
+        labels: optional(stringMap("Additional labels for the client Service.")),
+        annotations: optional(stringMap("Annotations for the client Service.")),
         ipFamilyPolicy: optional(
           oneOf(["SingleStack", "PreferDualStack", "RequireDualStack"], {
-            description: "Address families of the Service, as in a Service.",
+            description: "IP family policy of the client Service (spec.ipFamilyPolicy of a Service).",
           }),
         ),
-        loadBalancerClass: optional(smallText("Which load balancer, as in a Service.")),
+        loadBalancerClass: optional(
+          smallText(
+            "Load balancer implementation for a client Service of type LoadBalancer " +
+              "(spec.loadBalancerClass of a Service).",
+          ),
+        ),
         externalTrafficPolicy: optional(
-          oneOf(["Cluster", "Local"], { description: "How outside traffic is led, as in a Service." }),
+          oneOf(["Cluster", "Local"], {
+            description:
+              "Whether the client Service routes external traffic to all members (Cluster) or only to those " +
+              "on the receiving node (Local), as spec.externalTrafficPolicy of a Service does.",
+          }),
         ),
       },
-      { description: "The Service that clients use; only voting members stand behind it.", default: {} },
+      {
+        description:
+          "The client Service, NAME-client, where NAME is the name of the cluster. It routes only to " +
+          "voting members.",
+        default: {},
+      },
     ),
   },
-  { description: "Services of the cluster.", default: {} },
+  { description: "Settings for the Services that the operator creates for the cluster.", default: {} },
 );
 
 const access = object(
   {
     from: oneOf(["Anywhere", "OwnNamespace", "Listed", "Unmanaged"], {
       description:
-        "OwnNamespace: Pods of the cluster's namespace. Listed: those in peers alone. Unmanaged: no NetworkPolicy of the operator counts, only your own.",
+        "Which clients may connect. Anywhere: all clients. OwnNamespace: Pods in the cluster's " +
+        "namespace. Listed: only the sources in peers. Unmanaged: the operator's NetworkPolicy does " +
+        "not apply, so only your own NetworkPolicies do.",
     }),
     peers: optional(
-      list(passedOn("podSelector, namespaceSelector or ipBlock, as under from in a NetworkPolicy."), {
-        description: "Who may connect beside the operator and its Jobs.",
-        maxItems: 32,
-      }),
+      list(
+        passedOn(
+          "A podSelector, namespaceSelector or ipBlock, in the same format as an ingress from entry of a " +
+            "NetworkPolicy.",
+        ),
+        {
+          description:
+            "Sources that may connect in addition to the operator and its Jobs. Required when from is " +
+            "Listed, and not allowed otherwise.",
+          maxItems: 32,
+        },
+      ),
     ),
   },
   {
     description:
-      "Who reaches the port for clients, where the network enforces policies. Without it OwnNamespace, and Anywhere for a Service of another type than ClusterIP and for clusters made before there was this field.",
+      "Restricts access to the client port with a NetworkPolicy, which takes effect only if the " +
+      "network plugin enforces NetworkPolicies. If unset, access is OwnNamespace, except that it is " +
+      "Anywhere if the client Service is not of type ClusterIP or the cluster was created before " +
+      "this field existed.",
     rules: [
       {
         rule: "has(self.peers) == (self.from == 'Listed')",
@@ -239,48 +325,57 @@ const updateStrategy = object(
   {
     type: oneOf(["RollingMember", "OnDelete"], {
       description:
-        "RollingMember restarts one member at a time, the leader last; OnDelete waits for the user to delete Pods.",
+        "RollingMember (the default) performs a rolling update: it restarts one member at a time, the " +
+        "leader last. OnDelete updates a member only when you delete its Pod.",
       default: "RollingMember",
     }),
   },
-  { description: "How a change of the members' Pods is brought in.", default: {} },
+  { description: "How changes to the member Pods are rolled out.", default: {} },
 );
 
 const healing = object(
   {
     replaceAfterSeconds: integer({
       description:
-        "How long a member may be away or crash without a stated reason before it is replaced by a new one.",
+        "Time that a member may be unreachable, or keep crashing without a known exit reason, before " +
+        "the operator replaces it, in seconds. Defaults to 900 (15 minutes).",
       minimum: 10,
       maximum: 86_400,
       default: 900,
     }),
     maintenanceSeconds: integer({
       description:
-        "How long a member may be away whose Pod finds no node because one is cordoned; never less than replaceAfterSeconds.",
+        "Time that a member may be down before the operator replaces it if its Pod cannot be scheduled " +
+        "because a node is cordoned, in seconds. If replaceAfterSeconds is larger, that value applies. " +
+        "Defaults to 14400 (4 hours).",
       minimum: 10,
       maximum: 604_800,
       default: 14_400,
     }),
     maxReplacementsPerHour: integer({
-      description: "More replacements than these wait, so that a bad image cannot eat the cluster.",
+      description:
+        "Maximum number of automatic member replacements per hour. Further replacements wait, so that " +
+        "a bad image cannot destroy the cluster. 0 disables automatic replacement. Deleting an " +
+        "EtcdLikeMember replaces it regardless of this limit. Defaults to 2.",
       minimum: 0,
       maximum: 20,
       default: 2,
     }),
   },
-  { description: "How failed members are replaced.", default: {} },
+  { description: "Automatic replacement of failed members.", default: {} },
 );
 
 const monitoring = object(
   {
     scrape: oneOf(["PodMonitor", "Annotations", "None"], {
       description:
-        "How Prometheus finds the members. PodMonitor: by the chart's, if it is enabled. Annotations: by prometheus.io annotations of the Pods. None: not at all. A change goes through all Pods.",
+        "How Prometheus discovers the members. PodMonitor (the default): through the chart's " +
+        "PodMonitor, if that is enabled. Annotations: through prometheus.io annotations on the Pods. " +
+        "None: members are not scraped. Changing it triggers a rolling update.",
       default: "PodMonitor",
     }),
   },
-  { description: "Metrics of the members, on port 2381 of their Pods.", default: {} },
+  { description: "Scraping of the members' metrics, which each Pod serves on port 2381.", default: {} },
 );
 
 const maintenance = object(
@@ -290,25 +385,30 @@ const maintenance = object(
         {
           ...thresholds,
           minIntervalSeconds: integer({
-            description: "The least time between the last defragmentation of a member and a further run.",
+            description:
+              "Minimum time between the last defragmentation of a member and the next automatic run, in " +
+              "seconds. Defaults to 3600 (1 hour).",
             minimum: 600,
             maximum: 2_592_000,
             default: 3_600,
           }),
         },
         {
-          description: "An EtcdLikeDefrag is made whenever a member is above one of these.",
+          description:
+            "Automatic defragmentation. The operator creates an EtcdLikeDefrag whenever a member reaches " +
+            "freeSpaceAbove or quotaUsageAbove. Set at least one of the two. If defrag is unset, members " +
+            "are not defragmented automatically.",
           rules: [
             {
               rule: "has(self.freeSpaceAbove) || has(self.quotaUsageAbove)",
-              message: "freeSpaceAbove, quotaUsageAbove or both say when",
+              message: "at least one of freeSpaceAbove and quotaUsageAbove must be set",
             },
           ],
         },
       ),
     ),
   },
-  { description: "What the operator does by itself to keep the cluster well.", default: {} },
+  { description: "Maintenance that the operator performs automatically.", default: {} },
 );
 
 const bootstrap = object(
@@ -317,13 +417,18 @@ const bootstrap = object(
       object(
         {
           clusterId: string({
-            description: "Id of that cluster in hexadecimal, as its status and its volumes' annotations say.",
+            description:
+              "ID of the deleted cluster, in hexadecimal, as shown in its status.clusterId and in the " +
+              "annotation etcdlike.io/cluster-id of its PVCs.",
             minLength: 1,
             maxLength: 16,
             pattern: "^[0-9a-f]+$",
           }),
         },
-        { description: "Volumes that a former cluster of this name left behind become its members again." },
+        {
+          description:
+            "Adopts the PVCs that a deleted cluster with the same name left behind, and starts members on them.",
+        },
       ),
     ),
     restoreFrom: optional(
@@ -335,11 +440,13 @@ const bootstrap = object(
           bumpRevision,
         },
         {
-          description: "A snapshot that the first member begins with; of etcdlike or of etcd.",
+          description:
+            "Restores the first member from an etcdlike or etcd snapshot. Set exactly one of snapshotRef, " +
+            "source and latest.",
           rules: [
             {
               rule: "[has(self.snapshotRef), has(self.source), has(self.latest)].filter(given, given).size() == 1",
-              message: "exactly one of snapshotRef, source and latest is given",
+              message: "exactly one of snapshotRef, source and latest must be set",
             },
           ],
         },
@@ -347,11 +454,13 @@ const bootstrap = object(
     ),
   },
   {
-    description: "What the cluster is made from, if not from nothing.",
+    description:
+      "Initial data of the cluster. Set exactly one of adoptFrom and restoreFrom. If bootstrap is " +
+      "unset, the cluster starts empty. Immutable once the cluster is formed.",
     rules: [
       {
         rule: "has(self.adoptFrom) != has(self.restoreFrom)",
-        message: "exactly one of adoptFrom and restoreFrom is given",
+        message: "exactly one of adoptFrom and restoreFrom must be set",
       },
     ],
   },
@@ -360,38 +469,60 @@ const bootstrap = object(
 const delivery = object(
   {
     namespace: string({
-      description: "The namespace that gets the copy.",
+      description: "Namespace to copy the binding Secret to. It must be in the operator's scope.",
       maxLength: 63,
       pattern: "^[a-z0-9]([-a-z0-9]*[a-z0-9])?$",
     }),
     user: optional(
       string({
         description:
-          "Name of the EtcdLikeUser whose binding is copied. Without it the cluster's is, which has root's password.",
+          "Name of the EtcdLikeUser whose binding Secret is copied. If unset, the cluster's own binding " +
+          "Secret is copied, which contains the root password.",
         minLength: 1,
         maxLength: 170,
       }),
     ),
   },
-  { description: "One copy of a binding Secret, named NAMESPACE.NAME after the original." },
+  {
+    description:
+      "One copy of a binding Secret. The copy is named NAMESPACE.NAME, after the namespace and name " +
+      "of the original.",
+  },
 );
 
 const binding = object(
-  { deliverTo: list(delivery, { description: "Copies in other namespaces.", maxItems: 32, default: [] }) },
-  { description: "The Secrets with everything that an application needs to connect." },
+  {
+    deliverTo: list(delivery, {
+      description:
+        "Copies of binding Secrets that the operator maintains in other namespaces. Removing an entry " +
+        "deletes its copy.",
+      maxItems: 32,
+      default: [],
+    }),
+  },
+  {
+    description:
+      "Settings for the binding Secrets, which hold everything that an application needs to connect.",
+  },
 );
 
 export const clusterSpec = object(
   {
     replicas: integer({
-      description: "Number of members: odd, or 0 to stop all of them and keep their volumes.",
+      description:
+        "Number of members. It must be odd, or 0 to hibernate the cluster, which stops all members and " +
+        "keeps their PVCs. When it changes, the operator adds or removes one member at a time. " +
+        "Defaults to 3.",
       minimum: 0,
       maximum: replicasMax,
       default: 3,
-      rules: [{ rule: "self == 0 || self % 2 == 1", message: "replicas is odd, or 0 to hibernate" }],
+      rules: [{ rule: "self == 0 || self % 2 == 1", message: "replicas must be odd, or 0 to hibernate" }],
     }),
     version: string({
-      description: "Version of the members, x.y.z: the tag of their image.",
+      description:
+        "The etcdlike version of the members (x.y.z), which is also the image tag. Defaults to " +
+        `${defaultVersion}. Changing it triggers a rolling update. Once the cluster is formed, the ` +
+        "major version cannot change and the minor version can only increase by one at a time.",
       minLength: 5,
       maxLength: 32,
       pattern: "^(0|[1-9][0-9]{0,5})\\.(0|[1-9][0-9]{0,5})\\.(0|[1-9][0-9]{0,5})$",
@@ -404,11 +535,14 @@ export const clusterSpec = object(
     services,
     objectLabels: optional(
       stringMap(
-        "Further labels of what is made for the cluster beside Pods, such as a policy asks for: Services, disruption budget, NetworkPolicy, and volume claims and Secrets from now on.",
+        "Additional labels for the objects other than Pods that the operator creates for the cluster, " +
+          "for example labels that an admission policy requires. They apply to the Services, the " +
+          "PodDisruptionBudget and the NetworkPolicy, and to PVCs and Secrets created after the change. " +
+          "Keys must not start with etcdlike.io/.",
         [
           {
             rule: "self.all(name, !name.startsWith('etcdlike.io/'))",
-            message: "labels that begin with etcdlike.io/ are the operator's",
+            message: "labels with the prefix etcdlike.io/ are reserved for the operator",
           },
         ],
       ),
@@ -424,28 +558,34 @@ export const clusterSpec = object(
     monitoring,
     bootstrap: optional(bootstrap),
     restartedAt: optional(
-      smallText("Any text, usually a time. A change of it restarts the members in a rolling update."),
+      smallText(
+        "Set this to a new value, usually the current time, to trigger a rolling restart of the members.",
+      ),
     ),
     fencedMembers: optional(
       list(smallText("Name of a member."), {
         description:
-          "Members that are stopped and keep their volumes. They still count as voters, and are not replaced.",
+          "Names of members to fence. A fenced member is stopped and keeps its PVC. It still counts as a " +
+          "voter and is not replaced. The operator only fences as many members as the quorum can " +
+          "tolerate. Remove a name to start that member again.",
         maxItems: replicasMax,
       }),
     ),
     paused: boolean({
-      description: "The operator only reports, and changes nothing.",
+      description:
+        "If true, the operator keeps updating the status but makes no changes to the cluster. Defaults to false.",
       default: false,
     }),
     progressDeadlineSeconds: integer({
       description:
-        "How long one change may take before it is reported as stuck, and a joining member given up.",
+        "Time that one operation may take before it is reported as stuck, in seconds. A new member " +
+        "that has not joined by then is removed again. Defaults to 600 (10 minutes).",
       minimum: 30,
       maximum: 86_400,
       default: 600,
     }),
   },
-  { description: "The cluster as it should be.", default: {} },
+  { description: "Desired state of the cluster.", default: {} },
 );
 
 export type ClusterSpec = Infer<typeof clusterSpec>;

@@ -20,31 +20,41 @@ const id = (description: string) => string({ description, maxLength: 16, pattern
 
 const memberStatus = object(
   {
-    name: name("Name of the member, its EtcdLikeMember and its Pod."),
-    id: optional(id("Member id in hexadecimal.")),
-    nodeName: optional(name("Node its Pod is on.")),
-    role: optional(oneOf(["Leader", "Follower", "Learner"], { description: "Its part in the cluster." })),
+    name: name("Name of the member, which is also the name of its EtcdLikeMember and its Pod."),
+    id: optional(id("Member ID, in hexadecimal.")),
+    nodeName: optional(name("Name of the node that the member's Pod is scheduled on.")),
+    role: optional(oneOf(["Leader", "Follower", "Learner"], { description: "Raft role of the member." })),
     health: oneOf(["Healthy", "Starting", "Unreachable", "Lagging", "Failed", "Stopped", "Fenced"], {
       description:
-        "Healthy answers linearizable reads; Lagging only local ones; Failed ended with a reason that a restart does not cure.",
+        "Health of the member. Healthy: it serves linearizable reads. Lagging: it serves only " +
+        "serializable (local) reads. Failed: it exited for a reason that a restart does not fix.",
     }),
-    reason: optional(string({ description: "Why it is not healthy.", maxLength: 256 })),
-    since: dateTime("Since when it is healthy, or is not."),
+    reason: optional(string({ description: "Why the member is not healthy.", maxLength: 256 })),
+    since: dateTime("Time when the member last changed between healthy and unhealthy."),
     version: optional(name("The etcd version that the member is compatible with.")),
     release: optional(name("The etcdlike release that the member runs, or ran last.")),
-    dbSizeBytes: optional(large("Size of its store.")),
-    dbInUseBytes: optional(large("Used part of its store.")),
+    dbSizeBytes: optional(large("Size of the member's database, in bytes.")),
+    dbInUseBytes: optional(large("Part of the member's database that is in use, in bytes.")),
     raftIndex: optional(
-      large("Up to where it knows entries as committed: roughly with a quorum, exactly without one."),
+      large(
+        "Raft commit index of the member. It is approximate while the cluster has quorum, and exact otherwise.",
+      ),
     ),
-    lastLogTerm: optional(large("Term of the last entry of its log; told without a quorum.")),
-    lastLogIndex: optional(large("Index of the last entry of its log; told without a quorum.")),
-    seenAt: optional(dateTime("When it said its sizes and its index.")),
+    lastLogTerm: optional(
+      large("Term of the last entry in the member's Raft log. Reported while the cluster has no quorum."),
+    ),
+    lastLogIndex: optional(
+      large("Index of the last entry in the member's Raft log. Reported while the cluster has no quorum."),
+    ),
+    seenAt: optional(dateTime("Time when the member reported its database sizes and Raft index.")),
     alarms: optional(
-      list(name("Alarm, as etcd calls it."), { description: "Alarms raised for it.", maxItems: 4 }),
+      list(name("Name of an etcd alarm, such as NOSPACE or CORRUPT."), {
+        description: "Active alarms of the member.",
+        maxItems: 4,
+      }),
     ),
   },
-  { description: "One member as it was last seen." },
+  { description: "Last observed state of one member." },
 );
 
 export type MemberStatus = Infer<typeof memberStatus>;
@@ -54,33 +64,44 @@ const operation = object(
     type: oneOf(
       ["Bootstrap", "Add", "Replace", "Remove", "Update", "Defragment", "Adopt", "Restore", "Fence"],
       {
-        description: "What is being done.",
+        description: "Type of the operation.",
       },
     ),
-    member: name("The member it is done to."),
-    replacement: optional(name("The new member, when one takes another's place.")),
-    runUid: optional(name("The uid of the EtcdLikeRestore.")),
-    run: optional(name("The EtcdLikeDefrag or EtcdLikeRestore it is part of.")),
-    runCreatedAt: optional(dateTime("When the EtcdLikeRestore was made.")),
+    member: name("Name of the member that the operation acts on."),
+    replacement: optional(name("Name of the new member, if the operation replaces one.")),
+    runUid: optional(name("UID of the EtcdLikeRestore that the operation belongs to.")),
+    run: optional(name("Name of the EtcdLikeDefrag or EtcdLikeRestore that the operation belongs to.")),
+    runCreatedAt: optional(dateTime("Creation time of the EtcdLikeRestore that the operation belongs to.")),
     isPreparing: optional(
       boolean({
-        description: "No member was stopped for the restore yet; those that are there go on serving.",
+        description:
+          "True while the restore has not stopped any member yet. The existing members keep serving.",
       }),
     ),
-    clusterId: optional(id("The former cluster whose volumes are taken over.")),
-    survivor: optional(name("The member whose data the cluster goes on with.")),
-    startedAt: dateTime("When it was recorded, before its first step."),
-    holder: name("Identity of the operator that recorded it."),
+    clusterId: optional(id("ID of the deleted cluster whose PVCs are being adopted.")),
+    survivor: optional(name("Name of the surviving member whose data is being restored.")),
+    startedAt: dateTime("Time when the operation was recorded, before its first step."),
+    holder: name("Identity of the operator instance that recorded the operation."),
     order: optional(
       oneOf(["LearnerFirst", "RemoveFirst"], {
-        description: "Whether the old member leaves after or before the new one has caught up.",
+        description:
+          "Order of a replacement. LearnerFirst: the old member is removed after the new one has caught " +
+          "up. RemoveFirst: it is removed before.",
       }),
     ),
-    isAbandoned: optional(boolean({ description: "The joining member is being taken back." })),
-    reason: string({ description: "Why it is done.", maxLength: operationReasonMax }),
-    message: optional(string({ description: "What it waits for.", maxLength: 1024 })),
+    isAbandoned: optional(
+      boolean({
+        description: "True if the operation was abandoned and the joining member is being removed again.",
+      }),
+    ),
+    reason: string({ description: "Why the operation was started.", maxLength: operationReasonMax }),
+    message: optional(string({ description: "What the operation is waiting for.", maxLength: 1024 })),
   },
-  { description: "The one change in flight. It is recorded before anything is done." },
+  {
+    description:
+      "The operation in progress. The operator runs one operation at a time, and records it here " +
+      "before its first step.",
+  },
 );
 
 export type Operation = Infer<typeof operation>;
@@ -88,61 +109,82 @@ export type Operation = Infer<typeof operation>;
 /** The operator changes and deletes no user or role that is not here. */
 const accountsRecord = object(
   {
-    clusterId: id("Id of the cluster that has them."),
+    clusterId: id("ID of the cluster that holds these users and roles, in hexadecimal."),
     users: list(
       object(
         {
           name: name("Name of the user."),
-          object: optional(string({ description: "Uid of its EtcdLikeUser.", maxLength: 64 })),
-          password: optional(
-            string({ description: "Uid and version of the Secret whose password it has.", maxLength: 128 }),
+          object: optional(
+            string({ description: "UID of the EtcdLikeUser that declares the user.", maxLength: 64 }),
           ),
-          secret: optional(name("Name of that Secret, unless the operator made it.")),
+          password: optional(
+            string({
+              description: "UID and version of the Secret that the user's current password came from.",
+              maxLength: 128,
+            }),
+          ),
+          secret: optional(
+            name("Name of the user's password Secret. Unset if the operator created the Secret."),
+          ),
         },
-        { description: "One user." },
+        { description: "A user that the operator manages." },
       ),
-      { description: "Users that the operator made.", maxItems: accountsMax, keys: ["name"] },
+      { description: "Users that the operator created.", maxItems: accountsMax, keys: ["name"] },
     ),
     roles: list(name("Name of a role."), {
-      description: "Roles that the operator made.",
+      description: "Roles that the operator created.",
       maxItems: accountsMax,
     }),
   },
-  { description: "Users and roles that the operator made inside the cluster." },
+  {
+    description:
+      "Users and roles that the operator created in the cluster. It does not change or delete any others.",
+  },
 );
 
 export type AccountsRecord = Infer<typeof accountsRecord>;
 
 export const clusterStatus = object(
   {
-    observedGeneration: optional(large("metadata.generation this status was made from.")),
-    replicas: optional(count("Number of members there are.")),
-    readyReplicas: optional(count("Number of members that are healthy.")),
-    updatedReplicas: optional(count("Number of members that run what spec says.")),
-    votingMembers: optional(count("Number of voters in the live member list.")),
-    learners: optional(count("Number of learners in the live member list.")),
+    observedGeneration: optional(large("The metadata.generation that this status is based on.")),
+    replicas: optional(count("Current number of members.")),
+    readyReplicas: optional(count("Number of healthy members.")),
+    updatedReplicas: optional(count("Number of members whose Pod matches the current spec.")),
+    votingMembers: optional(count("Number of voting members in the cluster's member list.")),
+    learners: optional(count("Number of learners in the cluster's member list.")),
     quorum: optional(
       string({
-        description: "Healthy voters, how many are needed, and how many more may fail, as H/N (+T).",
+        description:
+          "Quorum summary in the form H/N (+T): H voters are healthy, N are needed for quorum, and T more may fail.",
         maxLength: 32,
       }),
     ),
-    selector: optional(string({ description: "Label selector of the Pods, for scale.", maxLength: 512 })),
-    clusterId: optional(
-      id("Cluster id in hexadecimal. Once set, no member is ever started as a new cluster."),
+    selector: optional(
+      string({
+        description: "Label selector of the member Pods, for the scale subresource.",
+        maxLength: 512,
+      }),
     ),
-    clusterToken: optional(name("The initial cluster token.")),
+    clusterId: optional(
+      id("Cluster ID, in hexadecimal. Once it is set, the operator never starts a member as a new cluster."),
+    ),
+    clusterToken: optional(name("The initial cluster token (--initial-cluster-token).")),
     operator: optional(
       name(
-        "The operator that looks after the cluster, as NAMESPACE/NAME of its Lease. Another one leaves it alone while lastProbeTime moves on.",
+        "The operator that manages this cluster, as NAMESPACE/NAME of its leader election Lease. Other " +
+          "operators ignore the cluster as long as lastProbeTime keeps advancing.",
       ),
     ),
     quotaBackendBytes: optional(
-      large("Quota of the members' stores where spec.options has none, made from the size of the volumes."),
+      large(
+        "Storage quota of each member, in bytes, derived from the volume size. It applies if " +
+          "spec.options.quotaBackendBytes is unset.",
+      ),
     ),
     storageSize: optional(
       string({
-        description: "Bytes that the largest volume was given: spec.storage.size cannot be less.",
+        description:
+          "Size of the largest provisioned volume, in bytes. spec.storage.size cannot be set below it.",
         maxLength: 20,
         pattern: "^[0-9]+$",
       }),
@@ -150,18 +192,24 @@ export const clusterStatus = object(
     accessFrom: optional(
       oneOf(["OwnNamespace"], {
         description:
-          "Who may connect where spec.access is absent; missing on clusters that were open before.",
+          "Which clients may connect if spec.access is unset. It is missing on clusters that were open " +
+          "to all clients before spec.access existed.",
       }),
     ),
-    leader: optional(name("Name of the leader.")),
+    leader: optional(name("Name of the member that is the Raft leader.")),
     currentVersion: optional(name("The lowest etcd version that a member is compatible with.")),
     currentRelease: optional(name("The lowest etcdlike release that a member runs.")),
     settledVersion: optional(
-      name("The spec.version that all members ran last: one that failed since can be taken back."),
+      name(
+        "The last spec.version that all members ran. If a later upgrade fails, spec.version can be set " +
+          "back to it.",
+      ),
     ),
-    lastProbeTime: optional(dateTime("When the members were last asked.")),
-    incarnations: optional(large("How many member names were ever given out.")),
-    members: optional(list(memberStatus, { description: "Every member.", maxItems: 20, keys: ["name"] })),
+    lastProbeTime: optional(dateTime("Time when the operator last probed the members.")),
+    incarnations: optional(large("Number of member names that the operator has assigned so far.")),
+    members: optional(
+      list(memberStatus, { description: "Status of each member.", maxItems: 20, keys: ["name"] }),
+    ),
     certificates: optional(certificatesStatus),
     accounts: optional(accountsRecord),
     operation: optional(operation),
@@ -169,34 +217,39 @@ export const clusterStatus = object(
       object(
         {
           name: name("Name of the EtcdLikeRestore."),
-          uid: name("Its uid."),
-          completedAt: dateTime("When it ended."),
+          uid: name("UID of the EtcdLikeRestore."),
+          completedAt: dateTime("Time when the restore finished."),
           createdAt: optional(
             dateTime(
-              "When the EtcdLikeRestore was made that was carried out last: older ones are not any more.",
+              "Creation time of the last EtcdLikeRestore that was performed. Restores created before it no longer run.",
             ),
           ),
-          refusal: optional(string({ description: "Why nothing was restored.", maxLength: 4096 })),
+          refusal: optional(
+            string({ description: "Why the restore was rejected, if it was.", maxLength: 4096 }),
+          ),
         },
-        { description: "The last restore in place, done or refused." },
+        { description: "The last in-place restore, whether it completed or was rejected." },
       ),
     ),
     restored: optional(
       list(string({ description: "Hash of the name and source of an EtcdLikeRestore.", maxLength: 16 }), {
-        description: "The restores that were carried out. None of them runs again.",
+        description: "Restores that have been performed. The operator never runs one of them again.",
         maxItems: restoredMax,
       }),
     ),
     restoredFrom: optional(
-      string({ description: "The file that spec.bootstrap.restoreFrom.latest chose.", maxLength: 2048 }),
+      string({
+        description: "The snapshot file that spec.bootstrap.restoreFrom.latest selected.",
+        maxLength: 2048,
+      }),
     ),
     lastBackup: optional(
       object(
         {
           name: name("Name of the EtcdLikeSnapshot."),
-          takenAt: dateTime("When it was started."),
-          uri: string({ description: "Where the file is.", maxLength: 2048 }),
-          revision: large("The revision that it holds."),
+          takenAt: dateTime("Time when the snapshot was started."),
+          uri: string({ description: "URI of the snapshot file.", maxLength: 2048 }),
+          revision: large("Revision of the snapshot."),
         },
         { description: "The newest verified snapshot of this cluster." },
       ),
@@ -204,30 +257,38 @@ export const clusterStatus = object(
     binding: optional(bindingStatus),
     plaintextMembers: optional(
       list(name("Name of a member."), {
-        description: "Members that do not serve TLS yet, although spec.tls.client asks for it.",
+        description: "Members that do not serve client TLS yet, although spec.tls.client enables it.",
         maxItems: 20,
       }),
     ),
     compaction: optional(
       object(
         {
-          revision: large("The compacted revision; 0 if there is none."),
-          since: dateTime("When it was first seen."),
+          revision: large("The compacted revision, or 0 if the history has never been compacted."),
+          since: dateTime("Time when the operator first observed this compacted revision."),
         },
-        { description: "The last compaction, on clusters without spec.options.autoCompaction." },
+        {
+          description:
+            "The last observed compaction. It is only tracked if spec.options.autoCompaction is unset.",
+        },
       ),
     ),
-    retryAfter: optional(dateTime("No further member is added before; set when one did not join in time.")),
+    retryAfter: optional(
+      dateTime(
+        "The operator adds no member before this time. It is set when a new member fails to join in time.",
+      ),
+    ),
     replacedAt: optional(
-      list(dateTime("When a replacement began."), {
-        description: "Replacements of the last hour.",
+      list(dateTime("Start time of a member replacement."), {
+        description:
+          "Start times of the member replacements in the last hour, for spec.healing.maxReplacementsPerHour.",
         maxItems: 20,
       }),
     ),
-    defragmentedAt: optional(dateTime("When the last defragmentation of a member began.")),
+    defragmentedAt: optional(dateTime("Time when the last defragmentation of a member started.")),
     conditions: optional(conditions),
   },
-  { description: "The cluster as it is." },
+  { description: "Observed state of the cluster." },
 );
 
 export type ClusterStatus = Infer<typeof clusterStatus>;

@@ -3,31 +3,37 @@ import { dateTime, type Infer, integer, list, object, oneOf, optional, string } 
 
 export const condition = object(
   {
-    type: string({ description: "What the condition is about.", maxLength: 63, pattern: "^[A-Z][A-Za-z]*$" }),
-    status: oneOf(["True", "False", "Unknown"], { description: "Whether it holds." }),
+    type: string({
+      description: "Type of the condition, in CamelCase.",
+      maxLength: 63,
+      pattern: "^[A-Z][A-Za-z]*$",
+    }),
+    status: oneOf(["True", "False", "Unknown"], {
+      description: "Status of the condition: True, False or Unknown.",
+    }),
     observedGeneration: optional(
       integer({
-        description: "metadata.generation this condition was made from.",
+        description: "The metadata.generation that this condition is based on.",
         minimum: 0,
         format: "int64",
       }),
     ),
-    lastTransitionTime: dateTime("When status changed last."),
+    lastTransitionTime: dateTime("Time when the status of the condition last changed."),
     reason: string({
-      description: "Why, as one word for programs.",
+      description: "Machine-readable reason for the status, in CamelCase.",
       minLength: 1,
       maxLength: 63,
       pattern: "^[A-Z][A-Za-z]*$",
     }),
-    message: string({ description: "Why, for people.", maxLength: 4096 }),
+    message: string({ description: "Human-readable details about the status.", maxLength: 4096 }),
   },
-  { description: "One observation about the resource." },
+  { description: "One aspect of the current state of the resource." },
 );
 
 export type Condition = Infer<typeof condition>;
 
 export const conditions = list(condition, {
-  description: "Observations about the resource, one of each type.",
+  description: "Current conditions of the resource, at most one of each type.",
   maxItems: 16,
   keys: ["type"],
 });

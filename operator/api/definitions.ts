@@ -62,14 +62,14 @@ const accountColumns: readonly Column[] = [
 const definitions: readonly Definition[] = [
   {
     resource: resources.cluster,
-    description: "A cluster of etcdlike members.",
+    description: "An etcd-compatible cluster of etcdlike members, managed by the operator.",
     spec: clusterSpec,
     status: clusterStatus,
     rules: [
       // The names of Pods and Services are made from this name, and have to fit a DNS label of 63 characters.
       {
         rule: "size(self.metadata.name) <= 43 && self.metadata.name.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$')",
-        message: "the name is a DNS label of at most 43 characters that begins with a letter",
+        message: "metadata.name must be a DNS label of at most 43 characters that starts with a letter",
       },
       {
         rule:
@@ -89,7 +89,7 @@ const definitions: readonly Definition[] = [
           `${isUnformed} || ${isNextMinor("oldSelf.spec.version")} || ` +
           // A version that members could not be given can be taken back.
           `(has(oldSelf.status) && has(oldSelf.status.settledVersion) && ${isNextMinor("oldSelf.status.settledVersion")})`,
-        message: "the minor version goes up by at most one, and never down",
+        message: "the minor version can only increase by one at a time, and cannot decrease",
         fieldPath: ".spec.version",
       },
       {
@@ -109,7 +109,7 @@ const definitions: readonly Definition[] = [
           `${isUnformed} || ` +
           "!quantity(string(self.spec.storage.size)).isLessThan(quantity(" +
           "has(oldSelf.status) && has(oldSelf.status.storageSize) ? oldSelf.status.storageSize : string(oldSelf.spec.storage.size)))",
-        message: "size can grow, and never shrink",
+        message: "spec.storage.size cannot be decreased",
       },
     ],
     hasScale: true,
@@ -138,7 +138,8 @@ const definitions: readonly Definition[] = [
   {
     resource: resources.member,
     description:
-      "One member of an EtcdLikeCluster. Written by the operator; deleting it replaces the member.",
+      "One member of an EtcdLikeCluster. The operator creates and updates it. Delete it to have the " +
+      "member replaced.",
     spec: memberSpec,
     status: memberStatus,
     columns: [
@@ -154,7 +155,8 @@ const definitions: readonly Definition[] = [
   {
     resource: resources.snapshot,
     description:
-      "One snapshot of an EtcdLikeCluster in an object store or on a volume, verified by a restore.",
+      "A snapshot (backup) of an EtcdLikeCluster, stored in object storage or on a PVC and verified " +
+      "by a trial restore.",
     spec: snapshotSpec,
     status: snapshotStatus,
     rules: [nameRule(snapshotNameMax)],
@@ -171,7 +173,9 @@ const definitions: readonly Definition[] = [
   },
   {
     resource: resources.restore,
-    description: "An EtcdLikeCluster that exists gets the content of a snapshot in place of its own.",
+    description:
+      "An in-place restore, which replaces the data of an existing EtcdLikeCluster with that of a " +
+      "snapshot or a surviving member.",
     spec: restoreSpec,
     status: restoreStatus,
     rules: [nameRule(restoreNameMax)],
@@ -185,7 +189,8 @@ const definitions: readonly Definition[] = [
   },
   {
     resource: resources.schedule,
-    description: "Snapshots of an EtcdLikeCluster by the clock.",
+    description:
+      "Takes snapshots of an EtcdLikeCluster on a cron schedule, and deletes old ones by a retention policy.",
     spec: scheduleSpec,
     status: scheduleStatus,
     rules: [nameRule(scheduleNameMax)],
@@ -201,7 +206,9 @@ const definitions: readonly Definition[] = [
   },
   {
     resource: resources.defrag,
-    description: "One run that defragments the members of an EtcdLikeCluster, the leader last.",
+    description:
+      "One defragmentation run over the members of an EtcdLikeCluster, one member at a time and the " +
+      "leader last.",
     spec: defragSpec,
     status: defragStatus,
     columns: [
@@ -214,31 +221,33 @@ const definitions: readonly Definition[] = [
   },
   {
     resource: resources.user,
-    description: "A user of an EtcdLikeCluster, with a password from a Secret.",
+    description:
+      "A user in an EtcdLikeCluster, who authenticates with a password from a Secret or with a " +
+      "client certificate.",
     spec: userSpec,
     status: userStatus,
     hasBinding: true,
     rules: [
       {
         rule: `size(self.metadata.name) <= ${userNameMax}`,
-        message: `the name has at most ${userNameMax} characters`,
+        message: `metadata.name must have at most ${userNameMax} characters`,
       },
       {
         rule: `!((has(self.spec.name) ? self.spec.name : self.metadata.name) in ['root', '${operatorUser}'])`,
-        message: `root and ${operatorUser} belong to the cluster itself: see its spec.auth`,
+        message: `the user names root and ${operatorUser} are reserved: see spec.auth of the EtcdLikeCluster`,
       },
     ],
     columns: accountColumns,
   },
   {
     resource: resources.role,
-    description: "A role of an EtcdLikeCluster: which keys its users may read and write.",
+    description: "A role in an EtcdLikeCluster, which defines the keys that its users may read and write.",
     spec: roleSpec,
     status: roleStatus,
     rules: [
       {
         rule: "(has(self.spec.name) ? self.spec.name : self.metadata.name) != 'root'",
-        message: "the role root has all rights, and cannot be declared",
+        message: "the root role is built in, has all permissions and cannot be declared",
       },
     ],
     columns: accountColumns,
@@ -248,7 +257,7 @@ const definitions: readonly Definition[] = [
 function nameRule(lengthMax: number): Rule {
   return {
     rule: `size(self.metadata.name) <= ${lengthMax} && self.metadata.name.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')`,
-    message: `the name is a DNS label of at most ${lengthMax} characters`,
+    message: `metadata.name must be a DNS label of at most ${lengthMax} characters`,
   };
 }
 

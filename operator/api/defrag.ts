@@ -21,7 +21,10 @@ const space = (description: string, fallback?: string) =>
     description,
     ...(fallback === undefined ? {} : { default: fallback }),
     rules: [
-      { rule: "!quantity(string(self)).isLessThan(quantity('0'))", message: "the amount is not negative" },
+      {
+        rule: "!quantity(string(self)).isLessThan(quantity('0'))",
+        message: "the quantity must not be negative",
+      },
     ],
   });
 
@@ -29,28 +32,44 @@ const space = (description: string, fallback?: string) =>
  * The limits that say which members are worth a defragmentation. Single runs and the policy of a cluster share them.
  */
 export const thresholds = {
-  freeSpaceAbove: optional(space("Members whose store has at least this much free space.")),
+  freeSpaceAbove: optional(
+    space(
+      "Selects members whose database has at least this much free space (its size minus the size in " +
+        "use), such as 200Mi.",
+    ),
+  ),
   quotaUsageAbove: optional(
     string({
-      description: "Members whose store takes at least this part of its quota, such as 80%.",
+      description:
+        "Selects members whose database size is at least this percentage of the storage quota, such as 80%.",
       maxLength: 4,
       pattern: "^([1-9][0-9]?|100)%$",
     }),
   ),
-  minReclaim: space("Members that would free less are left alone by both.", "32Mi"),
+  minReclaim: space(
+    "Skips members where less than this much space would be reclaimed, even if freeSpaceAbove or " +
+      "quotaUsageAbove selects them. Defaults to 32Mi.",
+    "32Mi",
+  ),
 } as const;
 
 const rule = object(
   {
-    all: boolean({ description: "Every member, however little it would free.", default: false }),
+    all: boolean({
+      description:
+        "If true, selects every member, regardless of how much space would be reclaimed. Defaults to false.",
+      default: false,
+    }),
     ...thresholds,
   },
   {
-    description: "Which members are defragmented.",
+    description:
+      "Selects the members to defragment. Set either all, or at least one of freeSpaceAbove and " +
+      "quotaUsageAbove.",
     rules: [
       {
         rule: "self.all != (has(self.freeSpaceAbove) || has(self.quotaUsageAbove))",
-        message: "a rule is either all, or freeSpaceAbove, quotaUsageAbove or both",
+        message: "set either all, or at least one of freeSpaceAbove and quotaUsageAbove",
       },
     ],
   },
@@ -62,26 +81,30 @@ export const defragSpec = object(
   {
     clusterRef: object(
       { name: string({ description: "Name of the EtcdLikeCluster.", minLength: 1, maxLength: 253 }) },
-      { description: "The cluster, in the same namespace." },
+      { description: "The EtcdLikeCluster to defragment. It must be in the same namespace." },
     ),
     rule,
     memberTimeoutSeconds: integer({
-      description: "How long one member may take before its part of the run has failed.",
+      description:
+        "Time that the defragmentation of one member may take before it counts as failed, in seconds. " +
+        "Defaults to 3600 (1 hour).",
       minimum: 10,
       maximum: 86_400,
       default: 3_600,
     }),
     ttlSecondsAfterFinished: optional(
       integer({
-        description: "The object is deleted this long after the run is over; kept without it.",
+        description:
+          "Time after the run has finished until the operator deletes this object, in seconds. If unset, " +
+          "the object is kept.",
         minimum: 0,
         maximum: 31_536_000,
       }),
     ),
   },
   {
-    description: "What is to be done. It cannot change.",
-    rules: [{ rule: "self == oldSelf", message: "a run cannot change; create another" }],
+    description: "Parameters of the defragmentation run. Immutable.",
+    rules: [{ rule: "self == oldSelf", message: "spec is immutable; create another EtcdLikeDefrag" }],
   },
 );
 
@@ -90,15 +113,22 @@ export type DefragSpec = Infer<typeof defragSpec>;
 const memberOutcome = object(
   {
     name: name("Name of the member."),
-    role: oneOf(["Leader", "Follower", "Learner"], { description: "Its part when the run began." }),
-    outcome: oneOf(["Pending", "Running", "Defragmented", "Skipped", "Failed"], {
-      description: "What came of it.",
+    role: oneOf(["Leader", "Follower", "Learner"], {
+      description: "Raft role of the member when the run started.",
     }),
-    reason: optional(string({ description: "Why it was skipped or failed.", maxLength: 512 })),
-    dbSizeBytesBefore: bytes("Size of its store before."),
-    dbSizeBytesAfter: optional(bytes("Size of its store after.")),
+    outcome: oneOf(["Pending", "Running", "Defragmented", "Skipped", "Failed"], {
+      description: "Result of the run for this member.",
+    }),
+    reason: optional(
+      string({
+        description: "Why the member was skipped, or why its defragmentation failed.",
+        maxLength: 512,
+      }),
+    ),
+    dbSizeBytesBefore: bytes("Size of the member's database before defragmentation, in bytes."),
+    dbSizeBytesAfter: optional(bytes("Size of the member's database after defragmentation, in bytes.")),
   },
-  { description: "One member." },
+  { description: "Progress and result for one member." },
 );
 
 export type DefragOutcome = Infer<typeof memberOutcome>;
@@ -107,17 +137,26 @@ export const defragStatus = object(
   {
     phase: optional(
       oneOf(["Pending", "Running", "Succeeded", "PartiallySucceeded", "Failed"], {
-        description: "Where the run stands. PartiallySucceeded: some members failed, some did not.",
+        description:
+          "Phase of the run. PartiallySucceeded means that some members failed and others did not.",
       }),
     ),
-    message: optional(string({ description: "What it waits for, or why it failed.", maxLength: 1_024 })),
-    startedAt: optional(dateTime("When the members were chosen.")),
-    completedAt: optional(dateTime("When it was over.")),
-    members: optional(list(memberOutcome, { description: "Every member.", maxItems: 20, keys: ["name"] })),
-    reclaimedBytes: optional(bytes("What all members together gave back.")),
+    message: optional(
+      string({ description: "What the run is waiting for, or why it failed.", maxLength: 1_024 }),
+    ),
+    startedAt: optional(dateTime("Time when the run selected its members.")),
+    completedAt: optional(dateTime("Time when the run finished.")),
+    members: optional(
+      list(memberOutcome, {
+        description: "Progress and result for each member.",
+        maxItems: 20,
+        keys: ["name"],
+      }),
+    ),
+    reclaimedBytes: optional(bytes("Total space reclaimed on all members, in bytes.")),
     conditions: optional(conditions),
   },
-  { description: "How it goes." },
+  { description: "Observed state of the defragmentation run." },
 );
 
 export type DefragStatus = Infer<typeof defragStatus>;

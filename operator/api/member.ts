@@ -7,42 +7,51 @@ const name = (description: string) => string({ description, maxLength: 253 });
 
 export const memberSpec = object(
   {
-    clusterName: name("The EtcdLikeCluster it belongs to."),
-    clusterToken: name("The initial cluster token."),
+    clusterName: name("Name of the EtcdLikeCluster that the member belongs to. Immutable."),
+    clusterToken: name("The initial cluster token (--initial-cluster-token). Immutable."),
     clusterId: optional(
       string({
         description:
-          "Id of the formed cluster in hexadecimal: the latch that keeps this member from forming another.",
+          "ID of the cluster, in hexadecimal. It is set once the cluster is formed, and prevents this " +
+          "member from bootstrapping another cluster. Immutable once set.",
         maxLength: 16,
         pattern: "^[0-9a-f]+$",
       }),
     ),
     slot: integer({
-      description: "Its place among the members, reused by its replacement.",
+      description:
+        "Ordinal of the member in the cluster. A replacement reuses the slot of the member that it " +
+        "replaces. Immutable.",
       minimum: 0,
       maximum: 19,
     }),
     role: oneOf(["Seed", "Joiner"], {
-      description: "The seed formed the cluster; joiners were added to it.",
+      description:
+        "How the member entered the cluster. Seed: it bootstrapped the cluster. Joiner: it was added " +
+        "later. Immutable.",
     }),
     initialCluster: optional(
       string({
-        description: "Members it starts with, as NAME=URL pairs. Its Pod waits for it.",
+        description:
+          "The members that this member starts with (--initial-cluster), as NAME=URL pairs. The operator " +
+          "creates the Pod only after this is set.",
         maxLength: 8192,
       }),
     ),
     restoreFrom: optional(restoreOrigin),
-    volumeName: name("Name of its PersistentVolumeClaim."),
+    volumeName: name("Name of the member's PersistentVolumeClaim. Immutable."),
     storage: object(
       {
-        size: quantity({ description: "Size of its volume." }),
-        storageClassName: optional(name("Storage class of its volume.")),
+        size: quantity({ description: "Requested size of the member's PVC." }),
+        storageClassName: optional(
+          name("StorageClass of the member's PVC. If unset, the default StorageClass is used."),
+        ),
       },
-      { description: "Its volume." },
+      { description: "Storage settings of the member's PVC." },
     ),
   },
   {
-    description: "The member's identity.",
+    description: "Identity and storage of the member. The operator sets these fields.",
     rules: [
       {
         rule:
@@ -68,16 +77,16 @@ export type MemberSpec = Infer<typeof memberSpec>;
 
 export const memberStatus = object(
   {
-    memberId: optional(string({ description: "Member id in hexadecimal.", maxLength: 16 })),
+    memberId: optional(string({ description: "Member ID, in hexadecimal.", maxLength: 16 })),
     phase: optional(
       oneOf(["Pending", "Learner", "Ready", "Failed", "Stopped", "Terminating"], {
-        description: "Where the member stands.",
+        description: "Lifecycle phase of the member.",
       }),
     ),
     version: optional(name("The etcd version that the member is compatible with.")),
     release: optional(name("The etcdlike release that the member runs, or ran last.")),
   },
-  { description: "The member as it was last seen." },
+  { description: "Last observed state of the member." },
 );
 
 export type MemberObjectStatus = Infer<typeof memberStatus>;

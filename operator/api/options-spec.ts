@@ -6,27 +6,60 @@ export const optionsSpec = object(
     quotaBackendBytes: optional(
       integer({
         description:
-          "--quota-backend-bytes; made from storage.size when absent. It has to fit there beside the log and a copy.",
+          "Storage quota of each member, in bytes (--quota-backend-bytes). If unset, it is derived from " +
+          "spec.storage.size: 3.5 GiB for an 8Gi volume, and at most 8 GiB. The volume must hold a " +
+          "database of this size, a copy of it for defragmentation or a snapshot, and the WAL.",
         minimum: 1,
         format: "int64",
       }),
     ),
     maxRequestBytes: optional(
-      integer({ description: "--max-request-bytes", minimum: 1, maximum: 64 * 1024 * 1024 }),
+      integer({
+        description:
+          "Maximum size of a client request, in bytes (--max-request-bytes). Defaults to 1572864 (1.5 MiB).",
+        minimum: 1,
+        maximum: 64 * 1024 * 1024,
+      }),
     ),
-    snapshotCount: optional(integer({ description: "--snapshot-count", minimum: 100, maximum: 10_000_000 })),
+    snapshotCount: optional(
+      integer({
+        description:
+          "Number of applied Raft entries between Raft snapshots (--snapshot-count). Defaults to 10000.",
+        minimum: 100,
+        maximum: 10_000_000,
+      }),
+    ),
     heartbeatIntervalMs: optional(
-      integer({ description: "--heartbeat-interval", minimum: 10, maximum: 10_000 }),
+      integer({
+        description:
+          "Interval between the leader's Raft heartbeats, in milliseconds (--heartbeat-interval). Defaults to 100.",
+        minimum: 10,
+        maximum: 10_000,
+      }),
     ),
-    electionTimeoutMs: optional(integer({ description: "--election-timeout", minimum: 50, maximum: 50_000 })),
-    logLevel: optional(oneOf(["debug", "info", "warn", "error"], { description: "--log-level" })),
+    electionTimeoutMs: optional(
+      integer({
+        description:
+          "Time without a heartbeat after which a follower starts an election, in milliseconds " +
+          "(--election-timeout). It must be at least five times heartbeatIntervalMs. Defaults to 1000.",
+        minimum: 50,
+        maximum: 50_000,
+      }),
+    ),
+    logLevel: optional(
+      oneOf(["debug", "info", "warn", "error"], {
+        description: "Log level of the members (--log-level). Defaults to info.",
+      }),
+    ),
     corruptionCheck: optional(
       object(
         {
           intervalSeconds: optional(
             integer({
               description:
-                "--corrupt-check-time: how often the leader compares the data of all members; 0 never does.",
+                "Interval at which the leader compares the KV hashes of all members, in seconds " +
+                "(--corrupt-check-time). 0 disables the check. Defaults to 21600 (6 hours) with spec.version " +
+                "0.2.0 or newer.",
               minimum: 0,
               maximum: 2_592_000,
             }),
@@ -34,13 +67,15 @@ export const optionsSpec = object(
           afterCompaction: optional(
             boolean({
               description:
-                "The feature gate CompactHashCheck: the leader compares the members after each compaction.",
+                "Whether the leader compares the KV hashes of the members after each compaction (feature gate " +
+                "CompactHashCheck). Defaults to true with spec.version 0.2.0 or newer.",
             }),
           ),
         },
         {
           description:
-            "Checks that raise the CORRUPT alarm. From spec.version 0.2.0 on, both are on by default, with an interval of 6 hours.",
+            "Data corruption checks, which raise the CORRUPT alarm if the members' data differs. With " +
+            "spec.version 0.2.0 or newer, both checks are enabled by default.",
         },
       ),
     ),
@@ -48,22 +83,28 @@ export const optionsSpec = object(
       object(
         {
           mode: oneOf(["periodic", "revision"], {
-            description: "--auto-compaction-mode",
+            description:
+              "Whether retention is a duration (periodic, the default) or a number of revisions (revision). " +
+              "Sets --auto-compaction-mode.",
             default: "periodic",
           }),
           retention: string({
-            description: "--auto-compaction-retention: a duration such as 1h, or a number of revisions.",
+            description:
+              "Amount of history to keep (--auto-compaction-retention): a duration such as 1h in periodic " +
+              "mode, or a number of revisions in revision mode.",
             minLength: 1,
             maxLength: 32,
             pattern: "^([0-9]+|([0-9]+(\\.[0-9]+)?(ms|s|m|h))+)$",
           }),
         },
         {
-          description: "Compaction by the members themselves.",
+          description:
+            "Automatic compaction of the key history by the members. If unset, the history grows until a " +
+            "client compacts it, as kube-apiserver does.",
           rules: [
             {
               rule: "self.mode != 'revision' || self.retention.matches('^[0-9]+$')",
-              message: "with mode revision, retention is a number of revisions",
+              message: "retention must be a number of revisions when mode is revision",
             },
           ],
         },
@@ -71,20 +112,22 @@ export const optionsSpec = object(
     ),
   },
   {
-    description: "Settings of the members; each is the flag of etcd that its description names.",
+    description:
+      "Configuration of the members. Each field sets the etcd flag that its description names. " +
+      "Changing any of them triggers a rolling update.",
     default: {},
     rules: [
       {
         rule: "!has(self.heartbeatIntervalMs) || !has(self.electionTimeoutMs) || self.electionTimeoutMs >= 5 * self.heartbeatIntervalMs",
-        message: "electionTimeoutMs is at least five times heartbeatIntervalMs",
+        message: "electionTimeoutMs must be at least five times heartbeatIntervalMs",
       },
       {
         rule: "!has(self.electionTimeoutMs) || has(self.heartbeatIntervalMs) || self.electionTimeoutMs >= 500",
-        message: "electionTimeoutMs is at least 500 while heartbeatIntervalMs is its default of 100",
+        message: "electionTimeoutMs must be at least 500 when heartbeatIntervalMs has its default of 100",
       },
       {
         rule: "!has(self.heartbeatIntervalMs) || has(self.electionTimeoutMs) || self.heartbeatIntervalMs <= 200",
-        message: "heartbeatIntervalMs is at most 200 while electionTimeoutMs is its default of 1000",
+        message: "heartbeatIntervalMs must be at most 200 when electionTimeoutMs has its default of 1000",
       },
     ],
   },

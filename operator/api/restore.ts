@@ -14,7 +14,8 @@ export const restoreSpec = object(
     clusterRef,
     consent: string({
       description:
-        "The cluster's name again: whatever was written to it since the snapshot is lost, and all of its members stop.",
+        "Must equal clusterRef.name. It confirms that all members will be stopped and that everything " +
+        "written since the snapshot will be lost.",
       minLength: 1,
       maxLength: 43,
     }),
@@ -27,7 +28,8 @@ export const restoreSpec = object(
           member: optional(
             string({
               description:
-                "Name of a member; without it the one that is furthest. One that is behind another is refused.",
+                "Name of the member to restore from. Defaults to the member with the most up-to-date Raft log. " +
+                "A member that is behind another is rejected unless acceptBehind is set.",
               minLength: 1,
               maxLength: 63,
             }),
@@ -35,7 +37,8 @@ export const restoreSpec = object(
           acceptBehind: optional(
             string({
               description:
-                "The member's name again: it is taken although others are further, whose writes are lost.",
+                "Set this to the same name as member to restore from that member even if others are ahead of " +
+                "it. Writes that only the others have are lost.",
               minLength: 1,
               maxLength: 63,
             }),
@@ -43,11 +46,12 @@ export const restoreSpec = object(
         },
         {
           description:
-            "A member of the cluster whose disk is left, in place of a snapshot: what its log holds is kept.",
+            "Restores from the volume of a surviving member instead of a snapshot, for example after " +
+            "quorum is permanently lost. All entries in that member's Raft log are kept.",
           rules: [
             {
               rule: "!has(self.acceptBehind) || (has(self.member) && self.acceptBehind == self.member)",
-              message: "acceptBehind is the name that member has",
+              message: "acceptBehind must equal member",
             },
           ],
         },
@@ -57,17 +61,19 @@ export const restoreSpec = object(
     activeDeadlineSeconds: deadline,
   },
   {
-    description: "What is restored, and from where. It cannot change.",
+    description:
+      "The cluster to restore and the source of its data. Set exactly one of snapshotRef, source, " +
+      "latest and survivor. Immutable.",
     rules: [
       { rule: "self == oldSelf", message: "the spec of a restore cannot change" },
       {
         rule: "self.consent == self.clusterRef.name",
-        message: "consent is the name of the cluster whose content is replaced",
+        message: "consent must equal clusterRef.name, the cluster whose data is replaced",
         fieldPath: ".consent",
       },
       {
         rule: "[has(self.snapshotRef), has(self.source), has(self.latest), has(self.survivor)].filter(given, given).size() == 1",
-        message: "exactly one of snapshotRef, source, latest and survivor is given",
+        message: "exactly one of snapshotRef, source, latest and survivor must be set",
       },
     ],
   },
@@ -79,19 +85,20 @@ export const restoreStatus = object(
   {
     phase: optional(
       oneOf(["Pending", "Verifying", "Restoring", "Succeeded", "Failed"], {
-        description: "Where it stands.",
+        description: "Phase of the restore.",
       }),
     ),
-    revision: optional(
-      integer({ description: "Revision that the snapshot holds.", minimum: 0, format: "int64" }),
-    ),
+    revision: optional(integer({ description: "Revision of the snapshot.", minimum: 0, format: "int64" })),
     chosen: optional(
       object(
         {
-          name: string({ description: "Path of the file below the cluster's folder.", maxLength: 1024 }),
+          name: string({
+            description: "Path of the snapshot file, relative to the cluster's directory in the destination.",
+            maxLength: 1024,
+          }),
           sha256: string({ description: "SHA-256 of the file, in hexadecimal.", maxLength: 64 }),
         },
-        { description: "With latest: the snapshot that was chosen and verified." },
+        { description: "The snapshot that was selected and verified, if spec.latest is set." },
       ),
     ),
     members: optional(
@@ -100,32 +107,41 @@ export const restoreStatus = object(
           {
             name: string({ description: "Name of the member.", maxLength: 253 }),
             raftIndex: integer({
-              description: "Up to where it knew entries as committed.",
+              description: "Raft commit index of the member.",
               minimum: 0,
               format: "int64",
             }),
             lastLogTerm: optional(
-              integer({ description: "Term of the last entry of its log.", minimum: 0, format: "int64" }),
+              integer({
+                description: "Term of the last entry in the member's Raft log.",
+                minimum: 0,
+                format: "int64",
+              }),
             ),
             lastLogIndex: optional(
-              integer({ description: "Index of the last entry of its log.", minimum: 0, format: "int64" }),
+              integer({
+                description: "Index of the last entry in the member's Raft log.",
+                minimum: 0,
+                format: "int64",
+              }),
             ),
-            seenAt: optional(dateTime("When it said so.")),
+            seenAt: optional(dateTime("Time when this position was reported.")),
           },
-          { description: "A member before the restore." },
+          { description: "Raft log position of one member before the restore." },
         ),
         {
           description:
-            "With survivor: how far the members were that answered, and the volumes of the others.",
+            "Raft log position of each member, if spec.survivor is set. For members that did not respond, " +
+            "it is read from their volumes.",
           maxItems: 20,
           keys: ["name"],
         },
       ),
     ),
-    completedAt: optional(dateTime("When it ended.")),
+    completedAt: optional(dateTime("Time when the restore finished.")),
     conditions: optional(conditions),
   },
-  { description: "What has become of it." },
+  { description: "Observed state of the restore." },
 );
 
 export type RestoreStatus = Infer<typeof restoreStatus>;

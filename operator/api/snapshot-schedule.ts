@@ -16,17 +16,28 @@ const template = object(
     deletionPolicy: deletionPolicy("Delete"),
     activeDeadlineSeconds: deadline,
   },
-  { description: "What the snapshots are like." },
+  {
+    description:
+      "Template for the EtcdLikeSnapshots that the schedule creates. A change applies only to later snapshots.",
+  },
 );
 
 const retention = object(
   {
     keepLast: optional(
-      integer({ description: "This many verified snapshots are kept.", minimum: 1, maximum: 1000 }),
+      integer({
+        description:
+          "Number of verified snapshots to keep. Older snapshots are deleted. If unset, there is no " +
+          "limit on the number.",
+        minimum: 1,
+        maximum: 1000,
+      }),
     ),
     maxAgeSeconds: optional(
       integer({
-        description: "Older snapshots are deleted.",
+        description:
+          "Maximum age of a snapshot, in seconds. Older snapshots are deleted. If unset, there is no " +
+          "limit on the age.",
         minimum: 60,
         maximum: 315_360_000,
       }),
@@ -34,7 +45,9 @@ const retention = object(
   },
   {
     description:
-      "Which snapshots of this schedule are deleted. The newest verified one is always kept; without rules all are.",
+      "Retention policy for the snapshots of this schedule. A snapshot is deleted when it exceeds " +
+      "either limit, but the newest verified snapshot is always kept. If no limit is set, all " +
+      "snapshots are kept.",
     default: {},
   },
 );
@@ -43,27 +56,38 @@ export const scheduleSpec = object(
   {
     clusterRef,
     schedule: string({
-      description: "When, as cron writes it: minute, hour, day of the month, month, day of the week.",
+      description:
+        "Schedule in cron format, with five fields: minute, hour, day of month, month and day of week. " +
+        "For example, 0 3 * * * runs every day at 03:00.",
       minLength: 9,
       maxLength: 128,
       pattern: "^(\\S+\\s+){4}\\S+$",
     }),
     timeZone: string({
-      description: "Name of the time zone that the schedule is in.",
+      description:
+        "IANA time zone in which the schedule is evaluated, such as Europe/Berlin. Defaults to Etc/UTC.",
       minLength: 1,
       maxLength: 64,
       pattern: "^[A-Za-z][A-Za-z0-9_+/-]*$",
       default: "Etc/UTC",
     }),
-    suspend: boolean({ description: "No snapshot is begun.", default: false }),
+    suspend: boolean({
+      description:
+        "If true, the schedule starts no new snapshots. Running snapshots are not affected. Defaults to false.",
+      default: false,
+    }),
     concurrencyPolicy: oneOf(["Forbid", "Replace", "Allow"], {
       description:
-        "What happens when a snapshot is due while one is being taken: none, that one ends, or both.",
+        "What happens when a snapshot is due while the previous one is still running. Forbid (the " +
+        "default) skips the new snapshot, Replace deletes the running one and starts the new one, and " +
+        "Allow runs both.",
       default: "Forbid",
     }),
     startingDeadlineSeconds: optional(
       integer({
-        description: "A snapshot that could not begin this long after its time is left out.",
+        description:
+          "Deadline for starting a snapshot after its scheduled time, in seconds. A snapshot that misses " +
+          "it is skipped. If unset, there is no deadline.",
         minimum: 10,
         maximum: 86_400,
       }),
@@ -72,7 +96,7 @@ export const scheduleSpec = object(
     retention,
   },
   {
-    description: "When snapshots are taken, what they are like, and how long they are kept.",
+    description: "Schedule, template and retention policy of the snapshots. clusterRef is immutable.",
     rules: [{ rule: "self.clusterRef == oldSelf.clusterRef", message: "clusterRef cannot change" }],
   },
 );
@@ -82,20 +106,26 @@ export type ScheduleSpec = Infer<typeof scheduleSpec>;
 export const scheduleStatus = object(
   {
     observedGeneration: optional(
-      integer({ description: "metadata.generation this was made from.", minimum: 0, format: "int64" }),
+      integer({
+        description: "The metadata.generation that this status is based on.",
+        minimum: 0,
+        format: "int64",
+      }),
     ),
-    lastScheduleTime: optional(dateTime("The time of the last run that was begun or left out.")),
-    lastSuccessfulTime: optional(dateTime("When the last snapshot of it was stored.")),
-    nextScheduleTime: optional(dateTime("The time of the next run.")),
+    lastScheduleTime: optional(dateTime("Scheduled time of the last run that was started or skipped.")),
+    lastSuccessfulTime: optional(
+      dateTime("Time when a snapshot of this schedule was last stored successfully."),
+    ),
+    nextScheduleTime: optional(dateTime("Scheduled time of the next run.")),
     active: optional(
-      list(string({ description: "Name of a snapshot.", maxLength: 253 }), {
-        description: "Snapshots that are being taken.",
+      list(string({ description: "Name of an EtcdLikeSnapshot.", maxLength: 253 }), {
+        description: "Snapshots of this schedule that are currently running.",
         maxItems: 64,
       }),
     ),
     conditions: optional(conditions),
   },
-  { description: "What has become of it." },
+  { description: "Observed state of the schedule." },
 );
 
 export type ScheduleStatus = Infer<typeof scheduleStatus>;

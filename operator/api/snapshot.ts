@@ -12,33 +12,43 @@ export const snapshotNameMax = 52;
 export const clusterRef = object(
   {
     name: string({
-      description: "Name of an EtcdLikeCluster of the same namespace.",
+      description: "Name of the EtcdLikeCluster.",
       minLength: 1,
       maxLength: 43,
     }),
   },
-  { description: "The cluster." },
+  {
+    description:
+      "The EtcdLikeCluster that this object applies to. It must be in the same namespace. Immutable.",
+  },
 );
 
 export const snapshotRef = object(
   {
     name: string({
-      description: "Name of an EtcdLikeSnapshot of the same namespace.",
+      description: "Name of an EtcdLikeSnapshot in the same namespace.",
       minLength: 1,
       maxLength: 253,
     }),
   },
-  { description: "A snapshot that was taken and not found damaged." },
+  {
+    description:
+      "Restores an EtcdLikeSnapshot. The snapshot must have completed and must not have failed verification.",
+  },
 );
 
 export const deletionPolicy = (fallback: "Retain" | "Delete") =>
   oneOf(["Retain", "Delete"], {
-    description: "What becomes of the stored file when this object is deleted.",
+    description:
+      "Whether the snapshot file is kept (Retain) or deleted (Delete) when its EtcdLikeSnapshot is " +
+      `deleted. Defaults to ${fallback}.`,
     default: fallback,
   });
 
 export const deadline = integer({
-  description: "How long the Job may take, its retries included.",
+  description:
+    "Time that the Job which takes or verifies the snapshot may run, including retries, in " +
+    "seconds. Defaults to 3600 (1 hour).",
   minimum: 30,
   maximum: 86_400,
   default: 3_600,
@@ -52,7 +62,7 @@ export const snapshotSpec = object(
     activeDeadlineSeconds: deadline,
   },
   {
-    description: "What is taken and where it is put. It cannot change.",
+    description: "The cluster to back up and the destination of the snapshot. Immutable.",
     rules: [{ rule: "self == oldSelf", message: "the spec of a snapshot cannot change" }],
   },
 );
@@ -62,36 +72,45 @@ export type SnapshotSpec = Infer<typeof snapshotSpec>;
 export const snapshotStatus = object(
   {
     phase: optional(
-      oneOf(["Pending", "Running", "Succeeded", "Failed"], { description: "Where it stands." }),
+      oneOf(["Pending", "Running", "Succeeded", "Failed"], { description: "Phase of the snapshot." }),
     ),
     artifact: optional(
       object(
         {
-          uri: string({ description: "Where the file is.", maxLength: 2048 }),
-          sizeBytes: large("Size of the file."),
+          uri: string({ description: "URI of the snapshot file.", maxLength: 2048 }),
+          sizeBytes: large("Size of the snapshot file, in bytes."),
           sha256: string({ description: "SHA-256 of the file, in hexadecimal.", maxLength: 64 }),
         },
-        { description: "The stored file." },
+        { description: "The stored snapshot file." },
       ),
     ),
-    revision: optional(large("Revision of the store it holds.")),
-    hash: optional(large("HashKV at that revision.")),
-    totalKeys: optional(large("Keys that exist at that revision.")),
-    storageVersion: optional(string({ description: "Version of the storage.", maxLength: 32 })),
-    clusterId: optional(string({ description: "Cluster id in hexadecimal.", maxLength: 16 })),
-    member: optional(string({ description: "The member it was taken from.", maxLength: 253 })),
-    startedAt: optional(dateTime("When the Job was made.")),
-    completedAt: optional(dateTime("When the file was stored, or given up.")),
-    verifiedAt: optional(dateTime("When it was last verified, with whatever outcome.")),
+    revision: optional(large("Revision of the snapshot.")),
+    hash: optional(large("KV hash (HashKV) at the revision of the snapshot.")),
+    totalKeys: optional(large("Number of keys that exist at the revision of the snapshot.")),
+    storageVersion: optional(string({ description: "Storage version of the snapshot.", maxLength: 32 })),
+    clusterId: optional(
+      string({
+        description: "ID of the cluster that the snapshot was taken from, in hexadecimal.",
+        maxLength: 16,
+      }),
+    ),
+    member: optional(
+      string({ description: "Name of the member that the snapshot was taken from.", maxLength: 253 }),
+    ),
+    startedAt: optional(dateTime("Time when the snapshot Job was created.")),
+    completedAt: optional(dateTime("Time when the file was stored or the snapshot failed.")),
+    verifiedAt: optional(dateTime("Time of the last verification, whether it succeeded or failed.")),
     verifyRequest: optional(
       string({
-        description: "The value of the annotation etcdlike.io/verify that was answered last.",
+        description:
+          "The last value of the annotation etcdlike.io/verify that the operator has handled. Set the " +
+          "annotation to a new value to verify the snapshot again.",
         maxLength: 253,
       }),
     ),
     conditions: optional(conditions),
   },
-  { description: "What has become of it." },
+  { description: "Observed state of the snapshot." },
 );
 
 export type SnapshotStatus = Infer<typeof snapshotStatus>;

@@ -6,39 +6,45 @@ const daySeconds = 24 * 3_600;
 const secretName = optional(
   string({
     description:
-      "Secret with tls.crt, tls.key and ca.crt, as cert-manager writes them; all members use it. With source Secret only.",
+      "Name of a Secret in the same namespace with the keys tls.crt, tls.key and ca.crt, as " +
+      "cert-manager writes them. All members use it. Required when source is Secret, and not allowed " +
+      "otherwise.",
     maxLength: 253,
     pattern: "^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$",
   }),
 );
 
 const source = oneOf(["Auto", "Secret"], {
-  description: "Auto: the operator makes a certificate authority and certificates, and renews them.",
+  description:
+    "Source of the certificates. Auto (the default): the operator creates a CA, and issues and " +
+    "renews the certificates. Secret: you provide them in the Secret named by secretName.",
   default: "Auto",
 });
 
 const sourceRules = [
   {
     rule: "(self.source == 'Secret') == has(self.secretName)",
-    message: "secretName is there with source Secret, and only then",
+    message: "secretName must be set when source is Secret, and only then",
   },
   {
     rule: "self.mode != 'None' || self.source == 'Auto'",
-    message: "with mode None there are no certificates, so source is left out",
+    message: "source must be unset or Auto when mode is None, because no certificates are used",
   },
 ];
 
 const peer = object(
   {
     mode: oneOf(["Mutual", "None"], {
-      description: "Mutual: members show each other certificates. None: they talk in clear text.",
+      description:
+        "Mutual (the default): members authenticate each other with mutual TLS (mTLS). None: peer " +
+        "traffic is not encrypted.",
       default: "Mutual",
     }),
     source,
     secretName,
   },
   {
-    description: "Between members.",
+    description: "TLS for peer traffic between members. Immutable.",
     // The fields are written out, because the API server checks this default against the rules before it fills in the
     // defaults of the fields.
     default: { mode: "Mutual", source: "Auto" },
@@ -48,7 +54,8 @@ const peer = object(
         // The scheme of a peer URL is part of a member's identity, and half of a cluster cannot trust another CA.
         rule: "self == oldSelf",
         message:
-          "tls.peer cannot change once the cluster exists; other certificates of the same CA go into the same Secret",
+          "tls.peer cannot change once the cluster exists; to use new certificates from the same CA, " +
+          "update the existing Secret",
       },
     ],
   },
@@ -58,7 +65,9 @@ const client = object(
   {
     mode: oneOf(["None", "Server", "Mutual"], {
       description:
-        "Server: clients verify the members. Mutual: members demand certificates of clients, too. None: clear text.",
+        "None (the default): client traffic is not encrypted. Server: members serve TLS, and clients " +
+        "verify their certificates. Mutual: members also require client certificates (mTLS). Changing " +
+        "it triggers a rolling update. Once members serve TLS, it cannot be set back to None.",
       default: "None",
     }),
     source,
@@ -66,33 +75,40 @@ const client = object(
     allowPlaintext: optional(
       boolean({
         description:
-          "Members also accept clients without TLS, on the same port. Set it while you move the clients of a running cluster to TLS.",
+          "If true, members also accept clients without TLS on the same port. Set it while you migrate " +
+          "the clients of a running cluster to TLS. Defaults to false. Changing it triggers a rolling " +
+          "update.",
       }),
     ),
     hosts: optional(
       list(
         string({
-          description: "A name, which may begin with *., or an address.",
+          description: "A DNS name, which may start with the wildcard *., or an IP address.",
           maxLength: 253,
           pattern: "^(\\*\\.)?[A-Za-z0-9]([-A-Za-z0-9.]*[A-Za-z0-9])?$|^[0-9a-fA-F:]*:[0-9a-fA-F:.]*$",
         }),
         {
           description:
-            "Further names and addresses that clients use, such as a load balancer's. With source Auto only.",
+            "Additional DNS names and IP addresses (subject alternative names) for the members' " +
+            "certificates, such as those of a load balancer. Requires source Auto and mode Server or " +
+            "Mutual. Changing it reissues the certificates.",
           maxItems: 32,
         },
       ),
     ),
   },
   {
-    description: "Between clients and members.",
+    description:
+      "TLS for traffic between clients and members. Once members serve TLS, source and secretName " +
+      "are immutable.",
     default: { mode: "None", source: "Auto" },
     rules: [
       ...sourceRules,
       {
         rule: "!has(self.hosts) || (self.mode != 'None' && self.source == 'Auto')",
         message:
-          "hosts go into certificates that the operator makes: with mode Server or Mutual and source Auto",
+          "hosts requires mode Server or Mutual and source Auto, because it applies to certificates that " +
+          "the operator issues",
       },
     ],
   },
@@ -101,25 +117,33 @@ const client = object(
 const rotation = object(
   {
     renewBeforeSeconds: integer({
-      description: "How long before its end a certificate, valid for 90 days, is renewed.",
+      description:
+        "Time before expiry at which a certificate is renewed, in seconds. Certificates are valid for " +
+        "90 days, and renewal does not restart members. Defaults to 2592000 (30 days).",
       minimum: 3_600,
       maximum: 80 * daySeconds,
       default: 30 * daySeconds,
     }),
     caOverlapSeconds: integer({
       description:
-        "How long clients have to take over a new ca.crt before the new certificate authority signs, and a new " +
-        "certificate before the old one is no longer trusted.",
+        "Duration of each of the two phases of a client CA rotation, in seconds. In the first, clients " +
+        "must load the new ca.crt before the new CA starts signing. In the second, they must load " +
+        "their new certificate before the old CA is no longer trusted. Defaults to 604800 (7 days).",
       // Kubelets need some time to bring a changed Secret into Pods. A shorter overlap would cut members off.
       minimum: 300,
       maximum: 365 * daySeconds,
       default: 7 * daySeconds,
     }),
   },
-  { description: "How certificates of source Auto are renewed.", default: {} },
+  { description: "Renewal of certificates and rotation of CAs, for source Auto.", default: {} },
 );
 
 export const tlsSpec = object(
   { peer, client, rotation },
-  { description: "Encryption between members, and between clients and members.", default: {} },
+  {
+    description:
+      "TLS for peer and client traffic. By default, peer traffic uses mutual TLS and client traffic " +
+      "is not encrypted.",
+    default: {},
+  },
 );

@@ -3,27 +3,38 @@ import { dateTime, type Infer, list, object, oneOf, optional, string } from "./s
 
 const planeStatus = object(
   {
-    plane: oneOf(["Peer", "Client"], { description: "Between members, or between clients and members." }),
-    source: oneOf(["Auto", "Secret"], { description: "Who makes the certificates." }),
-    expiresAt: optional(dateTime("When the first of the certificates ends.")),
-    authorityExpiresAt: optional(dateTime("When the certificate authority of source Auto ends.")),
+    plane: oneOf(["Peer", "Client"], {
+      description:
+        "Traffic that the certificates protect: Peer (between members) or Client (between clients and members).",
+    }),
+    source: oneOf(["Auto", "Secret"], {
+      description: "Source of the certificates: the operator (Auto) or a Secret that you provide (Secret).",
+    }),
+    expiresAt: optional(dateTime("Earliest expiry time of the certificates.")),
+    authorityExpiresAt: optional(dateTime("Expiry time of the CA, for source Auto.")),
     authorityPhase: optional(
       oneOf(["Steady", "Introducing", "Retiring"], {
         description:
-          "Introducing: a new certificate authority is made known before it signs. Retiring: it signs, and the " +
-          "old one is still trusted.",
+          "Phase of the CA rotation. Steady: no rotation is in progress. Introducing: the new CA is " +
+          "being distributed and does not sign yet. Retiring: the new CA signs, and the old one is still " +
+          "trusted.",
       }),
     ),
-    phaseSince: optional(dateTime("Since when, if a certificate authority is being replaced.")),
-    message: optional(string({ description: "What is wrong, or waited for.", maxLength: 1024 })),
+    phaseSince: optional(dateTime("Time when the current phase started, during a CA rotation.")),
+    message: optional(
+      string({
+        description: "The current problem with the certificates, or what the CA rotation is waiting for.",
+        maxLength: 1024,
+      }),
+    ),
   },
-  { description: "The certificates of one side of the members." },
+  { description: "Status of the peer or the client certificates." },
 );
 
 export type PlaneStatus = Infer<typeof planeStatus>;
 
 export const certificatesStatus = list(planeStatus, {
-  description: "Certificates in use, by side.",
+  description: "Status of the certificates in use, with one entry each for peer and client TLS.",
   maxItems: 2,
   keys: ["plane"],
 });

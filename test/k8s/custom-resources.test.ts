@@ -75,7 +75,7 @@ test("an empty spec gets the documented defaults", async () => {
 
 const refusedAtCreation: readonly { readonly what: string; readonly spec: object; readonly text: string }[] =
   [
-    { what: "an even size", spec: { replicas: 2 }, text: "replicas is odd, or 0 to hibernate" },
+    { what: "an even size", spec: { replicas: 2 }, text: "replicas must be odd, or 0 to hibernate" },
     { what: "too many members", spec: { replicas: 11 }, text: "should be less than or equal to 9" },
     { what: "a version of two parts", spec: { version: "1.2" }, text: "spec.version" },
     {
@@ -86,22 +86,22 @@ const refusedAtCreation: readonly { readonly what: string; readonly spec: object
     {
       what: "a label of the operator's",
       spec: { template: { labels: { "etcdlike.io/role": "voter" } } },
-      text: "labels that begin with etcdlike.io/ are the operator's",
+      text: "labels with the prefix etcdlike.io/ are reserved for the operator",
     },
     {
       what: "the label of a volume that was put aside",
       spec: { objectLabels: { "etcdlike.io/quarantined": "true" } },
-      text: `spec.objectLabels: Invalid value: "object": labels that begin with etcdlike.io/ are the operator's`,
+      text: `spec.objectLabels: Invalid value: "object": labels with the prefix etcdlike.io/ are reserved for the operator`,
     },
     {
       what: "an election timeout too close to the heartbeat",
       spec: { options: { heartbeatIntervalMs: 100, electionTimeoutMs: 400 } },
-      text: "electionTimeoutMs is at least five times heartbeatIntervalMs",
+      text: "electionTimeoutMs must be at least five times heartbeatIntervalMs",
     },
     {
       what: "a duration where revisions are counted",
       spec: { options: { autoCompaction: { mode: "revision", retention: "1h" } } },
-      text: "retention is a number of revisions",
+      text: "retention must be a number of revisions",
     },
     {
       what: "an unknown policy",
@@ -111,24 +111,24 @@ const refusedAtCreation: readonly { readonly what: string; readonly spec: object
     {
       what: "a Secret of certificates that has no name",
       spec: { tls: { peer: { source: "Secret" } } },
-      text: "secretName is there with source Secret, and only then",
+      text: "secretName must be set when source is Secret, and only then",
     },
     {
       what: "a Secret that nobody would read",
       spec: { tls: { client: { mode: "Server", secretName: "certificates" } } },
-      text: "secretName is there with source Secret, and only then",
+      text: "secretName must be set when source is Secret, and only then",
     },
     {
       what: "certificates where there is no TLS",
       spec: { tls: { client: { source: "Secret", secretName: "certificates" } } },
-      text: "with mode None there are no certificates",
+      text: "source must be unset or Auto when mode is None",
     },
     {
       what: "names for certificates that somebody else makes",
       spec: {
         tls: { client: { mode: "Server", source: "Secret", secretName: "given", hosts: ["a.example.com"] } },
       },
-      text: "hosts go into certificates that the operator makes",
+      text: "hosts requires mode Server or Mutual and source Auto",
     },
     {
       what: "a name that no certificate can carry",
@@ -195,17 +195,17 @@ const refusedLater: readonly { readonly what: string; readonly patch: object; re
   {
     what: "smaller volumes",
     patch: { storage: { size: "8000Mi" } },
-    text: "size can grow, and never shrink",
+    text: "size cannot be decreased",
   },
   {
     what: "a minor version two steps up",
     patch: { version: "1.4.0" },
-    text: "goes up by at most one, and never down",
+    text: "can only increase by one at a time, and cannot decrease",
   },
   {
     what: "a minor version one step down",
     patch: { version: "1.1.9" },
-    text: "goes up by at most one, and never down",
+    text: "can only increase by one at a time, and cannot decrease",
   },
   { what: "another major version", patch: { version: "2.2.0" }, text: "the major version cannot change" },
   {
@@ -242,14 +242,14 @@ test("until the cluster is formed, a version, and a size and a class that no vol
   await patch({ status: { clusterId: "c1", storageSize: "1073741824" } }, "--subresource=status");
   await patch({ spec: { storage: { size: "2Gi" } } });
   await patch({ spec: { storage: { size: "1Gi" } } });
-  await assert.rejects(patch({ spec: { storage: { size: "512Mi" } } }), /size can grow, and never shrink/);
+  await assert.rejects(patch({ spec: { storage: { size: "512Mi" } } }), /size cannot be decreased/);
   // So can a version that no member could be given.
   await patch({ status: { settledVersion: "0.1.0" } }, "--subresource=status");
   await patch({ spec: { version: "0.2.0" } });
   await patch({ spec: { version: "0.1.0" } });
   await patch({ spec: { version: "0.2.0" } });
   await patch({ status: { settledVersion: "0.2.0" } }, "--subresource=status");
-  await assert.rejects(patch({ spec: { version: "0.1.0" } }), /at most one, and never down/);
+  await assert.rejects(patch({ spec: { version: "0.1.0" } }), /one at a time, and cannot decrease/);
 });
 
 test("a running cluster keeps what cannot change", async (t) => {
@@ -310,7 +310,7 @@ test("kubectl scale goes through the scale subresource and its rules", async () 
   assert.equal((await get("scaled")).spec["replicas"], 5);
   const outcome = await kubectl.attempt("scale", "elc", "scaled", "--replicas=4");
   assert.notEqual(outcome.code, 0);
-  assert.match(outcome.stderr, /replicas is odd/);
+  assert.match(outcome.stderr, /replicas must be odd/);
 });
 
 test("status is a subresource: only its own endpoint writes it", async () => {
@@ -359,10 +359,10 @@ const defrag = (name: string, spec: object) => ({
 test("a run of defragmentation says which members, in one way, and cannot change", async () => {
   const refused: readonly (readonly [object, RegExp])[] = [
     [{}, /missing required field "rule"/],
-    [{ rule: {} }, /a rule is either all, or freeSpaceAbove, quotaUsageAbove or both/],
-    [{ rule: { all: true, freeSpaceAbove: "1Gi" } }, /a rule is either all/],
+    [{ rule: {} }, /set either all, or at least one of freeSpaceAbove and quotaUsageAbove/],
+    [{ rule: { all: true, freeSpaceAbove: "1Gi" } }, /set either all/],
     [{ rule: { quotaUsageAbove: "101%" } }, /spec.rule.quotaUsageAbove/],
-    [{ rule: { freeSpaceAbove: "-1Gi" } }, /the amount is not negative/],
+    [{ rule: { freeSpaceAbove: "-1Gi" } }, /the quantity must not be negative/],
   ];
   for (const [spec, text] of refused) {
     const outcome = await apply(kubectl, defrag("refused", spec));
@@ -379,7 +379,7 @@ test("a run of defragmentation says which members, in one way, and cannot change
   });
   const patch = JSON.stringify({ spec: { memberTimeoutSeconds: 60 } });
   const changed = await kubectl.attempt("patch", "eld", "fine", "--type=merge", "-p", patch);
-  assert.match(changed.stderr, /a run cannot change; create another/);
+  assert.match(changed.stderr, /spec is immutable; create another EtcdLikeDefrag/);
 });
 
 test("users and roles are their own, and say their keys in one way", async () => {
@@ -389,17 +389,17 @@ test("users and roles are their own, and say their keys in one way", async () =>
   });
   const roleOf = (permission: object) => account("EtcdLikeRole", "r", { permissions: [permission] });
   const refused: readonly (readonly [object, string])[] = [
-    [account("EtcdLikeUser", "root", {}), "belong to the cluster itself"],
-    [account("EtcdLikeUser", "a", { name: "etcdlike-operator" }), "belong to the cluster itself"],
-    [account("EtcdLikeRole", "root", {}), "the role root has all rights"],
+    [account("EtcdLikeUser", "root", {}), "are reserved: see spec.auth"],
+    [account("EtcdLikeUser", "a", { name: "etcdlike-operator" }), "are reserved: see spec.auth"],
+    [account("EtcdLikeRole", "root", {}), "the root role is built in"],
     [
       account("EtcdLikeUser", "a", { authentication: "Certificate", passwordSecretRef: { name: "s" } }),
-      "has no password",
+      "passwordSecretRef must not be set",
     ],
     [roleOf({ access: "Read" }), "exactly one of key, prefix and range"],
     [roleOf({ access: "Read", key: "a", prefix: "b" }), "exactly one of key, prefix and range"],
-    [roleOf({ access: "Read", key: "" }), "a key is not empty"],
-    [roleOf({ access: "Read", range: { from: "b", to: "a" } }), "range.from comes before range.to"],
+    [roleOf({ access: "Read", key: "" }), "key must not be empty"],
+    [roleOf({ access: "Read", range: { from: "b", to: "a" } }), "range.from must be less than range.to"],
     [roleOf({ access: "Admin", key: "a" }), "Unsupported value"],
   ];
   for (const [object, text] of refused) {
@@ -408,13 +408,13 @@ test("users and roles are their own, and say their keys in one way", async () =>
   }
   assert.equal((await apply(kubectl, account("EtcdLikeUser", "a", {}))).code, 0);
   const changed = await apply(kubectl, account("EtcdLikeUser", "a", { authentication: "Certificate" }));
-  assert.match(changed.stderr, /authentication cannot change/);
+  assert.match(changed.stderr, /authentication is immutable/);
 });
 
 test("a policy of defragmentation says when", async () => {
   const outcome = await apply(kubectl, cluster("refused", { maintenance: { defrag: {} } }));
   assert.notEqual(outcome.code, 0);
-  assert.match(outcome.stderr, /freeSpaceAbove, quotaUsageAbove or both say when/);
+  assert.match(outcome.stderr, /at least one of freeSpaceAbove and quotaUsageAbove must be set/);
   const fine = cluster("policy", { maintenance: { defrag: { quotaUsageAbove: "80%" } } });
   assert.equal((await apply(kubectl, fine)).code, 0);
 });

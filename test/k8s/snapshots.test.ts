@@ -77,8 +77,8 @@ const cluster = (restoreFrom: object) => object("EtcdLikeCluster", "no", { boots
 const pvc = { claimName: "backups" };
 const s3 = destination.s3;
 const refused: readonly (readonly [string, object, RegExp])[] = [
-  ["two destinations", snapshot("no", { destination: { s3, pvc } }), /exactly one of s3 and pvc is given/],
-  ["no destination", snapshot("no", { destination: {} }), /exactly one of s3 and pvc is given/],
+  ["two destinations", snapshot("no", { destination: { s3, pvc } }), /exactly one of s3 and pvc must be set/],
+  ["no destination", snapshot("no", { destination: {} }), /exactly one of s3 and pvc must be set/],
   [
     "a path that leaves its folder",
     snapshot("no", { destination: { pvc: { ...pvc, subPath: "../a" } } }),
@@ -87,23 +87,23 @@ const refused: readonly (readonly [string, object, RegExp])[] = [
   ["a name that Jobs cannot have", snapshot("n".repeat(53)), /DNS label of at most 52 characters/],
   ["six fields", schedule("no", { schedule: "0 0 3 * * *" }), /spec.schedule/],
   ["a name that its snapshots cannot have", schedule("n".repeat(42)), /DNS label of at most 41 characters/],
-  ["a restore without consent", restore({ consent: "other" }), /consent is the name of the cluster/],
+  ["a restore without consent", restore({ consent: "other" }), /consent must equal clusterRef.name/],
   [
     "a restore from two places",
     restore({ source: { pvc: { claimName: "b", path: "a.db" } } }),
-    /exactly one of snapshotRef, source, latest and survivor is given/,
+    /exactly one of snapshotRef, source, latest and survivor must be set/,
   ],
   [
     "the loss of another member's writes than the one named",
     restore({ snapshotRef: undefined, survivor: { member: "c-0", acceptBehind: "c-1" } }),
-    /acceptBehind is the name that member has/,
+    /acceptBehind must equal member/,
   ],
   [
     "a store without anybody who asks",
     snapshot("no", { destination: { s3: { ...s3, credentialsSecretRef: undefined } } }),
-    /exactly one of credentialsSecretRef and serviceAccountName is given/,
+    /exactly one of credentialsSecretRef and serviceAccountName must be set/,
   ],
-  ["a cluster from no snapshot", cluster({}), /exactly one of snapshotRef, source and latest is given/],
+  ["a cluster from no snapshot", cluster({}), /exactly one of snapshotRef, source and latest must be set/],
   [
     "a cluster from a path that leaves its volume",
     cluster({ source: { pvc: { claimName: "b", path: "a/../../b" } } }),

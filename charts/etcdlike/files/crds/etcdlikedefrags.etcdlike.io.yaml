@@ -24,7 +24,7 @@ spec:
       schema:
         openAPIV3Schema:
           type: object
-          description: One run that defragments the members of an EtcdLikeCluster, the leader last.
+          description: One defragmentation run over the members of an EtcdLikeCluster, one member at a time and the leader last.
           required:
             - spec
           properties:
@@ -36,14 +36,14 @@ spec:
               type: object
             spec:
               type: object
-              description: What is to be done. It cannot change.
+              description: Parameters of the defragmentation run. Immutable.
               x-kubernetes-validations:
                 - rule: self == oldSelf
-                  message: a run cannot change; create another
+                  message: spec is immutable; create another EtcdLikeDefrag
               properties:
                 clusterRef:
                   type: object
-                  description: The cluster, in the same namespace.
+                  description: The EtcdLikeCluster to defragment. It must be in the same namespace.
                   properties:
                     name:
                       type: string
@@ -54,14 +54,14 @@ spec:
                     - name
                 rule:
                   type: object
-                  description: Which members are defragmented.
+                  description: Selects the members to defragment. Set either all, or at least one of freeSpaceAbove and quotaUsageAbove.
                   x-kubernetes-validations:
                     - rule: self.all != (has(self.freeSpaceAbove) || has(self.quotaUsageAbove))
-                      message: a rule is either all, or freeSpaceAbove, quotaUsageAbove or both
+                      message: set either all, or at least one of freeSpaceAbove and quotaUsageAbove
                   properties:
                     all:
                       type: boolean
-                      description: Every member, however little it would free.
+                      description: If true, selects every member, regardless of how much space would be reclaimed. Defaults to false.
                       default: false
                     freeSpaceAbove:
                       x-kubernetes-int-or-string: true
@@ -70,13 +70,13 @@ spec:
                         - type: string
                       pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?[0-9]+))?$
                       maxLength: 32
-                      description: Members whose store has at least this much free space.
+                      description: Selects members whose database has at least this much free space (its size minus the size in use), such as 200Mi.
                       x-kubernetes-validations:
                         - rule: "!quantity(string(self)).isLessThan(quantity('0'))"
-                          message: the amount is not negative
+                          message: the quantity must not be negative
                     quotaUsageAbove:
                       type: string
-                      description: Members whose store takes at least this part of its quota, such as 80%.
+                      description: Selects members whose database size is at least this percentage of the storage quota, such as 80%.
                       maxLength: 4
                       pattern: ^([1-9][0-9]?|100)%$
                     minReclaim:
@@ -86,22 +86,22 @@ spec:
                         - type: string
                       pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?[0-9]+))?$
                       maxLength: 32
-                      description: Members that would free less are left alone by both.
+                      description: Skips members where less than this much space would be reclaimed, even if freeSpaceAbove or quotaUsageAbove selects them. Defaults to 32Mi.
                       default: 32Mi
                       x-kubernetes-validations:
                         - rule: "!quantity(string(self)).isLessThan(quantity('0'))"
-                          message: the amount is not negative
+                          message: the quantity must not be negative
                 memberTimeoutSeconds:
                   type: integer
                   format: int32
-                  description: How long one member may take before its part of the run has failed.
+                  description: Time that the defragmentation of one member may take before it counts as failed, in seconds. Defaults to 3600 (1 hour).
                   default: 3600
                   minimum: 10
                   maximum: 86400
                 ttlSecondsAfterFinished:
                   type: integer
                   format: int32
-                  description: The object is deleted this long after the run is over; kept without it.
+                  description: Time after the run has finished until the operator deletes this object, in seconds. If unset, the object is kept.
                   minimum: 0
                   maximum: 31536000
               required:
@@ -109,7 +109,7 @@ spec:
                 - rule
             status:
               type: object
-              description: How it goes.
+              description: Observed state of the defragmentation run.
               properties:
                 phase:
                   type: string
@@ -119,29 +119,29 @@ spec:
                     - Succeeded
                     - PartiallySucceeded
                     - Failed
-                  description: "Where the run stands. PartiallySucceeded: some members failed, some did not."
+                  description: Phase of the run. PartiallySucceeded means that some members failed and others did not.
                 message:
                   type: string
-                  description: What it waits for, or why it failed.
+                  description: What the run is waiting for, or why it failed.
                   maxLength: 1024
                 startedAt:
                   type: string
                   format: date-time
-                  description: When the members were chosen.
+                  description: Time when the run selected its members.
                 completedAt:
                   type: string
                   format: date-time
-                  description: When it was over.
+                  description: Time when the run finished.
                 members:
                   type: array
-                  description: Every member.
+                  description: Progress and result for each member.
                   maxItems: 20
                   x-kubernetes-list-type: map
                   x-kubernetes-list-map-keys:
                     - name
                   items:
                     type: object
-                    description: One member.
+                    description: Progress and result for one member.
                     properties:
                       name:
                         type: string
@@ -153,7 +153,7 @@ spec:
                           - Leader
                           - Follower
                           - Learner
-                        description: Its part when the run began.
+                        description: Raft role of the member when the run started.
                       outcome:
                         type: string
                         enum:
@@ -162,20 +162,20 @@ spec:
                           - Defragmented
                           - Skipped
                           - Failed
-                        description: What came of it.
+                        description: Result of the run for this member.
                       reason:
                         type: string
-                        description: Why it was skipped or failed.
+                        description: Why the member was skipped, or why its defragmentation failed.
                         maxLength: 512
                       dbSizeBytesBefore:
                         type: integer
                         format: int64
-                        description: Size of its store before.
+                        description: Size of the member's database before defragmentation, in bytes.
                         minimum: 0
                       dbSizeBytesAfter:
                         type: integer
                         format: int64
-                        description: Size of its store after.
+                        description: Size of the member's database after defragmentation, in bytes.
                         minimum: 0
                     required:
                       - name
@@ -185,22 +185,22 @@ spec:
                 reclaimedBytes:
                   type: integer
                   format: int64
-                  description: What all members together gave back.
+                  description: Total space reclaimed on all members, in bytes.
                   minimum: 0
                 conditions:
                   type: array
-                  description: Observations about the resource, one of each type.
+                  description: Current conditions of the resource, at most one of each type.
                   maxItems: 16
                   x-kubernetes-list-type: map
                   x-kubernetes-list-map-keys:
                     - type
                   items:
                     type: object
-                    description: One observation about the resource.
+                    description: One aspect of the current state of the resource.
                     properties:
                       type:
                         type: string
-                        description: What the condition is about.
+                        description: Type of the condition, in CamelCase.
                         maxLength: 63
                         pattern: ^[A-Z][A-Za-z]*$
                       status:
@@ -209,25 +209,25 @@ spec:
                           - "True"
                           - "False"
                           - Unknown
-                        description: Whether it holds.
+                        description: "Status of the condition: True, False or Unknown."
                       observedGeneration:
                         type: integer
                         format: int64
-                        description: metadata.generation this condition was made from.
+                        description: The metadata.generation that this condition is based on.
                         minimum: 0
                       lastTransitionTime:
                         type: string
                         format: date-time
-                        description: When status changed last.
+                        description: Time when the status of the condition last changed.
                       reason:
                         type: string
-                        description: Why, as one word for programs.
+                        description: Machine-readable reason for the status, in CamelCase.
                         maxLength: 63
                         minLength: 1
                         pattern: ^[A-Z][A-Za-z]*$
                       message:
                         type: string
-                        description: Why, for people.
+                        description: Human-readable details about the status.
                         maxLength: 4096
                     required:
                       - type

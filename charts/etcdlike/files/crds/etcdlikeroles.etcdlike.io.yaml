@@ -24,10 +24,10 @@ spec:
       schema:
         openAPIV3Schema:
           type: object
-          description: "A role of an EtcdLikeCluster: which keys its users may read and write."
+          description: A role in an EtcdLikeCluster, which defines the keys that its users may read and write.
           x-kubernetes-validations:
             - rule: "(has(self.spec.name) ? self.spec.name : self.metadata.name) != 'root'"
-              message: the role root has all rights, and cannot be declared
+              message: the root role is built in, has all permissions and cannot be declared
           required:
             - spec
           properties:
@@ -39,11 +39,11 @@ spec:
               type: object
             spec:
               type: object
-              description: The role as it should be.
+              description: Desired state of the role.
               properties:
                 clusterRef:
                   type: object
-                  description: The cluster, in the same namespace.
+                  description: The EtcdLikeCluster that this object belongs to. It must be in the same namespace.
                   properties:
                     name:
                       type: string
@@ -54,25 +54,25 @@ spec:
                     - name
                 name:
                   type: string
-                  description: Name of the role in the cluster; the name of this object when absent.
+                  description: Name of the role in the cluster. Defaults to metadata.name.
                   maxLength: 253
                   minLength: 1
                 permissions:
                   type: array
-                  description: What users with this role may do. Other permissions of the role are revoked.
+                  description: Permissions that the role grants. The operator revokes any permission of the role that is not listed here.
                   default: []
                   maxItems: 100
                   x-kubernetes-list-type: atomic
                   items:
                     type: object
-                    description: What may be done with some keys.
+                    description: A permission on a key, a prefix or a range. Set exactly one of key, prefix and range.
                     x-kubernetes-validations:
                       - rule: "(has(self.key) ? 1 : 0) + (has(self.prefix) ? 1 : 0) + (has(self.range) ? 1 : 0) == 1"
-                        message: exactly one of key, prefix and range is given
+                        message: exactly one of key, prefix and range must be set
                       - rule: "!has(self.key) || size(self.key) > 0"
-                        message: a key is not empty
+                        message: key must not be empty
                       - rule: "!has(self.range) || !has(self.range.to) || self.range.from < self.range.to"
-                        message: range.from comes before range.to
+                        message: range.from must be less than range.to
                     properties:
                       access:
                         type: string
@@ -80,26 +80,26 @@ spec:
                           - Read
                           - Write
                           - ReadWrite
-                        description: What may be done with the keys.
+                        description: "Type of access that is granted: Read, Write or ReadWrite."
                       key:
                         type: string
-                        description: This key alone.
+                        description: Grants access to this single key.
                         maxLength: 1024
                       prefix:
                         type: string
-                        description: All keys that begin with this; all keys when it is empty.
+                        description: Grants access to all keys with this prefix. An empty prefix matches all keys.
                         maxLength: 1024
                       range:
                         type: object
-                        description: All keys from one up to another, in the order of their bytes.
+                        description: Grants access to a range of keys, in byte order.
                         properties:
                           from:
                             type: string
-                            description: The first key.
+                            description: First key of the range (inclusive).
                             maxLength: 1024
                           to:
                             type: string
-                            description: The first key that is not in the range. Without it the range has no end.
+                            description: End of the range (exclusive). If unset, the range has no upper bound.
                             maxLength: 1024
                         required:
                           - from
@@ -107,41 +107,41 @@ spec:
                       - access
                 adopt:
                   type: boolean
-                  description: Whether a role of this name that is in the cluster already is taken over. Otherwise it stays as it is.
+                  description: Whether to take over a role with this name that already exists in the cluster. If false (the default), the existing role is left unchanged and the Ready condition reports NameTaken.
                   default: false
               required:
                 - clusterRef
             status:
               type: object
-              description: The role as it is.
+              description: Observed state of the role.
               properties:
                 observedGeneration:
                   type: integer
                   format: int64
-                  description: metadata.generation this status was made from.
+                  description: The metadata.generation that this status is based on.
                   minimum: 0
                 clusterId:
                   type: string
-                  description: Id of the cluster that has it.
+                  description: ID of the cluster that holds this user or role, in hexadecimal.
                   maxLength: 16
                 name:
                   type: string
-                  description: Its name there.
+                  description: Name of this user or role in the cluster.
                   maxLength: 253
                 conditions:
                   type: array
-                  description: Observations about the resource, one of each type.
+                  description: Current conditions of the resource, at most one of each type.
                   maxItems: 16
                   x-kubernetes-list-type: map
                   x-kubernetes-list-map-keys:
                     - type
                   items:
                     type: object
-                    description: One observation about the resource.
+                    description: One aspect of the current state of the resource.
                     properties:
                       type:
                         type: string
-                        description: What the condition is about.
+                        description: Type of the condition, in CamelCase.
                         maxLength: 63
                         pattern: ^[A-Z][A-Za-z]*$
                       status:
@@ -150,25 +150,25 @@ spec:
                           - "True"
                           - "False"
                           - Unknown
-                        description: Whether it holds.
+                        description: "Status of the condition: True, False or Unknown."
                       observedGeneration:
                         type: integer
                         format: int64
-                        description: metadata.generation this condition was made from.
+                        description: The metadata.generation that this condition is based on.
                         minimum: 0
                       lastTransitionTime:
                         type: string
                         format: date-time
-                        description: When status changed last.
+                        description: Time when the status of the condition last changed.
                       reason:
                         type: string
-                        description: Why, as one word for programs.
+                        description: Machine-readable reason for the status, in CamelCase.
                         maxLength: 63
                         minLength: 1
                         pattern: ^[A-Z][A-Za-z]*$
                       message:
                         type: string
-                        description: Why, for people.
+                        description: Human-readable details about the status.
                         maxLength: 4096
                     required:
                       - type

@@ -24,10 +24,10 @@ spec:
       schema:
         openAPIV3Schema:
           type: object
-          description: One snapshot of an EtcdLikeCluster in an object store or on a volume, verified by a restore.
+          description: A snapshot (backup) of an EtcdLikeCluster, stored in object storage or on a PVC and verified by a trial restore.
           x-kubernetes-validations:
             - rule: size(self.metadata.name) <= 52 && self.metadata.name.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')
-              message: the name is a DNS label of at most 52 characters
+              message: metadata.name must be a DNS label of at most 52 characters
           required:
             - spec
           properties:
@@ -39,87 +39,87 @@ spec:
               type: object
             spec:
               type: object
-              description: What is taken and where it is put. It cannot change.
+              description: The cluster to back up and the destination of the snapshot. Immutable.
               x-kubernetes-validations:
                 - rule: self == oldSelf
                   message: the spec of a snapshot cannot change
               properties:
                 clusterRef:
                   type: object
-                  description: The cluster.
+                  description: The EtcdLikeCluster that this object applies to. It must be in the same namespace. Immutable.
                   properties:
                     name:
                       type: string
-                      description: Name of an EtcdLikeCluster of the same namespace.
+                      description: Name of the EtcdLikeCluster.
                       maxLength: 43
                       minLength: 1
                   required:
                     - name
                 destination:
                   type: object
-                  description: Where the snapshot is put.
+                  description: Where the snapshot file is stored. Set exactly one of s3 and pvc.
                   x-kubernetes-validations:
                     - rule: has(self.s3) != has(self.pvc)
-                      message: exactly one of s3 and pvc is given
+                      message: exactly one of s3 and pvc must be set
                   properties:
                     s3:
                       type: object
-                      description: A store that speaks S3.
+                      description: A bucket in S3-compatible object storage.
                       x-kubernetes-validations:
                         - rule: has(self.credentialsSecretRef) != has(self.serviceAccountName)
-                          message: exactly one of credentialsSecretRef and serviceAccountName is given
+                          message: exactly one of credentialsSecretRef and serviceAccountName must be set
                       properties:
                         bucket:
                           type: string
-                          description: Bucket.
+                          description: Name of the bucket.
                           maxLength: 63
                           minLength: 3
                           pattern: ^[a-z0-9][a-z0-9.-]*[a-z0-9]$
                         endpoint:
                           type: string
-                          description: URL of a server other than AWS' own.
+                          description: URL of an S3-compatible endpoint, such as https://storage.googleapis.com. If unset, AWS S3 is used.
                           maxLength: 512
                           pattern: ^https?://[^/ ]+$
                         region:
                           type: string
-                          description: Region.
+                          description: Region of the bucket. Defaults to us-east-1.
                           default: us-east-1
                           maxLength: 64
                           minLength: 1
                         forcePathStyle:
                           type: boolean
-                          description: The bucket in the path instead of in the host name, as many servers want it.
+                          description: Whether to use path-style URLs (the bucket in the path instead of the host name), which many S3-compatible servers require. Defaults to false.
                           default: false
                         credentialsSecretRef:
                           type: object
-                          description: "Who asks: a Secret of the same namespace."
+                          description: Secret in the same namespace with the object storage credentials. Set exactly one of credentialsSecretRef and serviceAccountName.
                           properties:
                             name:
                               type: string
-                              description: Name of a Secret with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and AWS_SESSION_TOKEN for temporary ones.
+                              description: Name of a Secret with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, plus AWS_SESSION_TOKEN for temporary credentials.
                               maxLength: 253
                               minLength: 1
                           required:
                             - name
                         serviceAccountName:
                           type: string
-                          description: "Who asks, in the place of a Secret: a service account of the same namespace that the platform gives a role in the store, as EKS does. The operator has to allow it."
+                          description: ServiceAccount in the same namespace that gets access to the bucket through workload identity, such as IRSA or Pod Identity on EKS. It is an alternative to credentialsSecretRef, and must be listed in the chart value snapshotServiceAccounts.
                           maxLength: 253
                           minLength: 1
                         caSecretRef:
                           type: object
-                          description: Authority of the server's certificate, beside the usual ones.
+                          description: CA certificate for verifying the endpoint's TLS certificate. It is trusted in addition to the default CAs.
                           properties:
                             name:
                               type: string
-                              description: Name of a Secret with the key ca.crt.
+                              description: Name of a Secret in the same namespace with the key ca.crt.
                               maxLength: 253
                               minLength: 1
                           required:
                             - name
                         prefix:
                           type: string
-                          description: What the keys begin with.
+                          description: Prefix of the object keys in the bucket, such as backups/etcd.
                           maxLength: 512
                           minLength: 1
                           pattern: ^[A-Za-z0-9_-][A-Za-z0-9._-]*(/[A-Za-z0-9_-][A-Za-z0-9._-]*)*$
@@ -127,16 +127,16 @@ spec:
                         - bucket
                     pvc:
                       type: object
-                      description: A volume.
+                      description: A directory on a PersistentVolumeClaim.
                       properties:
                         claimName:
                           type: string
-                          description: Name of a PersistentVolumeClaim of the same namespace.
+                          description: Name of a PersistentVolumeClaim in the same namespace.
                           maxLength: 253
                           minLength: 1
                         subPath:
                           type: string
-                          description: Folder in the volume.
+                          description: Directory in the volume. Defaults to the root of the volume.
                           maxLength: 512
                           minLength: 1
                           pattern: ^[A-Za-z0-9_-][A-Za-z0-9._-]*(/[A-Za-z0-9_-][A-Za-z0-9._-]*)*$
@@ -147,12 +147,12 @@ spec:
                   enum:
                     - Retain
                     - Delete
-                  description: What becomes of the stored file when this object is deleted.
+                  description: Whether the snapshot file is kept (Retain) or deleted (Delete) when its EtcdLikeSnapshot is deleted. Defaults to Retain.
                   default: Retain
                 activeDeadlineSeconds:
                   type: integer
                   format: int32
-                  description: How long the Job may take, its retries included.
+                  description: Time that the Job which takes or verifies the snapshot may run, including retries, in seconds. Defaults to 3600 (1 hour).
                   default: 3600
                   minimum: 30
                   maximum: 86400
@@ -161,7 +161,7 @@ spec:
                 - destination
             status:
               type: object
-              description: What has become of it.
+              description: Observed state of the snapshot.
               properties:
                 phase:
                   type: string
@@ -170,19 +170,19 @@ spec:
                     - Running
                     - Succeeded
                     - Failed
-                  description: Where it stands.
+                  description: Phase of the snapshot.
                 artifact:
                   type: object
-                  description: The stored file.
+                  description: The stored snapshot file.
                   properties:
                     uri:
                       type: string
-                      description: Where the file is.
+                      description: URI of the snapshot file.
                       maxLength: 2048
                     sizeBytes:
                       type: integer
                       format: int64
-                      description: Size of the file.
+                      description: Size of the snapshot file, in bytes.
                       minimum: 0
                     sha256:
                       type: string
@@ -195,60 +195,60 @@ spec:
                 revision:
                   type: integer
                   format: int64
-                  description: Revision of the store it holds.
+                  description: Revision of the snapshot.
                   minimum: 0
                 hash:
                   type: integer
                   format: int64
-                  description: HashKV at that revision.
+                  description: KV hash (HashKV) at the revision of the snapshot.
                   minimum: 0
                 totalKeys:
                   type: integer
                   format: int64
-                  description: Keys that exist at that revision.
+                  description: Number of keys that exist at the revision of the snapshot.
                   minimum: 0
                 storageVersion:
                   type: string
-                  description: Version of the storage.
+                  description: Storage version of the snapshot.
                   maxLength: 32
                 clusterId:
                   type: string
-                  description: Cluster id in hexadecimal.
+                  description: ID of the cluster that the snapshot was taken from, in hexadecimal.
                   maxLength: 16
                 member:
                   type: string
-                  description: The member it was taken from.
+                  description: Name of the member that the snapshot was taken from.
                   maxLength: 253
                 startedAt:
                   type: string
                   format: date-time
-                  description: When the Job was made.
+                  description: Time when the snapshot Job was created.
                 completedAt:
                   type: string
                   format: date-time
-                  description: When the file was stored, or given up.
+                  description: Time when the file was stored or the snapshot failed.
                 verifiedAt:
                   type: string
                   format: date-time
-                  description: When it was last verified, with whatever outcome.
+                  description: Time of the last verification, whether it succeeded or failed.
                 verifyRequest:
                   type: string
-                  description: The value of the annotation etcdlike.io/verify that was answered last.
+                  description: The last value of the annotation etcdlike.io/verify that the operator has handled. Set the annotation to a new value to verify the snapshot again.
                   maxLength: 253
                 conditions:
                   type: array
-                  description: Observations about the resource, one of each type.
+                  description: Current conditions of the resource, at most one of each type.
                   maxItems: 16
                   x-kubernetes-list-type: map
                   x-kubernetes-list-map-keys:
                     - type
                   items:
                     type: object
-                    description: One observation about the resource.
+                    description: One aspect of the current state of the resource.
                     properties:
                       type:
                         type: string
-                        description: What the condition is about.
+                        description: Type of the condition, in CamelCase.
                         maxLength: 63
                         pattern: ^[A-Z][A-Za-z]*$
                       status:
@@ -257,25 +257,25 @@ spec:
                           - "True"
                           - "False"
                           - Unknown
-                        description: Whether it holds.
+                        description: "Status of the condition: True, False or Unknown."
                       observedGeneration:
                         type: integer
                         format: int64
-                        description: metadata.generation this condition was made from.
+                        description: The metadata.generation that this condition is based on.
                         minimum: 0
                       lastTransitionTime:
                         type: string
                         format: date-time
-                        description: When status changed last.
+                        description: Time when the status of the condition last changed.
                       reason:
                         type: string
-                        description: Why, as one word for programs.
+                        description: Machine-readable reason for the status, in CamelCase.
                         maxLength: 63
                         minLength: 1
                         pattern: ^[A-Z][A-Za-z]*$
                       message:
                         type: string
-                        description: Why, for people.
+                        description: Human-readable details about the status.
                         maxLength: 4096
                     required:
                       - type

@@ -24,10 +24,10 @@ spec:
       schema:
         openAPIV3Schema:
           type: object
-          description: Snapshots of an EtcdLikeCluster by the clock.
+          description: Takes snapshots of an EtcdLikeCluster on a cron schedule, and deletes old ones by a retention policy.
           x-kubernetes-validations:
             - rule: size(self.metadata.name) <= 41 && self.metadata.name.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')
-              message: the name is a DNS label of at most 41 characters
+              message: metadata.name must be a DNS label of at most 41 characters
           required:
             - spec
           properties:
@@ -39,38 +39,38 @@ spec:
               type: object
             spec:
               type: object
-              description: When snapshots are taken, what they are like, and how long they are kept.
+              description: Schedule, template and retention policy of the snapshots. clusterRef is immutable.
               x-kubernetes-validations:
                 - rule: self.clusterRef == oldSelf.clusterRef
                   message: clusterRef cannot change
               properties:
                 clusterRef:
                   type: object
-                  description: The cluster.
+                  description: The EtcdLikeCluster that this object applies to. It must be in the same namespace. Immutable.
                   properties:
                     name:
                       type: string
-                      description: Name of an EtcdLikeCluster of the same namespace.
+                      description: Name of the EtcdLikeCluster.
                       maxLength: 43
                       minLength: 1
                   required:
                     - name
                 schedule:
                   type: string
-                  description: "When, as cron writes it: minute, hour, day of the month, month, day of the week."
+                  description: "Schedule in cron format, with five fields: minute, hour, day of month, month and day of week. For example, 0 3 * * * runs every day at 03:00."
                   maxLength: 128
                   minLength: 9
                   pattern: ^(\S+\s+){4}\S+$
                 timeZone:
                   type: string
-                  description: Name of the time zone that the schedule is in.
+                  description: IANA time zone in which the schedule is evaluated, such as Europe/Berlin. Defaults to Etc/UTC.
                   default: Etc/UTC
                   maxLength: 64
                   minLength: 1
                   pattern: ^[A-Za-z][A-Za-z0-9_+/-]*$
                 suspend:
                   type: boolean
-                  description: No snapshot is begun.
+                  description: If true, the schedule starts no new snapshots. Running snapshots are not affected. Defaults to false.
                   default: false
                 concurrencyPolicy:
                   type: string
@@ -78,83 +78,83 @@ spec:
                     - Forbid
                     - Replace
                     - Allow
-                  description: "What happens when a snapshot is due while one is being taken: none, that one ends, or both."
+                  description: What happens when a snapshot is due while the previous one is still running. Forbid (the default) skips the new snapshot, Replace deletes the running one and starts the new one, and Allow runs both.
                   default: Forbid
                 startingDeadlineSeconds:
                   type: integer
                   format: int32
-                  description: A snapshot that could not begin this long after its time is left out.
+                  description: Deadline for starting a snapshot after its scheduled time, in seconds. A snapshot that misses it is skipped. If unset, there is no deadline.
                   minimum: 10
                   maximum: 86400
                 template:
                   type: object
-                  description: What the snapshots are like.
+                  description: Template for the EtcdLikeSnapshots that the schedule creates. A change applies only to later snapshots.
                   properties:
                     destination:
                       type: object
-                      description: Where the snapshot is put.
+                      description: Where the snapshot file is stored. Set exactly one of s3 and pvc.
                       x-kubernetes-validations:
                         - rule: has(self.s3) != has(self.pvc)
-                          message: exactly one of s3 and pvc is given
+                          message: exactly one of s3 and pvc must be set
                       properties:
                         s3:
                           type: object
-                          description: A store that speaks S3.
+                          description: A bucket in S3-compatible object storage.
                           x-kubernetes-validations:
                             - rule: has(self.credentialsSecretRef) != has(self.serviceAccountName)
-                              message: exactly one of credentialsSecretRef and serviceAccountName is given
+                              message: exactly one of credentialsSecretRef and serviceAccountName must be set
                           properties:
                             bucket:
                               type: string
-                              description: Bucket.
+                              description: Name of the bucket.
                               maxLength: 63
                               minLength: 3
                               pattern: ^[a-z0-9][a-z0-9.-]*[a-z0-9]$
                             endpoint:
                               type: string
-                              description: URL of a server other than AWS' own.
+                              description: URL of an S3-compatible endpoint, such as https://storage.googleapis.com. If unset, AWS S3 is used.
                               maxLength: 512
                               pattern: ^https?://[^/ ]+$
                             region:
                               type: string
-                              description: Region.
+                              description: Region of the bucket. Defaults to us-east-1.
                               default: us-east-1
                               maxLength: 64
                               minLength: 1
                             forcePathStyle:
                               type: boolean
-                              description: The bucket in the path instead of in the host name, as many servers want it.
+                              description: Whether to use path-style URLs (the bucket in the path instead of the host name), which many S3-compatible servers require. Defaults to false.
                               default: false
                             credentialsSecretRef:
                               type: object
-                              description: "Who asks: a Secret of the same namespace."
+                              description: Secret in the same namespace with the object storage credentials. Set exactly one of credentialsSecretRef and serviceAccountName.
                               properties:
                                 name:
                                   type: string
-                                  description: Name of a Secret with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and AWS_SESSION_TOKEN for temporary ones.
+                                  description: Name of a Secret with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, plus AWS_SESSION_TOKEN for temporary credentials.
                                   maxLength: 253
                                   minLength: 1
                               required:
                                 - name
                             serviceAccountName:
                               type: string
-                              description: "Who asks, in the place of a Secret: a service account of the same namespace that the platform gives a role in the store, as EKS does. The operator has to allow it."
+                              description: ServiceAccount in the same namespace that gets access to the bucket through workload identity, such as IRSA or Pod Identity on EKS. It is an alternative to credentialsSecretRef, and must be listed in the chart value snapshotServiceAccounts.
                               maxLength: 253
                               minLength: 1
                             caSecretRef:
                               type: object
-                              description: Authority of the server's certificate, beside the usual ones.
+                              description: CA certificate for verifying the endpoint's TLS certificate. It is trusted in addition to the default CAs.
                               properties:
                                 name:
                                   type: string
-                                  description: Name of a Secret with the key ca.crt.
+                                  description: Name of a Secret in the same namespace with the key ca.crt.
                                   maxLength: 253
                                   minLength: 1
                               required:
                                 - name
                             prefix:
                               type: string
-                              description: What the keys begin with.
+                              description: Prefix of the object keys in the bucket, such as backups/etcd.
                               maxLength: 512
                               minLength: 1
                               pattern: ^[A-Za-z0-9_-][A-Za-z0-9._-]*(/[A-Za-z0-9_-][A-Za-z0-9._-]*)*$
@@ -162,16 +162,16 @@ spec:
                             - bucket
                         pvc:
                           type: object
-                          description: A volume.
+                          description: A directory on a PersistentVolumeClaim.
                           properties:
                             claimName:
                               type: string
-                              description: Name of a PersistentVolumeClaim of the same namespace.
+                              description: Name of a PersistentVolumeClaim in the same namespace.
                               maxLength: 253
                               minLength: 1
                             subPath:
                               type: string
-                              description: Folder in the volume.
+                              description: Directory in the volume. Defaults to the root of the volume.
                               maxLength: 512
                               minLength: 1
                               pattern: ^[A-Za-z0-9_-][A-Za-z0-9._-]*(/[A-Za-z0-9_-][A-Za-z0-9._-]*)*$
@@ -182,12 +182,12 @@ spec:
                       enum:
                         - Retain
                         - Delete
-                      description: What becomes of the stored file when this object is deleted.
+                      description: Whether the snapshot file is kept (Retain) or deleted (Delete) when its EtcdLikeSnapshot is deleted. Defaults to Delete.
                       default: Delete
                     activeDeadlineSeconds:
                       type: integer
                       format: int32
-                      description: How long the Job may take, its retries included.
+                      description: Time that the Job which takes or verifies the snapshot may run, including retries, in seconds. Defaults to 3600 (1 hour).
                       default: 3600
                       minimum: 30
                       maximum: 86400
@@ -195,19 +195,19 @@ spec:
                     - destination
                 retention:
                   type: object
-                  description: Which snapshots of this schedule are deleted. The newest verified one is always kept; without rules all are.
+                  description: Retention policy for the snapshots of this schedule. A snapshot is deleted when it exceeds either limit, but the newest verified snapshot is always kept. If no limit is set, all snapshots are kept.
                   default: {}
                   properties:
                     keepLast:
                       type: integer
                       format: int32
-                      description: This many verified snapshots are kept.
+                      description: Number of verified snapshots to keep. Older snapshots are deleted. If unset, there is no limit on the number.
                       minimum: 1
                       maximum: 1000
                     maxAgeSeconds:
                       type: integer
                       format: int32
-                      description: Older snapshots are deleted.
+                      description: Maximum age of a snapshot, in seconds. Older snapshots are deleted. If unset, there is no limit on the age.
                       minimum: 60
                       maximum: 315360000
               required:
@@ -216,48 +216,48 @@ spec:
                 - template
             status:
               type: object
-              description: What has become of it.
+              description: Observed state of the schedule.
               properties:
                 observedGeneration:
                   type: integer
                   format: int64
-                  description: metadata.generation this was made from.
+                  description: The metadata.generation that this status is based on.
                   minimum: 0
                 lastScheduleTime:
                   type: string
                   format: date-time
-                  description: The time of the last run that was begun or left out.
+                  description: Scheduled time of the last run that was started or skipped.
                 lastSuccessfulTime:
                   type: string
                   format: date-time
-                  description: When the last snapshot of it was stored.
+                  description: Time when a snapshot of this schedule was last stored successfully.
                 nextScheduleTime:
                   type: string
                   format: date-time
-                  description: The time of the next run.
+                  description: Scheduled time of the next run.
                 active:
                   type: array
-                  description: Snapshots that are being taken.
+                  description: Snapshots of this schedule that are currently running.
                   maxItems: 64
                   x-kubernetes-list-type: atomic
                   items:
                     type: string
-                    description: Name of a snapshot.
+                    description: Name of an EtcdLikeSnapshot.
                     maxLength: 253
                 conditions:
                   type: array
-                  description: Observations about the resource, one of each type.
+                  description: Current conditions of the resource, at most one of each type.
                   maxItems: 16
                   x-kubernetes-list-type: map
                   x-kubernetes-list-map-keys:
                     - type
                   items:
                     type: object
-                    description: One observation about the resource.
+                    description: One aspect of the current state of the resource.
                     properties:
                       type:
                         type: string
-                        description: What the condition is about.
+                        description: Type of the condition, in CamelCase.
                         maxLength: 63
                         pattern: ^[A-Z][A-Za-z]*$
                       status:
@@ -266,25 +266,25 @@ spec:
                           - "True"
                           - "False"
                           - Unknown
-                        description: Whether it holds.
+                        description: "Status of the condition: True, False or Unknown."
                       observedGeneration:
                         type: integer
                         format: int64
-                        description: metadata.generation this condition was made from.
+                        description: The metadata.generation that this condition is based on.
                         minimum: 0
                       lastTransitionTime:
                         type: string
                         format: date-time
-                        description: When status changed last.
+                        description: Time when the status of the condition last changed.
                       reason:
                         type: string
-                        description: Why, as one word for programs.
+                        description: Machine-readable reason for the status, in CamelCase.
                         maxLength: 63
                         minLength: 1
                         pattern: ^[A-Z][A-Za-z]*$
                       message:
                         type: string
-                        description: Why, for people.
+                        description: Human-readable details about the status.
                         maxLength: 4096
                     required:
                       - type

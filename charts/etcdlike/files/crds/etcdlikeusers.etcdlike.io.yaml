@@ -26,12 +26,12 @@ spec:
       schema:
         openAPIV3Schema:
           type: object
-          description: A user of an EtcdLikeCluster, with a password from a Secret.
+          description: A user in an EtcdLikeCluster, who authenticates with a password from a Secret or with a client certificate.
           x-kubernetes-validations:
             - rule: size(self.metadata.name) <= 200
-              message: the name has at most 200 characters
+              message: metadata.name must have at most 200 characters
             - rule: "!((has(self.spec.name) ? self.spec.name : self.metadata.name) in ['root', 'etcdlike-operator'])"
-              message: "root and etcdlike-operator belong to the cluster itself: see its spec.auth"
+              message: "the user names root and etcdlike-operator are reserved: see spec.auth of the EtcdLikeCluster"
           required:
             - spec
           properties:
@@ -43,16 +43,16 @@ spec:
               type: object
             spec:
               type: object
-              description: The user as it should be.
+              description: Desired state of the user.
               x-kubernetes-validations:
                 - rule: self.authentication == oldSelf.authentication
-                  message: authentication cannot change; create another user
+                  message: authentication is immutable; create another user
                 - rule: self.authentication == 'Password' || !has(self.passwordSecretRef)
-                  message: a user with authentication Certificate has no password
+                  message: passwordSecretRef must not be set when authentication is Certificate
               properties:
                 clusterRef:
                   type: object
-                  description: The cluster, in the same namespace.
+                  description: The EtcdLikeCluster that this object belongs to. It must be in the same namespace.
                   properties:
                     name:
                       type: string
@@ -63,12 +63,12 @@ spec:
                     - name
                 name:
                   type: string
-                  description: Name that the user signs in with; the name of this object when absent.
+                  description: User name that clients authenticate with. Defaults to metadata.name.
                   maxLength: 253
                   minLength: 1
                 roles:
                   type: array
-                  description: Roles of the user, each declared by an EtcdLikeRole of the same cluster. Other roles are revoked.
+                  description: Roles granted to the user. Each must be declared by an EtcdLikeRole of the same cluster. The operator revokes any role of the user that is not listed here.
                   default: []
                   maxItems: 50
                   x-kubernetes-list-type: atomic
@@ -82,11 +82,11 @@ spec:
                   enum:
                     - Password
                     - Certificate
-                  description: "Certificate: the user has no password, and signs in with a certificate whose common name is the user's."
+                  description: "How the user authenticates. Password (the default): with a password from a Secret. Certificate: the user has no password and presents a client certificate whose common name (CN) is the user name. Immutable."
                   default: Password
                 passwordSecretRef:
                   type: object
-                  description: A Secret of the same namespace with the keys username, which is the user's name, and password. The operator follows its changes. When absent, the operator makes NAME-login with a random password.
+                  description: Secret in the same namespace with the keys username (which must match the user name) and password. When the Secret changes, the operator updates the password. If unset, the operator creates the Secret NAME-login with a random password, where NAME is the name of this object.
                   properties:
                     name:
                       type: string
@@ -97,34 +97,34 @@ spec:
                     - name
                 adopt:
                   type: boolean
-                  description: Whether a user of this name that is in the cluster already is taken over. Otherwise it stays as it is.
+                  description: Whether to take over a user with this name that already exists in the cluster. If false (the default), the existing user is left unchanged and the Ready condition reports NameTaken.
                   default: false
               required:
                 - clusterRef
             status:
               type: object
-              description: The user as it is.
+              description: Observed state of the user.
               properties:
                 observedGeneration:
                   type: integer
                   format: int64
-                  description: metadata.generation this status was made from.
+                  description: The metadata.generation that this status is based on.
                   minimum: 0
                 clusterId:
                   type: string
-                  description: Id of the cluster that has it.
+                  description: ID of the cluster that holds this user or role, in hexadecimal.
                   maxLength: 16
                 name:
                   type: string
-                  description: Its name there.
+                  description: Name of this user or role in the cluster.
                   maxLength: 253
                 secretName:
                   type: string
-                  description: The Secret with the password.
+                  description: Name of the Secret that holds the user's password.
                   maxLength: 253
                 binding:
                   type: object
-                  description: The Secret with everything that an application needs to connect.
+                  description: The binding Secret, which holds everything that an application needs to connect, in the format of the Service Binding specification.
                   properties:
                     name:
                       type: string
@@ -134,18 +134,18 @@ spec:
                     - name
                 conditions:
                   type: array
-                  description: Observations about the resource, one of each type.
+                  description: Current conditions of the resource, at most one of each type.
                   maxItems: 16
                   x-kubernetes-list-type: map
                   x-kubernetes-list-map-keys:
                     - type
                   items:
                     type: object
-                    description: One observation about the resource.
+                    description: One aspect of the current state of the resource.
                     properties:
                       type:
                         type: string
-                        description: What the condition is about.
+                        description: Type of the condition, in CamelCase.
                         maxLength: 63
                         pattern: ^[A-Z][A-Za-z]*$
                       status:
@@ -154,25 +154,25 @@ spec:
                           - "True"
                           - "False"
                           - Unknown
-                        description: Whether it holds.
+                        description: "Status of the condition: True, False or Unknown."
                       observedGeneration:
                         type: integer
                         format: int64
-                        description: metadata.generation this condition was made from.
+                        description: The metadata.generation that this condition is based on.
                         minimum: 0
                       lastTransitionTime:
                         type: string
                         format: date-time
-                        description: When status changed last.
+                        description: Time when the status of the condition last changed.
                       reason:
                         type: string
-                        description: Why, as one word for programs.
+                        description: Machine-readable reason for the status, in CamelCase.
                         maxLength: 63
                         minLength: 1
                         pattern: ^[A-Z][A-Za-z]*$
                       message:
                         type: string
-                        description: Why, for people.
+                        description: Human-readable details about the status.
                         maxLength: 4096
                     required:
                       - type
