@@ -14,7 +14,7 @@ const followers: Readonly<Record<string, readonly string[]>> = {
   "": [
     ...["completion", "defrag", "export-datadir", "hashkv", "inspect", "snapshot", "version"],
     ...flagGroups
-      .filter(([title]) => title !== "Accepted without effect" && title !== "Older names")
+      .filter(([title]) => title !== "Ignored flags" && title !== "Deprecated aliases")
       .flatMap(([, specs]) => specs.map(({ name }) => `--${name}`)),
     ...["--help", "--version"],
   ],

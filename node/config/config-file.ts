@@ -75,7 +75,7 @@ class FileReader {
     }
     this.#notices.push({
       level: "warn",
-      message: "ignored an unknown key of the configuration file",
+      message: "ignored an unknown key in the configuration file",
       fields: { key: place },
     });
   }

@@ -23,46 +23,51 @@ export const featureGates = {
     "ALPHA",
     false,
     "implemented",
-    "Turns on every alpha gate that --feature-gates does not name.",
+    "Enables every alpha gate that --feature-gates does not set explicitly.",
   ),
-  AllBeta: gate("BETA", false, "implemented", "Turns on every beta gate that --feature-gates does not name."),
+  AllBeta: gate(
+    "BETA",
+    false,
+    "implemented",
+    "Enables every beta gate that --feature-gates does not set explicitly.",
+  ),
   CompactHashCheck: gate(
     "ALPHA",
     false,
     "implemented",
-    "The leader checks that compactions left the same data on all members, and raises the CORRUPT alarm when they did not.",
+    "The leader compares the compaction hashes of all members, and raises the CORRUPT alarm if they differ.",
   ),
   InitialCorruptCheck: gate(
     "ALPHA",
     false,
     "implemented",
-    "A member compares its data with its peers before it serves clients, and does not start when they differ.",
+    "Before serving clients, a member compares its data with that of its peers, and exits if they differ.",
   ),
   LeaseCheckpoint: gate(
     "ALPHA",
     false,
     "implemented",
-    "The leader tells the other members how much time each lease has left, so that a new leader does not start it anew.",
+    "The leader replicates the remaining TTL of each lease, so that a leader change does not reset it.",
   ),
   LeaseCheckpointPersist: gate(
     "ALPHA",
     false,
     "inert",
-    "the remaining time of a lease is always stored, as in etcd 3.6",
+    "the remaining TTL of a lease is always persisted, as in etcd 3.6",
   ),
   SetMemberLocalAddr: gate(
     "ALPHA",
     false,
     "implemented",
-    "Connections to peers come from the first IP address among the advertised peer URLs.",
+    "Outgoing peer connections use the first IP address in the advertised peer URLs as their source address.",
   ),
-  StopGRPCServiceOnDefrag: gate("ALPHA", false, "inert", "calls are served while the store is defragmented"),
-  TxnModeWriteWithSharedBuffer: gate(
-    "BETA",
-    true,
+  StopGRPCServiceOnDefrag: gate(
+    "ALPHA",
+    false,
     "inert",
-    "transactions have no buffer that could be shared",
+    "the member keeps serving requests during defragmentation",
   ),
+  TxnModeWriteWithSharedBuffer: gate("BETA", true, "inert", "transactions do not use a shared buffer"),
 } as const;
 
 function gate(stage: GateSpec["stage"], standard: boolean, support: Support, about: string): GateSpec {

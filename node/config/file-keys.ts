@@ -109,7 +109,7 @@ const discovery = section([
         ["keepalive-time", "discovery-keepalive-time"],
         ["keepalive-timeout", "discovery-keepalive-timeout"],
       ]),
-      ...refused("remove it: discovery sends and receives a few lines", [
+      ...refused("remove it, because discovery messages are always small", [
         "max-request-bytes",
         "max-recv-bytes",
       ]),
@@ -123,7 +123,9 @@ const discovery = section([
             ["insecure-transport", "discovery-insecure-transport"],
             ["insecure-skip-tls-verify", "discovery-insecure-skip-tls-verify"],
           ]),
-          ...refused("name the discovery service in the endpoints as its certificate does", ["server-name"]),
+          ...refused("use a host name from the discovery service's certificate in the endpoints instead", [
+            "server-name",
+          ]),
         ]),
       ],
       [

@@ -8,38 +8,38 @@ import { securityFlags } from "./security-flags.ts";
 
 /** Returns an older name of a flag, which has the kind, default and support of the current one. */
 function older(name: string, current: FlagSpec): FlagSpec {
-  return { ...current, name, aliasOf: current.name, about: `Older name of --${current.name}.` };
+  return { ...current, name, aliasOf: current.name, about: `Deprecated alias of --${current.name}.` };
 }
 
 function olderGate(name: string, gate: FeatureGate): FlagSpec {
   const { default: standard, support } = featureGates[gate];
-  const about = `Older form of --feature-gates=${gate}=true|false.`;
+  const about = `Deprecated form of --feature-gates=${gate}=true|false.`;
   return { name, kind: "boolean", default: String(standard), support, about, gate };
 }
 
-const otherFormat = "the store and the write-ahead log of etcdlike have no such setting";
-const removedFromEtcd = "etcd accepts it and does nothing with it";
+const otherFormat = "etcdlike's store and WAL have no equivalent setting";
+const removedFromEtcd = "etcd also ignores it";
 
 const memberFlags: readonly FlagSpec[] = [
   flag("name", "string", "default", "Name of this member."),
-  flag("data-dir", "string", "", "Path of the data directory. Empty means NAME.etcd."),
+  flag("data-dir", "string", "", "Path to the data directory. If empty, NAME.etcd is used."),
   flag(
     "wal-dir",
     "string",
     "",
-    "Folder of the write-ahead log. Empty means member/wal in the data directory.",
+    "Path to a dedicated WAL directory. If empty, member/wal in the data directory is used.",
   ),
   flag(
     "snapshot-count",
     "uint",
     "10000",
-    "Number of applied entries after which the member makes a new snapshot and shortens its log.",
+    "Number of applied entries after which the member takes a snapshot and truncates its Raft log.",
   ),
   flag(
     "snapshot-catchup-entries",
     "uint",
     "5000",
-    "Number of entries older than the snapshot that stay in memory for slow followers.",
+    "Number of Raft entries kept in memory after a snapshot, so that slow followers can catch up.",
   ),
   flag(
     "v2-deprecation",
@@ -47,75 +47,75 @@ const memberFlags: readonly FlagSpec[] = [
     "write-only",
     "With write-only-skip-check, v2 data in a snapshot of etcd 3.5 is dropped instead of rejected. Other values have no effect.",
   ),
-  flag("heartbeat-interval", "uint", "100", "Milliseconds between two heartbeats of the leader."),
+  flag("heartbeat-interval", "uint", "100", "Interval between the leader's heartbeats, in milliseconds."),
   flag(
     "election-timeout",
     "uint",
     "1000",
-    "Milliseconds without a heartbeat after which a member starts an election.",
+    "Time without a heartbeat, in milliseconds, after which a member starts an election.",
   ),
   flag(
     "initial-election-tick-advance",
     "boolean",
     "true",
-    "Start the first election after a start earlier than --election-timeout says.",
+    "Shorten the first election timeout after startup, so that a leader is elected sooner.",
   ),
   flag(
     "pre-vote",
     "boolean",
     "true",
-    "Ask whether an election can be won before starting it, so that a returning member disturbs no leader.",
+    "Enable Raft pre-vote: a member checks that it can win an election before starting one, so that a rejoining member does not disrupt the leader.",
   ),
   flag(
     "quota-backend-bytes",
     "int",
     "0",
-    "Size of the store in bytes at which the NOSPACE alarm stops writes. 0 means 2 GiB, a negative value no limit.",
+    "Store size in bytes at which the NOSPACE alarm is raised and writes are rejected. 0 means 2 GiB; a negative value disables the quota.",
   ),
-  flag("max-txn-ops", "uint", "128", "Largest number of operations in a transaction."),
-  flag("max-request-bytes", "uint", "1572864", "Largest size of a client's request in bytes."),
-  flag("max-learners", "int", "1", "Largest number of learners in the cluster."),
+  flag("max-txn-ops", "uint", "128", "Maximum number of operations in a transaction."),
+  flag("max-request-bytes", "uint", "1572864", "Maximum size of a client request, in bytes."),
+  flag("max-learners", "int", "1", "Maximum number of learners in the cluster."),
   flag(
     "backend-batch-interval",
     "duration",
     "0s",
-    "Time between two flushes of applied changes to the store's file. 0 means 100ms.",
+    "Interval at which applied changes are flushed to the store's file. 0 means 100ms.",
   ),
   inert(
     "backend-batch-limit",
     "int",
     "0",
-    "a flush of the store is limited by its bytes, not by a number of operations",
+    "flushes of the store are limited by size in bytes, not by the number of operations",
   ),
   flag(
     "compaction-batch-limit",
     "int",
     "0",
-    "Largest number of revisions that a compaction removes without a pause. 0 means 1000.",
+    "Maximum number of revisions that a compaction deletes in one batch. 0 means 1000.",
   ),
   flag(
     "compaction-sleep-interval",
     "duration",
     "0s",
-    "Pause between two slices of a compaction. 0 means as long as the slice took, less while nobody writes, and at most 10ms.",
+    "Pause between compaction batches. With 0, the pause lasts as long as the previous batch took, at most 10ms, and is shorter while there are no writes.",
   ),
   choice(
     "auto-compaction-mode",
     "periodic",
     ["periodic", "revision"],
-    "Whether --auto-compaction-retention is a time (periodic) or a number of revisions (revision).",
+    "How --auto-compaction-retention is interpreted: as a duration (periodic) or as a number of revisions (revision).",
   ),
   flag(
     "auto-compaction-retention",
     "string",
     "0",
-    "History that automatic compaction keeps: hours, a duration such as 30m, or a number of revisions. 0 turns it off.",
+    "How much history automatic compaction keeps: a number of hours, a duration such as 30m, or a number of revisions. 0 disables automatic compaction.",
   ),
   flag(
     "watch-progress-notify-interval",
     "duration",
     "0s",
-    "Time after which an idle watcher that asked for it gets a progress notification. 0 means 10m.",
+    "Interval between progress notifications to idle watchers that requested them. 0 means 10m.",
   ),
   flag(
     "warning-apply-duration",
@@ -127,50 +127,50 @@ const memberFlags: readonly FlagSpec[] = [
     "warning-unary-request-duration",
     "duration",
     "300ms",
-    "Log a warning when a unary call takes longer than this.",
+    "Log a warning when a unary request takes longer than this.",
   ),
   flag(
     "feature-gates",
     "gates",
     "",
-    "Feature gates to turn on or off, as a comma-separated list of NAME=true|false.",
+    "Comma-separated list of feature gates to enable or disable, each as NAME=true|false.",
   ),
   flag(
     "unsafe-no-fsync",
     "boolean",
     "false",
-    "Never sync files to the disk. Unsafe: a power failure can lose or damage data.",
+    "Disable fsync. This is unsafe: a power failure can lose or corrupt data.",
   ),
   flag(
     "force-new-cluster",
     "boolean",
     "false",
-    "Start a new cluster that has this member only and keeps its data. For a cluster that lost its quorum.",
+    "Start a new single-member cluster from this member's data. Use it to recover a cluster that has lost quorum.",
   ),
-  refused("memory-mlock", "boolean", "false", "locking memory is not built yet"),
+  refused("memory-mlock", "boolean", "false", "the member cannot lock its memory with mlock"),
   flag(
     "bootstrap-defrag-threshold-megabytes",
     "uint",
     "0",
-    "Defragment at the start when that many megabytes can be freed at least. 0 never does.",
+    "Defragment the store at startup if that frees at least this many megabytes. 0 disables it.",
   ),
   flag(
     "corrupt-check-time",
     "duration",
     "0s",
-    "Time between two checks that all members have the same data. 0 turns the checks off.",
+    "Interval between corruption checks, which compare the data of all members. 0 disables them.",
   ),
   flag(
     "compact-hash-check-time",
     "duration",
     "1m0s",
-    "Time between two checks that compactions left the same data on all members.",
+    "Interval between checks that compare the compaction hashes of all members.",
   ),
   inert(
     "downgrade-check-time",
     "duration",
     "5s",
-    "a downgrade ends when a member of the older release becomes the leader",
+    "a downgrade completes when a member running the older release becomes the leader",
   ),
 ];
 
@@ -179,44 +179,49 @@ const listenerFlags: readonly FlagSpec[] = [
     "listen-client-urls",
     "urls",
     "http://localhost:2379",
-    "URLs on which this member listens for clients.",
+    "Comma-separated list of URLs to listen on for client traffic.",
   ),
   flag(
     "listen-client-http-urls",
     "urls",
     "",
-    "URLs on which this member listens for HTTP clients. --listen-client-urls then serves gRPC only.",
+    "Comma-separated list of URLs to listen on for HTTP client traffic. If set, --listen-client-urls serves only gRPC.",
   ),
-  flag("listen-metrics-urls", "urls", "", "Additional URLs that serve /metrics and the health endpoints."),
+  flag(
+    "listen-metrics-urls",
+    "urls",
+    "",
+    "Comma-separated list of additional URLs that serve /metrics and the health endpoints.",
+  ),
   flag(
     "listen-peer-urls",
     "urls",
     "http://localhost:2380",
-    "URLs on which this member listens for its peers.",
+    "Comma-separated list of URLs to listen on for peer traffic.",
   ),
   flag(
     "max-concurrent-streams",
     "uint32",
     "4294967295",
-    "Largest number of open streams on one client connection.",
+    "Maximum number of concurrent streams on each client connection.",
   ),
   flag(
     "grpc-keepalive-min-time",
     "duration",
     "5s",
-    "Shortest time between two keepalive pings of a client. A client that pings more often is disconnected.",
+    "Minimum interval between a client's keepalive pings. A client that pings more often is disconnected.",
   ),
   flag(
     "grpc-keepalive-interval",
     "duration",
     "2h0m0s",
-    "Idle time after which the member pings a client. 0 turns these pings off.",
+    "Idle time after which the member pings a client. 0 disables these pings.",
   ),
   flag(
     "grpc-keepalive-timeout",
     "duration",
     "20s",
-    "Time without an answer to a ping after which the member closes the connection.",
+    "Time to wait for the response to a ping before closing the connection.",
   ),
   flag(
     "socket-reuse-port",
@@ -229,26 +234,31 @@ const listenerFlags: readonly FlagSpec[] = [
     "raft-read-timeout",
     "duration",
     "5s",
-    "Time without data from a peer after which the connection to it is closed.",
+    "Read timeout of peer connections: a connection is closed when the peer sends no data for this long.",
   ),
   flag(
     "raft-write-timeout",
     "duration",
     "5s",
-    "Time after which the connection to a peer is closed when the peer takes no data.",
+    "Write timeout of peer connections: a connection is closed when the peer accepts no data for this long.",
   ),
-  flag("enable-grpc-gateway", "boolean", "true", "Serve the API as JSON over HTTP under /v3/."),
+  flag(
+    "enable-grpc-gateway",
+    "boolean",
+    "true",
+    "Enable the gRPC gateway, which serves the API as JSON over HTTP under /v3/.",
+  ),
   flag(
     "cors",
     "words",
     "*",
-    "Origins from which browsers may call the HTTP endpoints (CORS), comma separated. * allows all.",
+    "Comma-separated list of origins allowed to make cross-origin (CORS) requests. * allows all origins.",
   ),
   flag(
     "host-whitelist",
     "names",
     "*",
-    "Host names that HTTP requests may be addressed to while the listener has no TLS, comma separated. * allows all.",
+    "Comma-separated list of host names accepted in HTTP requests on listeners without TLS. * allows all hosts.",
   ),
 ];
 
@@ -257,13 +267,13 @@ const clusterFlags: readonly FlagSpec[] = [
     "initial-advertise-peer-urls",
     "urls",
     "http://localhost:2380",
-    "Peer URLs at which the other members reach this member.",
+    "Comma-separated list of this member's peer URLs to advertise to the other members.",
   ),
   flag(
     "advertise-client-urls",
     "urls",
     "http://localhost:2379",
-    "Client URLs that the cluster tells its clients for this member.",
+    "Comma-separated list of this member's client URLs to advertise to clients.",
   ),
   flag(
     "initial-cluster",
@@ -275,80 +285,80 @@ const clusterFlags: readonly FlagSpec[] = [
     "initial-cluster-state",
     "new",
     ["new", "existing"],
-    "new to start a new cluster, existing to join a running one.",
+    "Use new to bootstrap a new cluster, or existing to join a running one.",
   ),
   flag(
     "initial-cluster-token",
     "string",
     "etcd-cluster",
-    "Text from which the cluster id is computed. Give each cluster its own, so that members of two clusters never mix.",
+    "Token from which the cluster ID is derived. Use a unique token for each cluster, so that members cannot join the wrong one.",
   ),
   flag(
     "strict-reconfig-check",
     "boolean",
     "true",
-    "Refuse membership changes that could cost the cluster its quorum.",
+    "Reject membership changes that could cause a loss of quorum.",
   ),
 ];
 
 const observabilityFlags: readonly FlagSpec[] = [
-  flag(
-    "log-level",
-    "string",
-    "info",
-    "Lowest level that is logged: debug, info, warn, error, panic or fatal.",
-  ),
-  flag("log-format", "string", "json", "Format of the log lines: json or console."),
+  flag("log-level", "string", "info", "Minimum log level: debug, info, warn, error, panic or fatal."),
+  flag("log-format", "string", "json", "Log format: json or console."),
   flag(
     "log-outputs",
     "words",
     "default",
-    "Where log lines go, comma separated: default, stderr, stdout, paths of files, or systemd/journal alone.",
+    "Comma-separated list of log targets: default, stderr, stdout or file paths. Alternatively, systemd/journal as the only target.",
   ),
-  flag("logger", "string", "zap", "Kind of logger. zap is the only one."),
+  flag("logger", "string", "zap", "Logger to use. Only zap is supported."),
   flag(
     "enable-log-rotation",
     "boolean",
     "false",
-    "Put the log file aside when it is full. --log-outputs must name exactly one file.",
+    "Rotate the log file when it reaches its maximum size. --log-outputs must name exactly one file.",
   ),
   flag(
     "log-rotation-config-json",
     "string",
     '{"maxsize": 100, "maxage": 0, "maxbackups": 0, "localtime": false, "compress": false}',
-    "Size in MiB at which the log file is full, days and number of old files to keep (0 keeps all), whether their names have the local time, and whether they are compressed.",
+    "Log rotation settings as JSON: maxsize is the file size in MiB, maxage (days) and maxbackups (files) limit the rotated files kept (0 means no limit), localtime uses local time in their names, and compress compresses them.",
   ),
   choice(
     "metrics",
     "basic",
     ["basic", "extensive"],
-    "Detail of the metrics. extensive adds histograms of call durations.",
+    "Level of detail of the metrics: basic, or extensive to add request latency histograms.",
   ),
   flag(
     "enable-pprof",
     "boolean",
     "false",
-    "Serve profiles for go tool pprof under /debug/pprof/ on the client URLs. --log-level=debug does so, too.",
+    "Serve profiles for go tool pprof under /debug/pprof/ on the client URLs. --log-level=debug also enables this.",
   ),
   flag(
     "enable-distributed-tracing",
     "boolean",
     "false",
-    "Send a span of each traced call to a collector of OpenTelemetry (OTLP over gRPC).",
+    "Export a span for each sampled request to an OpenTelemetry collector (OTLP over gRPC).",
   ),
-  flag("distributed-tracing-address", "string", "localhost:4317", "Host and port of the collector."),
-  flag("distributed-tracing-service-name", "string", "etcd", "Name of the service that the spans belong to."),
+  flag(
+    "distributed-tracing-address",
+    "string",
+    "localhost:4317",
+    "Host and port of the OpenTelemetry collector.",
+  ),
+  flag("distributed-tracing-service-name", "string", "etcd", "Service name reported in spans."),
   flag(
     "distributed-tracing-instance-id",
     "string",
     "",
-    "Id of this member among the instances of the service.",
+    "Service instance ID reported in spans, which identifies this member.",
   ),
   flag(
     "distributed-tracing-sampling-rate",
     "int",
     "0",
-    "Number of calls of a million that begin a trace. A call that belongs to a trace is sampled as that trace is.",
+    "Number of requests per million that start a new trace. A request that is already part of a trace follows that trace's sampling decision.",
   ),
 ];
 
@@ -359,43 +369,43 @@ const ownFlags: readonly FlagSpec[] = [
     "client-cert-allowed-cn",
     "names",
     "",
-    "Common names of which a client certificate must have one, comma separated.",
+    "Comma-separated list of allowed common names (CN). A client certificate must have one of them.",
   ),
   flag(
     "client-skip-client-san-verification",
     "boolean",
     "false",
-    "Do not check on --listen-metrics-urls that a client connects from an address that its certificate names.",
+    "On --listen-metrics-urls, skip checking a client's address against the subject alternative names (SAN) in its certificate.",
   ),
   flag(
     "auto-promote",
     "boolean",
     "false",
-    "While this member leads, promote each learner to a voter once it has caught up.",
+    "While this member is the leader, promote each learner to a voter once it has caught up.",
   ),
   flag(
     "exit-on-cluster-mismatch",
     "boolean",
     "false",
-    "Exit when a peer belongs to another cluster than this member, instead of waiting for peers of the same cluster.",
+    "Exit when a peer belongs to a different cluster, instead of waiting for peers of this member's cluster.",
   ),
   flag(
     "strict-learner-check",
     "boolean",
     "true",
-    "Refuse to add even a learner while the loss of one more voter would cost the quorum. Needs --strict-reconfig-check.",
+    "Also reject adding a learner while losing one more voter would cause a loss of quorum. Requires --strict-reconfig-check.",
   ),
   flag(
     "termination-log",
     "string",
     "",
-    "File to which a member that exits with an error writes the reason, as one line of JSON. Empty means /dev/termination-log if that file exists.",
+    "File to which the member writes the reason, as one line of JSON, when it exits with an error. If empty, /dev/termination-log is used if it exists.",
   ),
   flag(
     "wal-segment-bytes",
     "uint",
     "64000000",
-    "Size in bytes at which a new file of the write-ahead log is begun.",
+    "Size in bytes at which the member starts a new WAL segment file.",
   ),
 ];
 
@@ -473,7 +483,7 @@ const configFile: FlagSpec = flag(
   "config-file",
   "string",
   "",
-  "YAML file with the configuration. All other flags and environment variables are then ignored.",
+  "Path to a YAML configuration file. If set, all other flags and environment variables are ignored.",
 );
 
 export const flagTable: ReadonlyMap<string, FlagSpec> = new Map(
@@ -491,8 +501,8 @@ export const flagGroups: readonly (readonly [title: string, specs: readonly Flag
   ["Cluster", clusterFlags],
   ["Discovery", discoveryFlags],
   ["Security", securityFlags],
-  ["Logs and metrics", observabilityFlags],
-  ["Own options", ownFlags],
-  ["Accepted without effect", inertFlags],
-  ["Older names", olderFlags],
+  ["Logging, metrics and tracing", observabilityFlags],
+  ["Specific to etcdlike", ownFlags],
+  ["Ignored flags", inertFlags],
+  ["Deprecated aliases", olderFlags],
 ];

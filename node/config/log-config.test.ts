@@ -37,7 +37,7 @@ test("settings of the rotation that are wrong are refused with the value", () =>
   const cases: readonly [string, RegExp][] = [
     ["", /^improperly formatted log rotation config: /],
     ["{", /^improperly formatted log rotation config: /],
-    ["[1]", /^invalid log rotation config: \[1\] is no object$/],
+    ["[1]", /^invalid log rotation config: \[1\] is not a JSON object$/],
     ['{"maxsize": "big"}', /^invalid log rotation config: maxsize is "big"/],
     ['{"maxage": -1}', /maxage is -1/],
     ['{"compress": 1}', /compress is 1/],

@@ -75,7 +75,7 @@ function buildRotation(outputs: readonly string[], text: string): LogRotation {
   const number = (name: string): number => {
     const value = given.get(name) ?? 0;
     if (Number.isSafeInteger(value) && (value as number) >= 0) return value as number;
-    throw invalid(`${name} is ${JSON.stringify(value)}, expected a whole number of zero or more`);
+    throw invalid(`${name} is ${JSON.stringify(value)}, expected a non-negative integer`);
   };
   const flag = (name: string): boolean => {
     const value = given.get(name) ?? false;
@@ -100,7 +100,7 @@ function parseObject(text: string): ReadonlyMap<string, unknown> {
     throw new ConfigError(`improperly formatted log rotation config: ${(error as Error).message}`);
   }
   if (parsed === null) return new Map();
-  if (typeof parsed !== "object" || Array.isArray(parsed)) throw invalid(`${text} is no object`);
+  if (typeof parsed !== "object" || Array.isArray(parsed)) throw invalid(`${text} is not a JSON object`);
   return new Map(Object.entries(parsed).map(([name, value]) => [name.toLowerCase(), value]));
 }
 

@@ -127,7 +127,7 @@ function checkRequestBytes(bytes: number, notices: Notice[]): number {
   if (bytes <= requestBytesMax) return bytes;
   notices.push({
     level: "warn",
-    message: "requests are bounded by what members can send each other",
+    message: "lowering --max-request-bytes to fit the maximum size of a peer message",
     fields: { "max-request-bytes": bytes, "request-bytes-max": requestBytesMax },
   });
   return requestBytesMax;
@@ -187,7 +187,7 @@ export function buildConfig(settings: Settings, { notices, isFile }: ConfigSourc
   if (!syncs) {
     notices.push({
       level: "warn",
-      message: "nothing is synced to the disk: a power cut loses acknowledged data",
+      message: "fsync is disabled: a power failure can lose acknowledged writes",
       fields: { flag: "unsafe-no-fsync" },
     });
   }

@@ -83,7 +83,7 @@ test("names that stay unknown, or are never answered for, end at one deadline, w
   );
   assert.match(
     (await hopeless.difference(["http://silent:1"], ["http://nobody:1"])) ?? "",
-    /^failed to resolve "http:\/\/silent:1" \(Error: no answer in 30 ms\)$/,
+    /^failed to resolve "http:\/\/silent:1" \(Error: DNS lookup timed out after 30 ms\)$/,
   );
   assert.ok(asked.filter((host) => host === "nobody").length < 100, `${asked.length} questions`);
 });

@@ -65,7 +65,7 @@ export class SameUrls {
     const { addressOf, deadlineMs, retryMs } = this.#options;
     this.#deadline ??= AbortSignal.timeout(deadlineMs);
     const deadline = this.#deadline;
-    const noAnswer = new Error(`no answer in ${deadlineMs} ms`);
+    const noAnswer = new Error(`DNS lookup timed out after ${deadlineMs} ms`);
     const isOver = new Promise<never>((_, reject) => {
       deadline.addEventListener("abort", () => reject(noAnswer));
     });

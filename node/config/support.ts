@@ -35,7 +35,11 @@ function noteInert(settings: Settings, notices: Notice[]): void {
 }
 
 function withoutEffect(flag: string, reason: string): Notice {
-  return { level: "warn", message: "accepted a flag that has no effect here", fields: { flag, reason } };
+  return {
+    level: "warn",
+    message: "ignoring a flag that has no effect in etcdlike",
+    fields: { flag, reason },
+  };
 }
 
 function refuseBothNames(settings: Settings): void {

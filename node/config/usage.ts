@@ -7,9 +7,9 @@ const usageLines = [
   "Usage:",
   "",
   "  etcdlike [flags]        Start a member.",
-  "  etcdlike --version      Show the versions.",
-  "  etcdlike --help         Show every flag.",
-  "  etcdlike COMMAND        completion, defrag, export-datadir, hashkv, inspect, snapshot or version; each has --help.",
+  "  etcdlike --version      Print version information.",
+  "  etcdlike --help         List all flags.",
+  "  etcdlike COMMAND        Run completion, defrag, export-datadir, hashkv, inspect, snapshot or version. Each has --help.",
   "",
 ];
 
@@ -33,5 +33,5 @@ function describe(spec: FlagSpec): string {
   if (spec.support === "implemented" || spec.aliasOf !== undefined) return spec.about;
   return spec.support === "refused"
     ? `Not implemented yet: ${spec.about}.`
-    : `Accepted without effect: ${spec.about}.`;
+    : `Accepted but ignored: ${spec.about}.`;
 }

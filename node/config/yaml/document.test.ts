@@ -121,7 +121,7 @@ test("what is no text, or no YAML, is refused with its line", () => {
     ["a: &x [*x]", /^line 1: anchor 'x' value contains itself$/],
     ["a: 1\n<<: 2", /^line 2: map merge requires map or sequence of maps as the value$/],
     ["a: !!int x", /^line 1: cannot decode `x` as a !!int$/],
-    ["? [a]\n: 1", /^line 1: a key is neither a list nor a mapping$/],
+    ["? [a]\n: 1", /^line 1: a key must not be a list or a mapping$/],
     ["~: 1", /^line 1: a key is missing$/],
   ];
   for (const [given, expected] of cases) {

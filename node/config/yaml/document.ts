@@ -149,7 +149,7 @@ class Reader {
       return { kind: "list", items: node.items.map((item) => this.read(item as Node | null)), isAnchored };
     }
     if (isMap(node)) return { kind: "mapping", entries: this.#entries(node), isAnchored };
-    throw this.#error(node, "neither a value nor a list nor a mapping");
+    throw this.#error(node, "expected a scalar, a list or a mapping");
   }
 
   #aliased(anchor: string, node: Node): YamlValue {
@@ -194,7 +194,7 @@ class Reader {
 
   #key(node: Node | null, parent: Node): string {
     const key = this.read(node);
-    if (key.kind !== "scalar") throw this.#error(node ?? parent, "a key is neither a list nor a mapping");
+    if (key.kind !== "scalar") throw this.#error(node ?? parent, "a key must not be a list or a mapping");
     if (key.value === null) throw this.#error(node ?? parent, "a key is missing");
     return String(key.value);
   }
