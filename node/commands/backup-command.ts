@@ -209,7 +209,9 @@ async function earlierFile(given: OfflineArguments, log: Logger) {
   const choice = { cluster: given.text("cluster") || undefined, beforeMs };
   const found = await earlierNamesake(await openStore(folder), name, choice).catch((error: Error) => {
     if (!isUnlistable(error)) throw error;
-    log.info("not looking for an earlier file of this snapshot", { error: error.message });
+    log.info("cannot list the folder; skipping the search for an earlier upload of this snapshot", {
+      error: error.message,
+    });
   });
   return found ? { ...found, location: locationIn(folder, found.name) } : undefined;
 }
@@ -277,7 +279,7 @@ async function hashOfCluster(
     try {
       return await client.hashKv(revision);
     } catch (error) {
-      log.warn("failed to get the hash of the revision from a member", {
+      log.warn("failed to get the KV hash at the snapshot's revision from a member", {
         endpoint,
         revision,
         error: (error as Error).message,

@@ -21,44 +21,50 @@ export const usageText = `Usage:
   etcdlike snapshot salvage DIR --data-dir DIR --name NAME [options]
   etcdlike snapshot delete LOCATION [options]
 
-LOCATION is where the snapshot file is kept: s3://BUCKET/KEY or a path. FOLDER is s3://BUCKET[/PREFIX] or a directory.
-Credentials for S3 are found as by the AWS tools, for example in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
+LOCATION is the snapshot file: s3://BUCKET/KEY or a local path. FOLDER is s3://BUCKET[/PREFIX] or a local directory.
+S3 credentials are looked up as in the AWS CLI, for example in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
 
-  upload     takes a snapshot from a member, preferably a follower, and writes it to LOCATION. It never replaces a file
-             there. With --scratch-dir it then verifies the file. It writes a manifest beside the file.
-  list       prints the snapshots below FOLDER, oldest first, with what their manifests say.
-  verify     fetches the file, restores it in --scratch-dir, and compares its checksum and content.
-  fetch      copies the file to --out.
-  bootstrap  restores the file into --data-dir. It does nothing when that directory already holds data.
-  salvage    makes --data-dir from DIR, the data directory of a stopped member, when the cluster has lost its quorum.
-             It does not change DIR, and does nothing when --data-dir already holds data.
-  delete     removes the file and its manifest.
+Commands:
+  upload     Take a snapshot from a member, preferably a follower, and write it to LOCATION with a manifest next to
+             it. An existing file is never overwritten. With --scratch-dir, also verify the uploaded file.
+  list       List the snapshots under FOLDER, oldest first, with the details from their manifests.
+  verify     Download the snapshot, restore it in --scratch-dir, and check its checksum and content.
+  fetch      Download the snapshot to --out.
+  bootstrap  Restore the snapshot into --data-dir. Does nothing if that directory already contains data.
+  salvage    Create --data-dir from DIR, the data directory of a stopped member, after the cluster has lost quorum.
+             Does not modify DIR, and does nothing if --data-dir already contains data.
+  delete     Delete the snapshot and its manifest.
 
-Each command but list prints its result as one line of JSON.
+Every command except list prints its result as one line of JSON.
 
 Options:
-  --s3-endpoint URL          URL of the S3 server (default: that of AWS)
+  --s3-endpoint URL          URL of the S3 server (default: AWS S3)
   --s3-region REGION         region of the bucket (default "us-east-1")
-  --s3-path-style            put the bucket's name into the path of the URL instead of the host name
+  --s3-path-style            use path-style URLs, with the bucket name in the path instead of the host name
   --endpoints URL,...        client URLs of the cluster's members
-  --trusted-ca-file, --cert-file, --key-file FILE   TLS files for https endpoints
-  --user NAME[:PASSWORD], --password PASSWORD   a user with the role root, for clusters with authentication
-                             (default: ETCDCTL_USER and ETCDCTL_PASSWORD from the environment)
-  --scratch-dir DIR          directory for temporary files: the snapshot file and a store restored from it
-  --sha256 HEX               SHA-256 that the snapshot file must have
-  --revision N, --hash N     revision and HashKV hash that the restored store must have
-  --latest                   LOCATION of verify, fetch or bootstrap is a FOLDER: take its newest verified snapshot
-  --before TIME              with --latest, the newest one taken before this time, such as 2026-03-10T02:00:00Z
-  --cluster NAME             the cluster's name, which upload records and --latest looks for (or ETCDLIKE_CLUSTER)
-  --record                   verify writes its result into the manifest (or ETCDLIKE_RECORD=true)
-  --reuse-before TIME        upload to NAME-UUID.db takes no snapshot if a file with the same NAME is older than TIME,
-                             and reports that file instead (or ETCDLIKE_REUSE_BEFORE)
-  --root-password-file FILE  bootstrap and salvage give the user root this password (or ETCDLIKE_ROOT_PASSWORD)
-  --out FILE                 path of the copy that fetch makes
+  --trusted-ca-file, --cert-file, --key-file FILE
+                             CA bundle, client certificate and private key for https endpoints
+  --user NAME[:PASSWORD], --password PASSWORD
+                             credentials of a user with the root role, if authentication is enabled
+                             (env: ETCDCTL_USER and ETCDCTL_PASSWORD)
+  --scratch-dir DIR          directory for temporary files: the snapshot and the store restored from it
+  --sha256 HEX               expected SHA-256 checksum of the snapshot file
+  --revision N, --hash N     expected revision and HashKV hash of the restored store
+  --latest                   verify, fetch, bootstrap: treat LOCATION as a FOLDER and use its newest verified snapshot
+  --before TIME              with --latest, use the newest snapshot taken before TIME, such as 2026-03-10T02:00:00Z
+  --cluster NAME             cluster name that upload records and --latest filters by (env: ETCDLIKE_CLUSTER)
+  --record                   verify: write the result to the manifest (env: ETCDLIKE_RECORD=true)
+  --reuse-before TIME        upload to NAME-UUID.db: if a file with the same NAME is older than TIME, report that file
+                             instead of taking a snapshot (env: ETCDLIKE_REUSE_BEFORE)
+  --root-password-file FILE  bootstrap, salvage: file with a new password for the root user
+                             (env: ETCDLIKE_ROOT_PASSWORD, which holds the password itself)
+  --out FILE                 fetch: path to write the snapshot to
   --data-dir DIR, --name NAME, --initial-cluster NAME=URL, --initial-cluster-token TOKEN,
-  --initial-advertise-peer-urls URL, --bump-revision N   as for "etcdlike snapshot restore"
-  --initial-cluster-state new|existing   with existing, bootstrap and salvage do nothing (default "new")
-  --result-file FILE         file that also gets the result (default: /dev/termination-log if it exists)
+  --initial-advertise-peer-urls URL, --bump-revision N
+                             same as for "etcdlike snapshot restore"
+  --initial-cluster-state new|existing
+                             with existing, bootstrap and salvage do nothing (default "new")
+  --result-file FILE         also write the result to FILE (default: /dev/termination-log if it exists)
 `;
 
 const text = { kind: "string", default: "" } as const;

@@ -24,12 +24,12 @@ export function refuseOwnStore(path: string): void {
   if (dataDir === undefined || existsSync(path) || !existsSync(join(dataDir, "member", "CURRENT"))) return;
   const from = dataDir === "" ? "." : dataDir;
   throw new Error(
-    `${path} does not exist: the data directory is one of etcdlike, whose store has another format. ` +
-      `Make one of etcd with: etcdlike export-datadir --data-dir ${from} --out NEW-DIR`,
+    `${path} does not exist: this is an etcdlike data directory, which uses a different storage format. ` +
+      `Create an etcd data directory with: etcdlike export-datadir --data-dir ${from} --out NEW-DIR`,
   );
 }
 
 /** The answer of `etcdlike migrate`; etcdutl changes the version of the file with this command. */
 export const migrateRefusal =
-  "the store of etcdlike has no version to migrate. For an older etcd, make a data directory of etcd with: " +
+  "etcdlike's store has no storage version to migrate. For an older etcd, create an etcd data directory with: " +
   "etcdlike export-datadir --data-dir DIR --out NEW-DIR, and then run: etcdutl migrate --data-dir NEW-DIR";

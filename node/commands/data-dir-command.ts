@@ -19,30 +19,30 @@ import type { CommandResult } from "./snapshot-command.ts";
 const inspectUsage = `Usage:
   etcdlike inspect DIR [--wal-dir DIR] [--result-file FILE]
 
-Prints as JSON what the data directory DIR of a member holds, and which parts are damaged. DIR may be of etcdlike or of
-etcd, and is not changed. The exit code is 0 when nothing is damaged, else 1.
+Prints a JSON report of the contents of the data directory DIR and of any damage found. DIR can be an etcdlike or an
+etcd data directory, and is not modified. Exits with 0 if nothing is damaged, and with 1 otherwise.
 
 Options:
-  --wal-dir DIR        folder of the write-ahead log (default: member/wal in the data directory)
-  --result-file FILE   file that gets the last index and term of the log, as one line of JSON
+  --wal-dir DIR        WAL directory (default: member/wal in the data directory)
+  --result-file FILE   write the last index and term of the Raft log to FILE, as one line of JSON
 `;
 
 const exportUsage = `Usage:
   etcdlike export-datadir --data-dir DIR --out DIR [--wal-dir DIR]
 
-Makes a data directory with which etcd starts as the same member. Stop the member first. Its own data directory is not
-changed.
+Creates an etcd data directory from which etcd starts as the same member. Stop the member first. The source data
+directory is not modified.
 
 Options:
   --data-dir DIR   data directory of the stopped member
-  --wal-dir DIR    folder of the write-ahead log (default: member/wal in the data directory)
-  --out DIR        data directory to make; it must be empty or not exist
+  --wal-dir DIR    WAL directory (default: member/wal in the data directory)
+  --out DIR        data directory to create; it must be empty or not exist
 `;
 
 const defragUsage = `Usage:
   etcdlike defrag --data-dir DIR
 
-Shrinks the store of a stopped member: its free space goes back to the disk.
+Defragments the store of a stopped member, which returns its free space to the file system.
 `;
 
 const walDirFlag: OfflineFlags = { "wal-dir": { kind: "string", default: "" } };

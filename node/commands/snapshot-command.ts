@@ -21,19 +21,20 @@ const usageText = `Usage:
   etcdlike snapshot status FILE [-w simple|table|json|fields]
   etcdlike snapshot restore FILE --data-dir DIR [options]
 
-FILE is a snapshot, also as gzip, zstd, tar or zip, or the data directory of a stopped etcdlike member.
+status prints the hash, revision, key count and size of a snapshot. restore creates a data directory from it.
+FILE is a snapshot file (plain, gzip, zstd, tar or zip) or the data directory of a stopped etcdlike member.
 
-Options of restore:
-  --data-dir DIR                     data directory to make (default: NAME.etcd)
-  --wal-dir DIR                      folder for the write-ahead log (default: member/wal in the data directory)
+Options for restore:
+  --data-dir DIR                     data directory to create (default: NAME.etcd)
+  --wal-dir DIR                      WAL directory (default: member/wal in the data directory)
   --name NAME                        name of this member (default "default")
-  --initial-cluster NAME=URL,...     all members of the new cluster (default "NAME=http://localhost:2380")
+  --initial-cluster NAME=URL,...     all members of the new cluster (default "default=http://localhost:2380")
   --initial-cluster-token TOKEN      token of the new cluster (default "etcd-cluster")
   --initial-advertise-peer-urls URLS peer URLs of this member (default "http://localhost:2380")
-  --skip-hash-check                  accept a file without a hash, such as one copied from a data directory
-  --bump-revision N                  amount that is added to the revision
+  --skip-hash-check                  skip the integrity hash check; required for a file copied from a data directory
+  --bump-revision N                  increase the revision by N
   --mark-compacted                   mark all revisions before the new one as compacted; required with --bump-revision
-  --root-password-file FILE          file with a new password for the user root; the old one is then not needed
+  --root-password-file FILE          file with a new password for the root user; the old password is not required
 
 For snapshots in object storage, see "etcdlike snapshot list --help".
 `;

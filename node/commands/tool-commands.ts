@@ -14,21 +14,21 @@ const usageTexts = {
   hashkv: `Usage:
   etcdlike hashkv FILE [--rev N] [-w simple|table|json|fields]
 
-Prints the hash of the history in a snapshot file, or in the file member/snap/db of a data directory of etcd, with the
-revision up to which it counts and the last compacted one. Members with the same history answer the same for HashKV.
+Prints the KV hash of a snapshot file, or of member/snap/db in an etcd data directory, with the last revision hashed
+and the compact revision. Members with the same history return the same hash from HashKV.
 
 Options:
-  --rev N   last revision that counts (default: the last one of the file)
+  --rev N   last revision to hash (default: the latest revision in the file)
 `,
   version: `Usage:
   etcdlike version
 
-Prints the version of etcd that this program is compatible with, that of the API, and its own.
+Prints the etcd version that etcdlike is compatible with, the API version and the etcdlike version.
 `,
   completion: `Usage:
   etcdlike completion ${shells.join("|")}
 
-Prints a script that lets the shell complete commands and flags. In bash: source <(etcdlike completion bash)
+Prints a shell completion script for commands and flags. To load it in bash: source <(etcdlike completion bash)
 `,
   migrate: `Error: ${migrateRefusal}\n`,
 } as const;

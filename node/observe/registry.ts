@@ -72,7 +72,9 @@ export function createMetrics({ isExtensive, features }: RegistryOptions): Membe
     labelGauge("etcd_server_go_version", "The runtime's version, as a label.", {
       server_go_version: `node${process.version}`,
     }),
-    labelGauge("etcdlike_build_info", "The build version, as a label.", { version: buildVersion }),
+    labelGauge("etcdlike_build_info", "Always 1. The version label holds the etcdlike version.", {
+      version: buildVersion,
+    }),
     gaugeFamily("etcd_server_feature_enabled", "Feature gates, one where on.", () =>
       features.map(({ name, stage, isOn }) => ({ labels: { name, stage }, value: Number(isOn) })),
     ),

@@ -47,8 +47,8 @@ export function statusFamilies(read: () => StatusReading): readonly Family[] {
     ["etcd_server_quota_backend_bytes", "Quota of the store in bytes.", (s) => s.quotaBackendBytes],
     ["etcd_server_proposals_committed_total", "Index of the last committed entry.", (s) => s.committedIndex],
     ["etcd_server_proposals_applied_total", "Index of the last applied entry.", (s) => s.appliedIndex],
-    ["etcdlike_raft_last_log_term", "Term of the last entry of the log.", (s) => s.lastLogEntry.term],
-    ["etcdlike_raft_last_log_index", "Index of the last entry of the log.", (s) => s.lastLogEntry.index],
+    ["etcdlike_raft_last_log_term", "Term of the last entry in the Raft log.", (s) => s.lastLogEntry.term],
+    ["etcdlike_raft_last_log_index", "Index of the last entry in the Raft log.", (s) => s.lastLogEntry.index],
     ["etcd_server_proposals_pending", "Proposals without an answer yet.", (s) => s.pendingProposals],
     [
       "etcd_server_snapshot_apply_in_progress_total",
