@@ -1,17 +1,19 @@
-// The documentation is held against the product: links lead somewhere, scripts, flags, chart values, metrics and exit
-// codes that a page names are there. Manifests are tried on a real API server (test/k8s/docs.test.ts).
+// Checks the documentation against the product: links resolve, the scripts, flags, chart values, metrics and exit codes
+// that a page names exist, and the generated reference (test/docs) is up to date.
 
 import assert from "node:assert/strict";
-import { spawnSync } from "node:child_process";
 import { existsSync, globSync, readFileSync, statSync } from "node:fs";
 import { dirname, join, relative } from "node:path";
 import { test } from "node:test";
 import { parse } from "yaml";
 import { decide } from "../node/config/command-line.ts";
-import { withFlagDocs } from "../node/config/flag-docs.ts";
 import { exitCodes } from "../node/lib/fatal.ts";
 import { nodeId } from "../node/lib/ids.ts";
 import { createMetrics } from "../node/observe/registry.ts";
+import { chartValues } from "./docs/chart-values.ts";
+import { helpTexts } from "./docs/commands.ts";
+import { code, prose, table } from "./docs/markdown.ts";
+import { referencePages } from "./docs/reference.ts";
 
 const root = join(import.meta.dirname, "..");
 const pages = new Map(
@@ -20,6 +22,8 @@ const pages = new Map(
     readFileSync(join(root, path), "utf8"),
   ]),
 );
+
+const reference = await referencePages();
 
 /** How GitHub names the place of a heading. */
 function anchorsOf(page: string): ReadonlySet<string> {
@@ -108,22 +112,16 @@ test("a member takes every command line that is shown for it", () => {
   }
 });
 
-test("commands on files have every flag that is shown for them", () => {
+test("commands on files have every flag that is shown for them", async () => {
   const shown = commands.flatMap(({ path, command }) => {
     const match = /^etcdlike ((?:snapshot )?[a-z][a-z-]*)( .*)?$/.exec(command);
     return match === null ? [] : [{ path, words: match[1] ?? "", rest: match[2] ?? "" }];
   });
-  const helps = new Map<string, string>();
-  for (const { words } of shown) {
-    if (helps.has(words)) continue;
-    const argv = [join(root, "node", "bin.mjs"), ...words.split(" "), "--help"];
-    const { stdout, stderr } = spawnSync(process.execPath, argv, { encoding: "utf8", timeout: 30_000 });
-    helps.set(words, stdout + stderr);
-  }
-  assert.ok(helps.size >= 5);
+  assert.ok(new Set(shown.map(({ words }) => words)).size >= 5);
+  const helps = [...(await helpTexts()).values()];
   for (const { path, words, rest } of shown) {
-    const help = helps.get(words) ?? "";
-    assert.match(help, new RegExp(`etcdlike ${words} `), `${path}: ${words}`);
+    const help = helps.find((text) => new RegExp(`^  etcdlike ${words}\\s`, "m").test(text));
+    assert.ok(help !== undefined, `${path}: there is no command ${words}`);
     for (const [flag] of rest.matchAll(/(?<= )--?[a-z][a-z-]*/g)) {
       assert.ok(help.includes(flag), `${path}: ${words} has no ${flag}`);
     }
@@ -142,9 +140,69 @@ test("the chart has every value that is set", () => {
   }
 });
 
-test("the table of flags is the one that the member reads by", () => {
-  const page = pages.get("docs/compatibility.md") ?? "";
-  assert.equal(withFlagDocs(page), page, 'run "npm run docs"');
+test("the generated reference is up to date", () => {
+  const stale = [...reference].filter(([path, { text }]) => pages.get(path) !== text).map(([path]) => path);
+  assert.deepEqual(stale, [], `run "npm run docs" to update ${stale.join(", ")}`);
+});
+
+test("every field, chart value, operator metric and flag has a description", () => {
+  assert.deepEqual(
+    [...reference].flatMap(([path, { undescribed }]) => undescribed.map((name) => `${path}: ${name}`)),
+    [],
+  );
+});
+
+test("the reference has every command that --help names", () => {
+  const text = reference.get("docs/reference/commands.md")?.text ?? "";
+  const named = /etcdlike COMMAND +Run ([^.]+)\./.exec(text)?.[1]?.split(/, | or /) ?? [];
+  assert.ok(named.length > 5);
+  assert.deepEqual(
+    named.filter((command) => !text.includes(`\n## ${command}`)),
+    [],
+  );
+});
+
+test("the reference has every metric that the operator's source defines", () => {
+  const text = reference.get("docs/reference/operator-metrics.md")?.text ?? "";
+  const defined = globSync("operator/**/*.ts", { cwd: root })
+    .map((path) => readFileSync(join(root, path), "utf8"))
+    .filter((source) => /new (Counter|Gauge|Histogram|Summary)\(/.test(source))
+    .flatMap((source) => [...source.matchAll(/"(etcdlike_\w+)"/g)].map(([, name = ""]) => name));
+  assert.ok(defined.length > 5);
+  assert.deepEqual(
+    defined.filter((name) => !text.includes(code(name))),
+    [],
+  );
+});
+
+test("a chart value is described by the comment above it, and by no other", () => {
+  const yaml = `
+# -- First
+# line.
+a: 1
+group:
+  # -- Inner.
+  b: ""
+  c: []
+# -- Whole.
+d:
+  e: { f: 2 }
+`;
+  assert.deepEqual(
+    chartValues(yaml).map((value) => [value.name, value.default, prose(value.description)]),
+    [
+      ["a", "1", "First line."],
+      ["group.b", '""', "Inner."],
+      ["group.c", "[]", ""],
+      ["d", '{"e":{"f":2}}', "Whole."],
+    ],
+  );
+});
+
+test("descriptions are escaped for Markdown, except in code spans", () => {
+  assert.equal(prose("* <id> _a._tcp a_b [x] `<*>`"), "\\* \\<id\\> \\_a.\\_tcp a_b \\[x\\] `<*>`");
+  assert.equal(code("a`b"), "`` a`b ``");
+  assert.equal(table(["h"], [["`a|b`"]]), "| h |\n|---|\n| `a\\|b` |");
 });
 
 test("the page of exit codes has them all", () => {

@@ -1,0 +1,52 @@
+// Generates the reference of the Helm chart's values from values.yaml. As with helm-docs, a value is described by the
+// comment above it that begins with "# --", and a described mapping is one value unless its keys are described too.
+
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { isMap, isNode, parseDocument, type YAMLMap } from "yaml";
+import { code, prose, table } from "./markdown.ts";
+import { type Page, page } from "./page.ts";
+
+const source = "charts/etcdlike/values.yaml";
+
+const introduction = `These values configure the Helm chart that installs the operator. Set them with \`--set\` or in a values file. The clusters
+themselves are configured through [custom resources](custom-resources.md).`;
+
+interface Value {
+  readonly name: string;
+  /** The default as JSON. It is empty for a group, whose keys follow as values of their own. */
+  readonly default: string;
+  readonly description: string;
+}
+
+export function chartValuesPage(): Page {
+  const values = chartValues(readFileSync(join(import.meta.dirname, "..", "..", source), "utf8"));
+  const rows = values.map((value) => [code(value.name), code(value.default), prose(value.description)]);
+  return page({
+    title: "Helm chart values",
+    source,
+    blocks: [introduction, table(["Value", "Default", "Description"], rows)],
+    items: values,
+  });
+}
+
+export function chartValues(yaml: string): readonly Value[] {
+  const { contents, errors } = parseDocument(yaml);
+  assert.deepEqual(errors, []);
+  assert.ok(isMap(contents), "the values are not a mapping");
+  return valuesIn(contents, "");
+}
+
+function valuesIn(map: YAMLMap, prefix: string): readonly Value[] {
+  return map.items.flatMap(({ key, value }, i) => {
+    const name = `${prefix}${String(key)}`;
+    // The parser attaches the comment above the first key to the mapping.
+    const comment = (isNode(key) && key.commentBefore) || (i === 0 && map.commentBefore) || "";
+    const description = /^ -- (.*)/ms.exec(comment)?.[1] ?? "";
+    const inner = isMap(value) ? valuesIn(value, `${name}.`) : [];
+    const isGroup = inner.some((one) => description === "" || one.description !== "");
+    if (!isGroup) return [{ name, default: JSON.stringify(value), description }];
+    return comment === "" ? inner : [{ name, default: "", description: description || comment }, ...inner];
+  });
+}

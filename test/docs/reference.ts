@@ -1,0 +1,19 @@
+// Lists the generated pages.
+
+import { chartValuesPage } from "./chart-values.ts";
+import { commandsPage } from "./commands.ts";
+import { customResourcesPage } from "./custom-resources.ts";
+import { flagsPage } from "./flags.ts";
+import { operatorMetricsPage } from "./operator-metrics.ts";
+import type { Page } from "./page.ts";
+
+/** Returns the pages by their paths from the repository's root. */
+export async function referencePages(): Promise<ReadonlyMap<string, Page>> {
+  return new Map([
+    ["docs/reference/chart-values.md", chartValuesPage()],
+    ["docs/reference/commands.md", await commandsPage()],
+    ["docs/reference/custom-resources.md", customResourcesPage()],
+    ["docs/reference/flags.md", flagsPage()],
+    ["docs/reference/operator-metrics.md", operatorMetricsPage()],
+  ]);
+}
