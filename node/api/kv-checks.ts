@@ -2,7 +2,7 @@
 // gets the same error.
 
 import { KeyCover } from "../lib/collections/key-cover.ts";
-import { type SortKey, sortKeyOf } from "../lib/collections/sorted-map.ts";
+import { type SortKey, sortKeyOf } from "../lib/collections/sort-key.ts";
 import {
   type DeleteRangeRequest,
   type PutRequest,

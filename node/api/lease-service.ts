@@ -2,7 +2,7 @@
 
 import { nobody, type Requester } from "../core/auth/requester.ts";
 import type { ReadOutcome } from "../core/replica/read-barrier.ts";
-import { sortKeyOf } from "../lib/collections/sorted-map.ts";
+import { sortKeyOf } from "../lib/collections/sort-key.ts";
 import { type Failpoints, failpoints } from "../lib/failpoints.ts";
 import { type LeaseId, leaseId } from "../lib/ids.ts";
 import type {

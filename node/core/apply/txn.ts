@@ -5,7 +5,7 @@
 import { must, never } from "../../lib/assert.ts";
 import { compareBytes, emptyBytes } from "../../lib/bytes.ts";
 import { KeyCover } from "../../lib/collections/key-cover.ts";
-import { sortKeyOf } from "../../lib/collections/sorted-map.ts";
+import { sortKeyOf } from "../../lib/collections/sort-key.ts";
 import { type LeaseId, noLease, noNode } from "../../lib/ids.ts";
 import { codecs } from "../../wire/codecs.ts";
 import { decodeKeyValue } from "../../wire/hot-kv.ts";

@@ -3,7 +3,7 @@
 
 import type { Backend } from "../../lib/backend.ts";
 import { emptyBytes, utf8 } from "../../lib/bytes.ts";
-import { sortKeyOf } from "../../lib/collections/sorted-map.ts";
+import { sortKeyOf } from "../../lib/collections/sort-key.ts";
 import { etcdRecordsOf, getNamed, type NamedBucket, setNamed } from "../../lib/named-records.ts";
 import { bytesOfString, stringOfBytes } from "../../lib/text/go-string.ts";
 import { codecs } from "../../wire/codecs.ts";

@@ -1,7 +1,7 @@
 // Finds the lowest of very many keys without keeping all of them. The keys of a lease are stored in the order of their
 // revisions, but a revocation deletes them in key order.
 
-import { bytesOfSortKey, type SortKey, sortKeyOf } from "../../lib/collections/sorted-map.ts";
+import { bytesOfSortKey, type SortKey, sortKeyOf } from "../../lib/collections/sort-key.ts";
 
 export interface LowestKeysLimits {
   /** The most keys that are returned. Up to twice as many are in memory. */

@@ -19,7 +19,6 @@ import { KeyTotal } from "./index/key-total.ts";
 import type { Version } from "./index/version.ts";
 import type { WalkRange } from "./index/version-walk.ts";
 import { Pins } from "./pins.ts";
-import { CountMemo } from "./range/count-memo.ts";
 import { FixedView } from "./range/fixed-view.ts";
 import {
   endOf,
@@ -56,14 +55,13 @@ export interface StoreCounters {
 
 /** The revision of a store that was never written to. */
 const firstRevision: Revision = 1;
-/** So many keys are counted one by one within a few milliseconds. A store with more keeps counts. */
-const visitedKeysMax = 10_000;
+/** So many keys are counted one by one within a millisecond. A store with more keeps counts. */
+const visitedKeysMax = 2_000;
 
 export class Store {
   readonly #backend: Backend;
   readonly #host: TxnHost;
   readonly #pins = new Pins();
-  readonly #memo = new CountMemo();
   readonly #counts: KeyCounts;
   readonly #total: KeyTotal;
   // Invariant: compaction.revision <= currentRevision.
@@ -108,7 +106,6 @@ export class Store {
   restored(): void {
     this.#isWriting = false;
     this.compaction.restored();
-    this.#memo.clear();
     this.#counts.reset();
     this.#currentRevision = this.#storedRevision();
     this.#total.open(this.#currentRevision, this.#isCutShort);
@@ -223,7 +220,6 @@ export class Store {
       reader: this.#backend,
       currentRevision: this.#currentRevision,
       compactRevision: this.compactRevision,
-      memo: this.#memo,
       startCount: this.#startCount,
       release: this.#pins.pin(this.compactRevision),
     });
@@ -341,12 +337,10 @@ export class Store {
 
   #viewOf(request: RangeRequest, newest: Revision, release: (() => void) | undefined): RangeView {
     const revision = request.revision > 0 ? request.revision : newest;
-    const isPublished = revision <= this.#currentRevision;
     return {
       reader: this.#backend,
       revision,
       currentRevision: newest,
-      memo: isPublished ? this.#memo : undefined,
       startCount: this.#startCount,
       release,
     };

@@ -2,7 +2,7 @@
 // O(log n + found). It is a treap ordered by (start, end), in which every node knows the largest end below it.
 // Priorities are drawn from a fixed seed, so equal histories give equal trees. Tests compare it with a plain list.
 
-import type { SortKey } from "../../lib/collections/sorted-map.ts";
+import type { SortKey } from "../../lib/collections/sort-key.ts";
 import { SeededRandom } from "../../lib/random.ts";
 
 /** The end of an interval. Undefined means that every key from `start` on belongs to the interval. */

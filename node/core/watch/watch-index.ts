@@ -1,7 +1,7 @@
 // Finds the watchers of a key. Watchers of a single key are in a hash map, those of ranges in an interval map. Watchers
 // of equal ranges share one node, so a thousand of them on one prefix cost one search.
 
-import { type SortKey, sortKeyOf } from "../../lib/collections/sorted-map.ts";
+import { type SortKey, sortKeyOf } from "../../lib/collections/sort-key.ts";
 import { IntervalMap } from "./interval-map.ts";
 
 export interface WatchRange {

@@ -24,3 +24,17 @@ test("a cover has the keys of all its ranges and no other", () => {
     }
   }
 });
+
+test("a cover of many short ranges is right after every addition, in any order", () => {
+  const random = new SeededRandom(2);
+  const keyOf = (n: number): string => String(n).padStart(5, "0");
+  const cover = new KeyCover();
+  const covered = new Set<number>();
+  for (let i = 0; i < 5_000; i++) {
+    const [start, length] = [random.below(20_000), random.below(4)];
+    cover.add(keyOf(start), keyOf(start + length));
+    for (let n = start; n < start + length; n++) covered.add(n);
+    for (const n of [start, start + length, random.below(20_000)])
+      assert.equal(cover.has(keyOf(n)), covered.has(n));
+  }
+});

@@ -1,24 +1,25 @@
-// The union of key ranges that are added one by one. It tells whether a key is in any of them, and the time for that
-// hardly depends on their number. Tests compare it with a plain list.
+// The union of key ranges that are added one by one. It tells whether a key is in any of them, in polylogarithmic time
+// whatever the order of additions and questions. Tests compare it with a plain list.
 
-import { SortedMap, type SortKey } from "./sorted-map.ts";
-
-/** Undefined means that every key from the start on belongs to the range. */
-type End = SortKey | undefined;
+import type { SortKey } from "./sort-key.ts";
 
 interface Range {
   readonly start: SortKey;
-  readonly end: End;
+  /** Undefined means that every key from the start on belongs to the range. */
+  readonly end: SortKey | undefined;
 }
+
+/** Ranges in key order, of which no two touch. */
+type Run = readonly Range[];
 
 export class KeyCover {
   /** Single keys are looked up faster, and there may be tens of thousands of them. */
   #keys = new Set<SortKey>();
-  /** The ends by their starts, and null for no end. Invariant: no two ranges touch. */
-  #ends = new SortedMap<SortKey | null>();
+  /** Invariant: each run is more than twice as long as the next one, so there are few. */
+  #runs: Run[] = [];
 
   get isEmpty(): boolean {
-    return this.#keys.size === 0 && this.#ends.size === 0;
+    return this.#keys.size === 0 && this.#runs.length === 0;
   }
 
   addKey(key: SortKey): void {
@@ -26,55 +27,50 @@ export class KeyCover {
   }
 
   /** Adds the range [start, end), which may be empty. */
-  add(start: SortKey, end: End): void {
-    if (end !== undefined && end <= start) return;
-    const before = this.#lastFrom(start);
-    const isJoined = before !== undefined && (before.end === undefined || before.end >= start);
-    const first = isJoined ? before.start : start;
-    let last = end;
-    for (;;) {
-      const next = this.#firstFrom(first);
-      if (next === undefined || (last !== undefined && next.start > last)) break;
-      last = later(last, next.end);
-      this.#ends.delete(next.start);
-    }
-    this.#ends.set(first, last ?? null);
+  add(start: SortKey, end: SortKey | undefined): void {
+    if (end === undefined || start < end) this.#push([{ start, end }]);
   }
 
-  /** Adds all ranges of another cover, which must not be used afterwards. */
+  /** Adds all ranges of another cover, which must not be used afterwards. The smaller cover is copied into the larger one. */
   absorb(other: KeyCover): void {
     if (other.#keys.size > this.#keys.size) [this.#keys, other.#keys] = [other.#keys, this.#keys];
     for (const key of other.#keys) this.#keys.add(key);
-    if (other.#ends.size > this.#ends.size) [this.#ends, other.#ends] = [other.#ends, this.#ends];
-    if (other.#ends.size === 0) return;
-    const cursor = other.#ends.cursor({ start: "", end: undefined, reverse: false });
-    while (cursor.next()) this.add(cursor.sortKey, cursor.value ?? undefined);
+    const isLarger = (other.#runs[0]?.length ?? 0) > (this.#runs[0]?.length ?? 0);
+    if (isLarger) [this.#runs, other.#runs] = [other.#runs, this.#runs];
+    for (const run of other.#runs) this.#push(run);
   }
 
   has(key: SortKey): boolean {
-    if (this.#keys.has(key)) return true;
-    if (this.#ends.size === 0) return false;
-    const range = this.#lastFrom(key);
-    return range !== undefined && (range.end === undefined || key < range.end);
+    return this.#keys.has(key) || this.#runs.some((run) => covers(run, key));
   }
 
-  /** Returns the last range that starts at or before the key. */
-  #lastFrom(key: SortKey): Range | undefined {
-    return this.#next("", `${key}\0`, true);
-  }
-
-  /** Returns the first range that starts at or after the key. */
-  #firstFrom(key: SortKey): Range | undefined {
-    return this.#next(key, undefined, false);
-  }
-
-  #next(start: SortKey, end: End, reverse: boolean): Range | undefined {
-    const cursor = this.#ends.cursor({ start, end, reverse });
-    return cursor.next() ? { start: cursor.sortKey, end: cursor.value ?? undefined } : undefined;
+  #push(added: Run): void {
+    let run = added;
+    while ((this.#runs.at(-1)?.length ?? Number.POSITIVE_INFINITY) <= 2 * run.length)
+      run = union(this.#runs.pop() as Run, run);
+    this.#runs.push(run);
   }
 }
 
-function later(one: End, other: End): End {
-  if (one === undefined || other === undefined) return undefined;
-  return one < other ? other : one;
+function covers(run: Run, key: SortKey): boolean {
+  let [low, high] = [0, run.length];
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    const { start, end } = run[middle] as Range;
+    if (key < start) high = middle;
+    else if (end === undefined || key < end) return true;
+    else low = middle + 1;
+  }
+  return false;
+}
+
+function union(one: Run, other: Run): Run {
+  const joined: Range[] = [];
+  for (const range of one.concat(other).sort((a, b) => (a.start < b.start ? -1 : 1))) {
+    const last = joined.at(-1);
+    if (last === undefined || (last.end !== undefined && last.end < range.start)) joined.push(range);
+    else if (last.end !== undefined && (range.end === undefined || last.end < range.end))
+      joined[joined.length - 1] = { start: last.start, end: range.end };
+  }
+  return joined;
 }

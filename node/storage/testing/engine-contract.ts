@@ -13,7 +13,7 @@ import {
   type StoreGeneration,
 } from "../../lib/backend.ts";
 import { compareBytes, utf8 } from "../../lib/bytes.ts";
-import { sortKeyOf } from "../../lib/collections/sorted-map.ts";
+import { sortKeyOf } from "../../lib/collections/sort-key.ts";
 import { type Random, SeededRandom } from "../../lib/random.ts";
 
 export interface EngineUnderTest {

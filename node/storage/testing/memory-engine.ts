@@ -14,7 +14,8 @@ import {
   type KeyRange,
   type StoreGeneration,
 } from "../../lib/backend.ts";
-import { bytesOfSortKey, type SortedCursor, SortedMap, sortKeyOf } from "../../lib/collections/sorted-map.ts";
+import { bytesOfSortKey, sortKeyOf } from "../../lib/collections/sort-key.ts";
+import { type SortedCursor, SortedMap } from "./sorted-map.ts";
 
 /** The durable state after some flush. Later flushes of the engine do not change it. */
 export interface MemoryImage {

@@ -3,11 +3,11 @@
 
 import type { Bucket, Cursor, Engine, EngineOperation, KeyRange } from "../../../node/lib/backend.ts";
 import { emptyBytes } from "../../../node/lib/bytes.ts";
-import type { SortedMap } from "../../../node/lib/collections/sorted-map.ts";
 import { FatalError } from "../../../node/lib/fatal.ts";
 import type { Random } from "../../../node/lib/random.ts";
 import { faultOf, seal, seedOf, trailerBytes } from "../../../node/storage/lmdb/envelope.ts";
 import type { MemoryImage } from "../../../node/storage/testing/memory-engine.ts";
+import type { SortedMap } from "../../../node/storage/testing/sorted-map.ts";
 import { EngineWrapper } from "../defects.ts";
 
 export interface SealedEngineOptions {

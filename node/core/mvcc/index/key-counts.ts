@@ -1,6 +1,6 @@
 // Counts the keys between two others at the current revision without visiting all of them. The key space is divided
-// into segments of about a thousand keys, and each segment knows its count. So a query only visits keys in the two
-// segments at its ends. The segments take a few bytes for a thousand keys and are not stored. They are built in slices,
+// into segments of a few hundred keys, and each segment knows its count. So a query only visits keys in the two
+// segments at its ends. The segments take less than a byte for each key and are not stored. They are built in slices,
 // as soon as a store has many keys.
 //
 // The changes of a transaction are added when its revision is published. While a transaction runs, nothing is counted
@@ -9,7 +9,7 @@
 import { assert } from "../../../lib/assert.ts";
 import type { BackendReader } from "../../../lib/backend.ts";
 import { emptyBytes } from "../../../lib/bytes.ts";
-import { bytesOfSortKey, type SortKey, sortKeyOf } from "../../../lib/collections/sorted-map.ts";
+import { bytesOfSortKey, type SortKey, sortKeyOf } from "../../../lib/collections/sort-key.ts";
 import type { Revision } from "../revision.ts";
 import { VersionWalk, type WalkRange } from "./version-walk.ts";
 
@@ -27,7 +27,7 @@ export interface CountedSpan extends WalkRange {
   readonly count: number;
 }
 
-const segmentKeysDefault = 1024;
+const segmentKeysDefault = 256;
 /**
  * A segment with this many times the usual keys is split. A slice visits this many times as many
  * index entries as a segment has keys.

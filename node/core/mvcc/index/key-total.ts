@@ -4,7 +4,7 @@
 
 import type { Backend } from "../../../lib/backend.ts";
 import { emptyBytes } from "../../../lib/bytes.ts";
-import { bytesOfSortKey, type SortKey, sortKeyOf } from "../../../lib/collections/sorted-map.ts";
+import { bytesOfSortKey, type SortKey, sortKeyOf } from "../../../lib/collections/sort-key.ts";
 import { type Revision, readUint64, writeUint64 } from "../revision.ts";
 import { VersionWalk } from "./version-walk.ts";
 

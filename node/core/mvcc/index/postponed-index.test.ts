@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { utf8 } from "../../../lib/bytes.ts";
-import { sortKeyOf } from "../../../lib/collections/sorted-map.ts";
+import { sortKeyOf } from "../../../lib/collections/sort-key.ts";
 import { SeededRandom } from "../../../lib/random.ts";
 import { MemoryEngine } from "../../../storage/testing/memory-engine.ts";
 import { Overlay } from "../overlay/overlay.ts";

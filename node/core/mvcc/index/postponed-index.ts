@@ -28,7 +28,7 @@ import { ArenaReader } from "../../../lib/collections/arena.ts";
 import { Changes, type Layer } from "../overlay/layer.ts";
 import { type PackedCursor, PackedMap } from "../overlay/packed-map.ts";
 import { writeUint64 } from "../revision.ts";
-import { KeyFilter } from "./key-filter.ts";
+import { BloomFilter } from "./bloom-filter.ts";
 
 export interface PostponingOptions {
   /** A flush with fewer changes of the index than this does not begin to postpone them. */
@@ -90,8 +90,12 @@ export class PostponedIndex {
   readonly #options: PostponingOptions | undefined;
   /** The newest value of each key; null for a deleted key. */
   readonly #changes = new PackedMap();
-  /** Most keys that are written have no postponed change. Undefined while there are none at all. */
-  #filter: KeyFilter | undefined;
+  /**
+   * Most keys that are written have no postponed change. A key that was added in one round is gone when the next one ends, so
+   * a filter for this round and one for the round before have all keys. They exist only while there are changes.
+   */
+  #filter: BloomFilter | undefined;
+  #previousFilter: BloomFilter | undefined;
   /** The number of batches that were there when the filter's round began. */
   #batchesBeforeFilterRound = 0;
   /** The batches in the store, oldest first. Invariant: there are none when there are no changes. */
@@ -134,7 +138,8 @@ export class PostponedIndex {
 
   /** Returns the bytes of a key's value, null for a deleted key, and undefined for a key without a postponed change. */
   get(key: Uint8Array): Uint8Array | null | undefined {
-    return this.#filter?.mayHave(key) === true ? this.#changes.get(key) : undefined;
+    const mayHave = this.#filter?.mayHave(key) === true || this.#previousFilter?.mayHave(key) === true;
+    return mayHave ? this.#changes.get(key) : undefined;
   }
 
   /** Visits the postponed changes of a range. The cursor must not be used after the next flush has begun. */
@@ -156,7 +161,7 @@ export class PostponedIndex {
     const moved = new Changes("index");
     this.#moveDue(moved);
     this.#dropBatches(layer, moved, { count: storedBatches, bytes: added.bytes + surplusBytes });
-    if (this.isEmpty) this.#filter = undefined;
+    if (this.isEmpty) this.#filter = this.#previousFilter = undefined;
     layer.replaceIndex(moved);
   }
 
@@ -256,7 +261,8 @@ export class PostponedIndex {
 
   /** Returns the size of the change. */
   #set(key: Uint8Array, value: Uint8Array | null): number {
-    this.#filter ??= new KeyFilter(filterBitsPower(this.#options));
+    // A bit for every four bytes of a round is about ten bits a key.
+    this.#filter ??= new BloomFilter((this.#options?.roundBytes ?? 32 * 1024 * 1024) / 32);
     this.#filter.add(key);
     this.#changes.set(key, value);
     return bytesOf(key, value);
@@ -300,7 +306,8 @@ export class PostponedIndex {
     this.#batchesBeforeFilterRound -= count;
     if (this.#batchesBeforeFilterRound > 0) return;
     // All changes wait in batches, so those that were added before the filter's round are gone.
-    this.#filter?.beginRound();
+    this.#previousFilter = this.#filter;
+    this.#filter = undefined;
     this.#batchesBeforeFilterRound = this.#batches.length;
   }
 
@@ -327,13 +334,6 @@ export class PostponedIndex {
 /** Makes a change part of those that a flush writes to their places. */
 function noteMoved(moved: Changes, key: Uint8Array, value: Uint8Array | null): void {
   moved.note(key, value === null ? moved.arena.delete(key) : moved.arena.put(key, value));
-}
-
-/** Returns the size of a filter with a bit for every four bytes of a round, which is about ten bits a key. */
-function filterBitsPower(options: PostponingOptions | undefined): number {
-  return options === undefined
-    ? 23
-    : Math.min(28, Math.max(5, Math.round(Math.log2(options.roundBytes / 4))));
 }
 
 function bytesOf(key: Uint8Array, value: Uint8Array | null): number {

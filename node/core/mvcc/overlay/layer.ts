@@ -13,14 +13,14 @@ import {
 } from "../../../lib/backend.ts";
 import { emptyBytes } from "../../../lib/bytes.ts";
 import { Arena } from "../../../lib/collections/arena.ts";
-import { KeyFilter } from "../index/key-filter.ts";
+import { BloomFilter } from "../index/bloom-filter.ts";
 import { type PackedCursor, PackedMap } from "./packed-map.ts";
 
 /** The memory that a change takes besides its bytes, roughly: header, spare room and its place in the order. */
 const changeOverheadBytes = 64;
 /** From so many sorted keys on, a filter is worth its 32 KiB. It is of use for up to some ten thousand. */
 const filteredKeysMin = 256;
-const filterBitsPower = 17;
+const filterBytes = 32 * 1024;
 
 export class Layer implements FlushBatch {
   // This is an object and not a Map because a property is found faster, and each write looks it up four times.
@@ -127,7 +127,7 @@ export class Changes {
   count = 0;
   #lastReadKey: Uint8Array | undefined;
   /** Most keys that are looked up have no change here. Once it is made, it has all keys. */
-  #filter: KeyFilter | undefined;
+  #filter: BloomFilter | undefined;
 
   constructor(bucket: Bucket) {
     this.arena = new Arena(bucket);
@@ -156,8 +156,8 @@ export class Changes {
     return found === undefined ? -1 : decodePosition(found);
   }
 
-  #newFilter(): KeyFilter {
-    const filter = new KeyFilter(filterBitsPower);
+  #newFilter(): BloomFilter {
+    const filter = new BloomFilter(filterBytes);
     for (const cursor = this.#sorted.cursor(everything); cursor.next(); ) filter.add(cursor.key);
     return filter;
   }

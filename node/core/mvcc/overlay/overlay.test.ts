@@ -9,7 +9,7 @@ import {
 } from "../../../lib/backend.ts";
 import { utf8 } from "../../../lib/bytes.ts";
 import { packArena } from "../../../lib/collections/arena.ts";
-import { sortKeyOf } from "../../../lib/collections/sorted-map.ts";
+import { sortKeyOf } from "../../../lib/collections/sort-key.ts";
 import { SeededRandom } from "../../../lib/random.ts";
 import { MemoryEngine } from "../../../storage/testing/memory-engine.ts";
 import { Layer } from "./layer.ts";

@@ -99,13 +99,13 @@ export class Overlay implements Backend {
 
   put(bucket: Bucket, key: Uint8Array, value: Uint8Array): void {
     if (this.#former.size > 0) this.#keep(bucket, key);
-    if (bucket === "index") this.#indexFilter?.add(key);
+    if (bucket === "index") this.#indexFilter?.keys.add(key);
     this.#active.put(bucket, key, value);
   }
 
   reserve(bucket: Bucket, key: Uint8Array, valueBytes: number): Uint8Array {
     if (this.#former.size > 0) this.#keep(bucket, key);
-    if (bucket === "index") this.#indexFilter?.add(key);
+    if (bucket === "index") this.#indexFilter?.keys.add(key);
     return this.#active.reserve(bucket, key, valueBytes);
   }
 

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { AssertionFailure } from "../../../lib/assert.ts";
 import { concatBytes, emptyBytes, utf8 } from "../../../lib/bytes.ts";
-import { bytesOfSortKey, sortKeyOf } from "../../../lib/collections/sorted-map.ts";
+import { bytesOfSortKey, sortKeyOf } from "../../../lib/collections/sort-key.ts";
 import { SeededRandom } from "../../../lib/random.ts";
 import { type PackedCursor, PackedMap } from "./packed-map.ts";
 

@@ -5,7 +5,6 @@ import type { BackendReader } from "../../../lib/backend.ts";
 import { liveVersionAt } from "../index/key-index.ts";
 import type { Version } from "../index/version.ts";
 import type { Revision } from "../revision.ts";
-import type { CountMemo } from "./count-memo.ts";
 import { endOf, RangeJob, type RangeOutcome, type RangeRequest, type RangeView, unlimited } from "./range.ts";
 import { RangeCheck } from "./range-check.ts";
 
@@ -13,7 +12,6 @@ export interface FixedViewParts {
   readonly reader: BackendReader;
   readonly currentRevision: Revision;
   readonly compactRevision: Revision;
-  readonly memo: CountMemo;
   readonly startCount: RangeView["startCount"];
   readonly release: () => void;
 }
@@ -51,9 +49,9 @@ export class FixedView {
 
   /** Starts to read a range in slices. The request's revision must be readable. */
   startRange(request: RangeRequest): RangeJob {
-    const { reader, currentRevision, memo, startCount } = this.#parts;
+    const { reader, currentRevision, startCount } = this.#parts;
     const revision = request.revision > 0 ? request.revision : currentRevision;
-    return new RangeJob({ reader, revision, currentRevision, memo, startCount, release: undefined }, request);
+    return new RangeJob({ reader, revision, currentRevision, startCount, release: undefined }, request);
   }
 
   /** Starts to check whether every key of a range passes a test. */

@@ -13,7 +13,6 @@ import type { Version } from "../index/version.ts";
 import { VersionWalk, type WalkRange } from "../index/version-walk.ts";
 import { recordAt } from "../records.ts";
 import type { Revision } from "../revision.ts";
-import type { CountMemo } from "./count-memo.ts";
 import type { RangeCount } from "./range-count.ts";
 
 /** The numbers of etcdserverpb.RangeRequest on the wire. */
@@ -78,8 +77,6 @@ export interface RangeView {
   readonly revision: Revision;
   /** The current revision for the response. */
   readonly currentRevision: Revision;
-  /** Undefined for a revision that is still being written. */
-  readonly memo: CountMemo | undefined;
   /** Returns a quick way to count the keys of a range, or undefined when they have to be visited one by one. */
   readonly startCount: (range: WalkRange) => RangeCount | undefined;
   /** Called when the range reads nothing more, possibly more than once. Undefined for a range that is read at once. */
@@ -129,8 +126,6 @@ export class RangeJob {
   #kvsBytes = 0;
   #sortedBytes = 0;
   #bytesLeft = 0;
-  /** The place from which the walk only counted. The count of the keys after it is remembered for the next page. */
-  #cut: { readonly next: Uint8Array; readonly count: number } | undefined;
   /** Counts the keys behind the response in place of the walk. */
   #rest: RangeCount | undefined;
   #isSorted = false;
@@ -230,7 +225,7 @@ export class RangeJob {
         if (this.#isFiltered && !this.#request.countOnly && this.#matches <= this.#limit) this.#match(walk);
         else this.#matches++;
       } else this.#collect(walk);
-      if (this.#cut === undefined && this.#matches === this.#limit && this.#reachCut()) break;
+      if (this.#matches === this.#limit && this.#startCountingRest()) break;
     }
     if (!walk.isDone) {
       walk.pause();
@@ -240,7 +235,6 @@ export class RangeJob {
       this.#countRest(this.#rest, walk.entriesLeft);
       return;
     }
-    if (this.#cut !== undefined) this.#rememberCount(this.#cut);
     if (this.#candidates === undefined) this.#isDone = true;
     else if (this.#isReversed) {
       this.#dropFirst(this.#candidates);
@@ -254,7 +248,6 @@ export class RangeJob {
     if (count === undefined) return;
     this.#count += count;
     this.#matches += count;
-    if (this.#cut !== undefined) this.#rememberCount(this.#cut);
     this.#isDone = true;
   }
 
@@ -319,34 +312,14 @@ export class RangeJob {
     this.#kvsBytes += kv.length + recordOverheadBytes;
   }
 
-  /**
-   * Called when the page is full. Returns true when the remaining keys can be counted without the walk.
-   */
-  #reachCut(): boolean {
-    const { memo, revision } = this.#view;
-    if (memo === undefined || this.#isFiltered || this.#candidates !== undefined || this.#request.countOnly)
-      return false;
+  /** Called when the page is full. Returns true when the remaining keys can be counted without the walk. */
+  #startCountingRest(): boolean {
+    if (this.#isFiltered || this.#candidates !== undefined || this.#request.countOnly) return false;
     const { key, rangeEnd } = this.#request;
-    this.#cut = { next: successor(this.#walk.key()), count: this.#count };
-    const total = memo.get({ revision, start: key, end: rangeEnd });
-    const rest =
-      total === undefined
-        ? memo.get({ revision, start: this.#cut.next, end: rangeEnd })
-        : total - this.#count;
-    if (rest === undefined) {
-      this.#rest = this.#view.startCount({ start: this.#cut.next, end: endOf(key, rangeEnd), revision });
-      if (this.#rest === undefined) return false;
-    } else {
-      this.#count += rest;
-      this.#matches += rest;
-    }
-    this.#walk.finish();
-    return true;
-  }
-
-  #rememberCount(cut: { readonly next: Uint8Array; readonly count: number }): void {
-    const { memo, revision } = this.#view;
-    memo?.set({ revision, start: cut.next, end: this.#request.rangeEnd }, this.#count - cut.count);
+    const { revision, startCount } = this.#view;
+    this.#rest = startCount({ start: successor(this.#walk.key()), end: endOf(key, rangeEnd), revision });
+    if (this.#rest !== undefined) this.#walk.finish();
+    return this.#rest !== undefined;
   }
 }
 

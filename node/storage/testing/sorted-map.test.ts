@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { compareBytes, concatBytes } from "../bytes.ts";
-import { SeededRandom } from "../random.ts";
-import { bytesOfSortKey, type SortedCursor, SortedMap, sortKeyOf } from "./sorted-map.ts";
+import { compareBytes, concatBytes } from "../../lib/bytes.ts";
+import { bytesOfSortKey, sortKeyOf } from "../../lib/collections/sort-key.ts";
+import { SeededRandom } from "../../lib/random.ts";
+import { type SortedCursor, SortedMap } from "./sorted-map.ts";
 
 type Model = Map<string, number>;
 

@@ -1,27 +1,8 @@
-// An ordered map from byte keys to values, for hot code. The records are in runs, which are short sorted arrays, and
-// the runs are in an array. Keys are compared as latin1 strings ("sort keys"), which keep exact byte order and compare
-// several times faster than byte arrays. When keys are inserted in ascending order, every insert is an append and
-// leaves full runs behind.
+// An ordered map with cheap snapshots, for the engine in memory. The records are in runs, which are short sorted arrays, and
+// the runs are in an array. When keys are inserted in ascending order, every insert is an append and leaves full runs behind.
 
-import { assert } from "../assert.ts";
-
-/** The bytes of a key as a latin1 string. Order and equality are the same as those of the bytes. */
-export type SortKey = string;
-
-/** This function works on any byte array, so no Buffer view is needed, as `toString("latin1")` would. */
-const { latin1Slice } = Buffer.prototype as unknown as {
-  latin1Slice(this: Uint8Array, start: number, end: number): string;
-};
-
-export function sortKeyOf(key: Uint8Array): SortKey {
-  return latin1Slice.call(key, 0, key.length);
-}
-
-export function bytesOfSortKey(sortKey: SortKey): Uint8Array {
-  const bytes = new Uint8Array(sortKey.length);
-  for (let i = 0; i < bytes.length; i++) bytes[i] = sortKey.charCodeAt(i);
-  return bytes;
-}
+import { assert } from "../../lib/assert.ts";
+import type { SortKey } from "../../lib/collections/sort-key.ts";
 
 /** The most records in a run. At 100,000 records, scattered inserts were faster with 64 than with 32 or 128. */
 const runLengthMax = 64;
