@@ -150,7 +150,12 @@ async function runPart(part: (typeof parts)[number]): Promise<void> {
   if (part === "gateway") await runGateway(subjectKind, firstSeed, result);
   if (part === "configuration") await runConfiguration(result);
   if (part === "guards") await runGuards(subjectKind, result, args.group);
-  if (part === "chains") await runChains(firstSeed, result);
+  if (part === "chains") {
+    await runChains(firstSeed, result);
+    // This module generates keys when it is loaded, which the other parts need not wait for.
+    const { runChangedChains } = await import("./guards/changed-chains.ts");
+    await runChangedChains(firstSeed, result);
+  }
   if (part === "clusters") await runClusters(subjectKind, result, args.group);
 }
 

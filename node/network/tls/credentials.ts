@@ -147,7 +147,15 @@ export class Credentials {
     }
     if (isSelfSigned || (this.#side === "server" && !this.asksForCertificate)) return [];
     const known = getCACertificates("system");
-    return [...new Set(known.length > 0 ? known : getCACertificates("bundled"))].map(readCertificate);
+    return [...new Set(known.length > 0 ? known : getCACertificates("bundled"))].flatMap((text) => {
+      try {
+        return [readCertificate(text)];
+      } catch (error) {
+        // Go skips these too. Some systems still have a root with a negative serial number, for example.
+        this.#log.debug("skipping a system CA certificate that cannot be parsed", { error });
+        return [];
+      }
+    });
   }
 
   #pair(): PairFiles {

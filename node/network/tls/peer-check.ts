@@ -64,11 +64,16 @@ export function serverRefusal(
   const sent = sentBy(socket);
   if (typeof sent === "string") return sent;
   if (sent === undefined) return "tls: received empty certificates message";
-  return (
-    trustRefusal(sent, trusted, "serverAuth") ??
-    hostNameRefusal(sent[0], host) ??
-    nameRefusal(sent[0], settings)
-  );
+  try {
+    return (
+      trustRefusal(sent, trusted, "serverAuth") ??
+      hostNameRefusal(sent[0], host) ??
+      nameRefusal(sent[0], settings)
+    );
+  } catch (error) {
+    // The caller is an event listener, where an exception would make the member exit.
+    return `tls: failed to verify certificate: ${String(error)}`;
+  }
 }
 
 /**

@@ -18,7 +18,7 @@ const askedHosts = [
 ];
 
 /** Certificates by their places in the list. */
-interface Question {
+export interface Question {
   readonly sent: readonly number[];
   readonly trusted: readonly number[];
   readonly usage: Usage;
@@ -27,7 +27,7 @@ interface Question {
 }
 
 /** Empty for yes. */
-interface Judgement {
+export interface Judgement {
   readonly chain: string;
   readonly host: string;
 }
@@ -36,7 +36,10 @@ export async function runChains(seed: number, report: (ok: boolean, name: string
   const random = new SeededRandom(seed);
   const certificates = await randomCertificates(random, certificateCount);
   const questions = Array.from({ length: questionCount }, () => questionOf(random, certificates));
-  const expected = await judgedByGo(certificates, questions);
+  const expected = await judgedByGo(
+    certificates.map(({ x509 }) => x509.raw),
+    questions,
+  );
   let differing = 0;
   let trusted = 0;
   for (const [i, question] of questions.entries()) {
@@ -85,12 +88,12 @@ function questionOf(random: SeededRandom, certificates: readonly Certificate[]):
   };
 }
 
-async function judgedByGo(
-  certificates: readonly Certificate[],
+export async function judgedByGo(
+  certificates: readonly Buffer[],
   questions: readonly Question[],
 ): Promise<readonly Judgement[]> {
   const child = spawn(await toolPath("verify-certificates"), { stdio: ["pipe", "pipe", "inherit"] });
-  const ders = certificates.map(({ x509 }) => x509.raw.toString("base64"));
+  const ders = certificates.map((der) => der.toString("base64"));
   child.stdin.end(JSON.stringify({ certificates: ders, questions }));
   return JSON.parse(await text(child.stdout)) as readonly Judgement[];
 }

@@ -1,9 +1,11 @@
 // Decides whether a certificate is trusted, as Go's crypto/x509 does. Unlike OpenSSL, it accepts certificates from an
-// authority below the root when only that authority is in the file, certificates for any use, and keys that no policy
-// of OpenSSL allows. It refuses signatures over SHA-1. Tested against Go itself by `npm run test:etcd`.
+// intermediate CA when only that CA is in the file, certificates for any use, and keys that no policy of OpenSSL allows.
+// It rejects signatures over SHA-1. The code in this folder may be stricter than Go about unusual certificates, but must
+// never accept a chain that Go rejects. `npm run test:etcd -- --only chains` compares it with Go on generated chains.
 
 import type { Certificate } from "./certificate.ts";
 import { constraintProblem } from "./name-constraints.ts";
+import { hasValidPolicies } from "./policies.ts";
 
 export type Usage = "clientAuth" | "serverAuth";
 
@@ -13,14 +15,8 @@ const usageIds: Readonly<Record<Usage | "any", string>> = {
   clientAuth: "2b06010505070302",
 };
 
-/** The signature algorithms that Go accepts: RSA and ECDSA over SHA-2, and Ed25519. */
-const signatureAlgorithms: ReadonlySet<string> = new Set([
-  ...["2a864886f70d01010b", "2a864886f70d01010c", "2a864886f70d01010d", "2a864886f70d01010a"],
-  ...["2a8648ce3d040302", "2a8648ce3d040303", "2a8648ce3d040304"],
-  "2b6570",
-]);
-const curves: ReadonlySet<string> = new Set(["secp224r1", "prime256v1", "secp384r1", "secp521r1"]);
-const rsaBitsMin = 1024;
+/** crypto/tls rejects a handshake with a larger RSA key in any certificate, because it is slow to verify. */
+const rsaBitsMax = 8192;
 
 /** No more signatures are checked, however many authorities the other side sends. */
 const signatureChecksMax = 100;
@@ -38,7 +34,9 @@ export interface ChainOptions {
  */
 export function chainRefusal({ sent, trusted, usage, nowMs }: ChainOptions): string | undefined {
   const [leaf, ...authorities] = sent;
-  const problem = validity(leaf, nowMs) ?? keyProblem(leaf);
+  if (sent.some(({ key }) => key.rsaBits > rsaBitsMax))
+    return `tls: an RSA key has more than ${rsaBitsMax} bits`;
+  const problem = validity(leaf, nowMs) ?? leaf.key.problem;
   if (problem !== undefined) return problem;
   const search: Search = { authorities, trusted, usage, nowMs, checks: 0, refusal: undefined };
   const isTrusted = trusted.some(({ x509 }) => x509.raw.equals(leaf.x509.raw));
@@ -54,6 +52,7 @@ interface Search extends Omit<ChainOptions, "sent"> {
 }
 
 const wrongUsage = "x509: certificate specifies an incompatible key usage";
+const notCa = "x509: certificate is not authorized to sign other certificates";
 
 /**
  * Searches for a chain that ends at a trusted certificate. It goes depth first through the possible issuers of the last
@@ -62,11 +61,12 @@ const wrongUsage = "x509: certificate specifies an incompatible key usage";
 function leadsToTrusted(chain: readonly Certificate[], search: Search): boolean {
   const last = chain.at(-1) as Certificate;
   for (const pool of [search.trusted, search.authorities]) {
-    for (const issuer of pool) {
-      if (issuer.subject !== last.issuer || isWithin(issuer, chain)) continue;
+    for (const issuer of candidatesFor(last, pool)) {
       if (++search.checks > signatureChecksMax) return false;
-      if (!hasSigned(issuer, last)) continue;
-      const problem = validity(issuer, search.nowMs) ?? lengthProblem(issuer, chain);
+      if (isWithin(issuer, chain) || !hasSigned(issuer, last)) continue;
+      // A certificate before version 3 has no basic constraints. It is a CA only if it is trusted directly.
+      const isLeaf = pool === search.authorities && !issuer.isCa;
+      const problem = validity(issuer, search.nowMs) ?? (isLeaf ? notCa : lengthProblem(issuer, chain));
       if (problem !== undefined) {
         search.refusal ??= problem;
         continue;
@@ -76,7 +76,7 @@ function leadsToTrusted(chain: readonly Certificate[], search: Search): boolean 
         if (leadsToTrusted(longer, search)) return true;
         continue;
       }
-      const refusal = isFor(longer, search.usage) ? constraintProblem(longer) : wrongUsage;
+      const refusal = wholeChainProblem(longer, search.usage);
       if (refusal === undefined) return true;
       search.refusal = refusal;
     }
@@ -85,47 +85,59 @@ function leadsToTrusted(chain: readonly Certificate[], search: Search): boolean 
 }
 
 /**
+ * Returns the possible issuers in Go's order, which decides what is found within the limit of signature checks. Key ids
+ * only affect this order: first those that are equal, then those of which one is missing, then those that differ.
+ */
+function candidatesFor(
+  { issuer, authorityKeyId }: Certificate,
+  pool: readonly Certificate[],
+): readonly Certificate[] {
+  const rank = ({ subjectKeyId }: Certificate): number => {
+    if (subjectKeyId === authorityKeyId) return 0;
+    return subjectKeyId === "" || authorityKeyId === "" ? 1 : 2;
+  };
+  return pool.filter(({ subject }) => subject === issuer).sort((a, b) => rank(a) - rank(b));
+}
+
+function wholeChainProblem(chain: readonly Certificate[], usage: Usage): string | undefined {
+  if (!hasValidPolicies(chain)) return "x509: no valid chains built: invalid policies";
+  return isFor(chain, usage) ? constraintProblem(chain) : wrongUsage;
+}
+
+/**
  * Tells whether the chain has this authority already. As in Go, the same authority may occur again with other names.
  */
-function isWithin({ subject, x509, namesEncoded }: Certificate, chain: readonly Certificate[]): boolean {
+function isWithin({ subject, key, namesEncoded }: Certificate, chain: readonly Certificate[]): boolean {
   for (const other of chain) {
-    if (other.subject !== subject || !other.x509.publicKey.equals(x509.publicKey)) continue;
+    if (other.subject !== subject || other.key.encoded !== key.encoded) continue;
     if (other.namesEncoded === namesEncoded) return true;
     if (other.namesEncoded === undefined || namesEncoded === undefined) return false;
   }
   return false;
 }
 
-function hasSigned(issuer: Certificate, { signatureAlgorithm, x509 }: Certificate): boolean {
+function hasSigned(issuer: Certificate, { hasAcceptedAlgorithm, x509 }: Certificate): boolean {
   return (
-    issuer.isAuthority &&
-    signatureAlgorithms.has(signatureAlgorithm) &&
-    keyProblem(issuer) === undefined &&
+    issuer.maySign &&
+    hasAcceptedAlgorithm &&
+    issuer.key.problem === undefined &&
     x509.verify(issuer.x509.publicKey)
   );
 }
 
-function keyProblem({ x509 }: Certificate): string | undefined {
-  const { asymmetricKeyType, asymmetricKeyDetails: details } = x509.publicKey;
-  if (asymmetricKeyType === "ed25519") return undefined;
-  if (asymmetricKeyType === "ec") {
-    return curves.has(details?.namedCurve ?? "") ? undefined : "x509: unsupported elliptic curve";
-  }
-  if (asymmetricKeyType !== "rsa") return `tls: unsupported certificate key (${asymmetricKeyType})`;
-  const bits = details?.modulusLength ?? 0;
-  return bits < rsaBitsMin ? `crypto/rsa: ${bits}-bit keys are insecure` : undefined;
+function validity(
+  { notBeforeMs, notAfterMs, hasUnhandledCritical }: Certificate,
+  nowMs: number,
+): string | undefined {
+  if (hasUnhandledCritical) return "x509: unhandled critical extension";
+  const expired = (how: string, limitMs: number): string =>
+    `x509: certificate has expired or is not yet valid: current time ${seconds(nowMs)} is ${how} ${seconds(limitMs)}`;
+  if (nowMs < notBeforeMs) return expired("before", notBeforeMs);
+  return nowMs > notAfterMs ? expired("after", notAfterMs) : undefined;
 }
 
-function validity({ x509, unknownCritical }: Certificate, nowMs: number): string | undefined {
-  if (unknownCritical.length > 0) return "x509: unhandled critical extension";
-  const expired = (how: string, date: Date): string =>
-    `x509: certificate has expired or is not yet valid: current time ${seconds(new Date(nowMs))} is ${how} ${seconds(date)}`;
-  if (nowMs < x509.validFromDate.getTime()) return expired("before", x509.validFromDate);
-  return nowMs > x509.validToDate.getTime() ? expired("after", x509.validToDate) : undefined;
-}
-
-function seconds(date: Date): string {
-  return date.toISOString().replace(/\.\d+/, "");
+function seconds(timeMs: number): string {
+  return new Date(timeMs).toISOString().replace(/\.\d+/, "");
 }
 
 function lengthProblem({ pathLengthMax }: Certificate, chain: readonly Certificate[]): string | undefined {

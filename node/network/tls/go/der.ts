@@ -1,4 +1,5 @@
 // Reads DER, the encoding of certificates, as far as certificates need it: tags of one byte and definite lengths.
+// OpenSSL also accepts the looser BER and Go does not, so every function here throws on anything but DER.
 
 export interface Element {
   readonly tag: number;
@@ -14,17 +15,16 @@ export const tags = {
   bitString: 0x03,
   octetString: 0x04,
   objectId: 0x06,
-  utf8String: 0x0c,
-  bmpString: 0x1e,
   sequence: 0x30,
   set: 0x31,
 } as const;
 
 /** Returns the elements that follow one another in these bytes. Throws when the bytes are not DER. */
-export function elementsIn(bytes: Uint8Array): readonly Element[] {
+function elementsIn(bytes: Uint8Array): readonly Element[] {
   const elements: Element[] = [];
   for (let at = 0; at < bytes.length; ) {
     const tag = byteAt(bytes, at);
+    if ((tag & 0x1f) === 0x1f) throw new Error(`DER: a tag of several bytes at ${at}`);
     let start = at + 2;
     let length = byteAt(bytes, at + 1);
     if (length >= 0x80) {
@@ -33,6 +33,7 @@ export function elementsIn(bytes: Uint8Array): readonly Element[] {
         throw new Error(`DER: a length of ${lengthBytes} bytes at ${at}`);
       length = 0;
       for (let i = 0; i < lengthBytes; i++) length = length * 256 + byteAt(bytes, start + i);
+      if (length < 0x80 || bytes[start] === 0) throw new Error(`DER: a padded length at ${at}`);
       start += lengthBytes;
     }
     const end = start + length;
@@ -43,11 +44,81 @@ export function elementsIn(bytes: Uint8Array): readonly Element[] {
   return elements;
 }
 
-/** Returns the elements within the first element, which must have this tag. */
-export function elementsOf(bytes: Uint8Array, tag: number = tags.sequence): readonly Element[] {
-  const [first] = elementsIn(bytes);
-  if (first?.tag !== tag) throw new Error(`DER: expected the tag ${tag}, got ${first?.tag}`);
-  return elementsIn(first.content);
+/** Returns the one element that these bytes hold. */
+export function elementIn(bytes: Uint8Array): Element {
+  const [first, ...others] = elementsIn(bytes);
+  if (first === undefined || others.length > 0) throw new Error("DER: expected exactly one element");
+  return first;
+}
+
+export function contentOf(element: Element | undefined, tag: number): Uint8Array {
+  if (element?.tag !== tag) throw new Error(`DER: expected the tag ${tag}, got ${element?.tag}`);
+  return element.content;
+}
+
+export function childrenOf(element: Element | undefined, tag: number = tags.sequence): readonly Element[] {
+  return elementsIn(contentOf(element, tag));
+}
+
+/** Returns the fields of a sequence in which all are optional. They must have these tags, in this order. */
+export function optionalFields(
+  fields: readonly Element[],
+  order: readonly number[],
+): readonly (Element | undefined)[] {
+  let at = 0;
+  const found = order.map((tag) => (fields[at]?.tag === tag ? fields[at++] : undefined));
+  if (at < fields.length) throw new Error(`DER: unexpected tag ${fields[at]?.tag}`);
+  return found;
+}
+
+/** A missing boolean is false. */
+export function booleanOf(element: Element | undefined): boolean {
+  return element !== undefined && matching(element, tags.boolean, /^(00|ff)$/) === "ff";
+}
+
+/** Returns an integer that is neither negative nor padded. */
+export function unsignedOf(element: Element | undefined, tag: number = tags.integer): bigint {
+  return BigInt(`0x${matching(element, tag, /^(?!00[0-7])[0-7]/)}`);
+}
+
+/** Returns an unsigned integer that fits into Go's int. */
+export function countOf(element: Element | undefined, tag: number = tags.integer): number {
+  const value = unsignedOf(element, tag);
+  if (value >= 2n ** 63n) throw new Error("DER: an integer of more than 63 bits");
+  return Number(value);
+}
+
+/** Returns an object id in hex. Go limits each of its numbers to 31 bits, except in the id of a policy. */
+export function objectIdOf(element: Element | undefined, size: "limited" | "any" = "limited"): string {
+  let value = 0;
+  for (const byte of contentOf(element, tags.objectId)) {
+    value = value * 128 + (byte & 0x7f);
+    if ((value === 0 && byte === 0x80) || (size === "limited" && value >= 2 ** 31)) {
+      throw new Error("DER: an object id with a number that is padded or too large");
+    }
+    if (byte < 0x80) value = 0;
+  }
+  return matching(element, tags.objectId, /[0-7].$/);
+}
+
+/** Returns the bytes of a bit string, whose unused bits must be zero. */
+export function bitsOf(element: Element | undefined): Uint8Array {
+  const content = contentOf(element, tags.bitString);
+  const unused = byteAt(content, 0);
+  if (unused > 7 || byteAt(content, content.length - 1) % 2 ** unused !== 0) {
+    throw new Error(`DER: a bit string with ${unused} unused bits that are not zero`);
+  }
+  return content.subarray(1);
+}
+
+export function hex(bytes: Uint8Array): string {
+  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("hex");
+}
+
+function matching(element: Element | undefined, tag: number, pattern: RegExp): string {
+  const text = hex(contentOf(element, tag));
+  if (!pattern.test(text)) throw new Error(`DER: an invalid value for the tag ${tag}: ${text.slice(0, 40)}`);
+  return text;
 }
 
 function byteAt(bytes: Uint8Array, at: number): number {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { GeneralName } from "./certificate.ts";
 import { addressBytes, hostNameRefusal, isGoodFor } from "./host-name.ts";
+import type { GeneralName } from "./names.ts";
 
 function named(...values: readonly string[]): {
   readonly names: readonly GeneralName[];

@@ -2,14 +2,15 @@
 // wildcard must be the whole first label, and addresses are compared as numbers.
 
 import { isIPv4, isIPv6 } from "node:net";
-import { type Certificate, ipv4Prefix } from "./certificate.ts";
+import type { Certificate } from "./certificate.ts";
+import { ipv4Prefix } from "./names.ts";
 
 /** `host` is a name, or an address with or without brackets. */
 export function isGoodFor({ names }: Pick<Certificate, "names">, host: string): boolean {
   const address = addressBytes(/^\[.+\]$/.test(host) ? host.slice(1, -1) : host);
   const name = lowerCase(host);
   return names.some(({ kind, value }) => {
-    if (kind === "address") return value === address;
+    if (kind === "address") return sixteenBytes(value) === address;
     return kind === "host" && address === undefined && matches(lowerCase(value), name);
   });
 }
@@ -28,6 +29,10 @@ export function addressBytes(text: string): string | undefined {
   const after = back ?? [];
   const zeros = Array.from({ length: 8 - front.length - after.length }, () => "0");
   return [...front, ...zeros, ...after].map((group) => group.toLowerCase().padStart(4, "0")).join("");
+}
+
+function sixteenBytes(hex: string): string {
+  return hex.length === 8 ? ipv4Prefix + hex : hex;
 }
 
 function ipv4Hex(text: string): string {
@@ -70,7 +75,7 @@ export function hostNameRefusal(
   const kind = isAddress ? "address" : "host";
   const valid = certificate.names
     .filter((name) => name.kind === kind)
-    .map(({ value }) => (isAddress ? addressText(value) : value));
+    .map(({ value }) => (isAddress ? addressText(sixteenBytes(value)) : value));
   if (valid.length > 0) return `x509: certificate is valid for ${valid.join(", ")}, not ${host}`;
   if (isAddress)
     return `x509: cannot validate certificate for ${host} because it doesn't contain any IP SANs`;

@@ -1,9 +1,11 @@
-// Checks the constraints of authorities that may issue certificates for some names only (RFC 5280, section 4.2.1.10),
-// as Go's crypto/x509 reads them. Mail addresses and URIs are refused when an issuer has constraints on them, because
-// members have no such names.
+// Checks the constraints of CAs that may issue certificates for some names only (RFC 5280, section 4.2.1.10), as Go's
+// crypto/x509 reads them. Email addresses and URIs are rejected when an issuer has constraints on them, because members
+// have no such names.
 
-import { type Certificate, type GeneralName, ipv4Prefix } from "./certificate.ts";
+import type { Certificate } from "./certificate.ts";
+import type { NameConstraints } from "./extensions.ts";
 import { lowerCase } from "./host-name.ts";
+import { type GeneralName, ipv4Prefix, isComparable } from "./names.ts";
 
 /**
  * Returns undefined when every name is within the constraints of its issuers. `chain` begins with the other side's own
@@ -11,38 +13,45 @@ import { lowerCase } from "./host-name.ts";
  */
 export function constraintProblem(chain: readonly Certificate[]): string | undefined {
   for (const [i, { constraints }] of chain.entries()) {
-    for (const name of chain.slice(0, i).flatMap(({ names }) => names)) {
-      const alike = (names: readonly GeneralName[]): readonly GeneralName[] =>
-        names.filter(({ kind }) => kind === name.kind);
-      const permitted = alike(constraints.permitted);
-      const isOutside = permitted.length > 0 && !permitted.some((base) => covers(base, name));
-      if (
-        isOutside ||
-        alike(constraints.excluded).some((base) => covers(base, name) || mayMeet(base, name))
-      ) {
-        return "x509: a root or intermediate certificate is not authorized to sign for this name";
-      }
-    }
+    if (constraints === undefined) continue;
+    if (chain.slice(0, i).every(({ names }) => names.every((name) => isAllowed(name, constraints)))) continue;
+    return "x509: a root or intermediate certificate is not authorized to sign for this name";
   }
   return undefined;
 }
 
-function covers(base: GeneralName, { kind, value }: GeneralName): boolean {
-  if (kind === "address") return isInRange(value, base.value);
-  if (kind !== "host") return false;
-  const name = lowerCase(value);
-  const domain = lowerCase(base.value);
-  if (domain === "" || name === domain) return true;
-  return name.endsWith(domain.startsWith(".") ? domain : `.${domain}`);
+function isAllowed(name: GeneralName, constraints: NameConstraints): boolean {
+  // A malformed name could slip past an excluded one: "a.example." does not end with "example".
+  if (!isComparable(name)) return false;
+  const { kind, value } = name;
+  const alike = (bases: readonly GeneralName[]): readonly string[] =>
+    bases.filter((base) => base.kind === kind).map((base) => base.value);
+  const [permitted, excluded] = [alike(constraints.permitted), alike(constraints.excluded)];
+  if (kind === "other" || permitted.length + excluded.length === 0) return true;
+  if (kind === "host") {
+    const host = lowerCase(value);
+    const isPermitted = permitted.length === 0 || permitted.some((base) => isInDomain(host, lowerCase(base)));
+    return (
+      isPermitted && !excluded.map(lowerCase).some((base) => isInDomain(host, base) || mayMeet(host, base))
+    );
+  }
+  // An IPv4 address in IPv6 form belongs to neither family for certain.
+  if (kind !== "address" || [value, ...permitted, ...excluded].some((text) => text.startsWith(ipv4Prefix)))
+    return false;
+  // Go looks up one of several ranges by its first address, so it may miss addresses below 10.0.0.5 in 10.0.0.5/8.
+  const isFound = (range: string): boolean => permitted.length === 1 || value >= range.slice(0, value.length);
+  const isPermitted =
+    permitted.length === 0 || permitted.some((range) => isInRange(value, range) && isFound(range));
+  return isPermitted && !excluded.some((range) => isInRange(value, range));
 }
 
-/**
- * Tells whether a name may include an excluded one. A wildcard does when the excluded name is one of those that it
- * stands for.
- */
-function mayMeet(base: GeneralName, { kind, value }: GeneralName): boolean {
-  if (kind !== "host") return kind !== "address";
-  return value.startsWith("*.") && lowerCase(value).slice(1) === afterLabel(lowerCase(base.value));
+function isInDomain(host: string, domain: string): boolean {
+  return domain === "" || host === domain || host.endsWith(domain.startsWith(".") ? domain : `.${domain}`);
+}
+
+/** Tells whether a wildcard stands for an excluded name. Go takes every first label that begins with "*" for one. */
+function mayMeet(host: string, excluded: string): boolean {
+  return host.startsWith("*") && afterLabel(host) !== "" && afterLabel(host) === afterLabel(excluded);
 }
 
 function afterLabel(domain: string): string {
@@ -50,12 +59,9 @@ function afterLabel(domain: string): string {
   return dot < 0 ? "" : domain.slice(dot);
 }
 
-/** `range` is an address and its mask in hex, 32 digits each. */
+/** `range` is an address and its mask in hex. */
 function isInRange(address: string, range: string): boolean {
-  if (address.startsWith(ipv4Prefix) !== range.startsWith(ipv4Prefix)) return false;
-  const [from, mask] = [range.slice(0, 32), range.slice(32)].map((text) => BigInt(`0x${text || 0}`)) as [
-    bigint,
-    bigint,
-  ];
-  return (BigInt(`0x${address}`) & mask) === (from & mask);
+  if (range.length !== 2 * address.length) return false;
+  const mask = BigInt(`0x${range.slice(address.length)}`);
+  return (BigInt(`0x${address}`) & mask) === (BigInt(`0x${range.slice(0, address.length)}`) & mask);
 }

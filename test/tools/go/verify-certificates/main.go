@@ -3,6 +3,7 @@
 package main
 
 import (
+	"crypto/rsa"
 	"crypto/x509"
 	"encoding/json"
 	"fmt"
@@ -53,6 +54,12 @@ func answerTo(asked question, parsed []*x509.Certificate, problems []error) answ
 	for _, i := range append(append([]int{}, asked.Sent...), asked.Trusted...) {
 		if problems[i] != nil {
 			return answer{Chain: "cannot be read: " + problems[i].Error()}
+		}
+	}
+	// crypto/tls applies this limit to everything that the other side sends, before it verifies the chain.
+	for _, i := range asked.Sent {
+		if key, isRsa := parsed[i].PublicKey.(*rsa.PublicKey); isRsa && key.N.BitLen() > 8192 {
+			return answer{Chain: "an RSA key is too large"}
 		}
 	}
 	for _, i := range asked.Trusted {
