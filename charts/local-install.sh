@@ -6,7 +6,7 @@ cd "$(dirname "$0")/.."
 
 usage="Usage: charts/local-install.sh kind|k3d|minikube [NAME]
 
-NAME is the local Kubernetes cluster (default: etcdlike). It is created if it does not exist."
+NAME is the name of the local Kubernetes cluster (default: etcdlike). It is created if it does not exist."
 
 fail() {
   echo "$1" >&2
@@ -54,7 +54,7 @@ echo "[4/5] Installing the operator"
 helm upgrade --install etcdlike charts/etcdlike --kube-context "$context" --namespace etcdlike --create-namespace \
   --set-string "podAnnotations.installed-at=$(date -u +%FT%TZ)" --wait --timeout 10m >/dev/null
 
-echo "[5/5] Creating the cluster example"
+echo "[5/5] Creating the EtcdLikeCluster 'example'"
 "${kube[@]}" apply -f - <<YAML
 apiVersion: etcdlike.io/v1alpha1
 kind: EtcdLikeCluster
@@ -69,7 +69,7 @@ shown=
 deadline=$((SECONDS + 600))
 ready='{.status.conditions[?(@.type=="Ready")]'
 until [[ $shown == True* ]]; do
-  ((SECONDS < deadline)) || fail "The cluster is not Ready after 10 minutes. See: ${kube[*]} describe elc/example"
+  ((SECONDS < deadline)) || fail "The cluster is not Ready after 10 minutes. To see why, run: ${kube[*]} describe elc/example"
   sleep 2
   now=$("${kube[@]}" get elc/example -o "jsonpath=$ready.status} $ready.message}")
   [[ $now == "$shown" || $now == " " ]] || echo "      ${now#* }"

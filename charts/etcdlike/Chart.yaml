@@ -1,6 +1,6 @@
 apiVersion: v2
 name: etcdlike
-description: Operator for etcdlike, a key-value cluster that stands wherever etcd stands.
+description: Kubernetes operator for etcdlike, an etcd-compatible distributed key-value store.
 type: application
 version: 0.2.0
 appVersion: "0.2.0"

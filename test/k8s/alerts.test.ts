@@ -227,14 +227,14 @@ const wrongs: readonly Wrong[] = [
     silent: 885,
     fires: 1_200,
     series: { [runs("error")]: grows(0, 1) },
-    says: "passes failed",
+    says: "reconciles failed",
   },
   {
     alert: "EtcdlikeOperatorBlind",
     silent: 285,
     fires: 330,
     series: { [`etcdlike_operator_watch_silence_seconds{${operator},kind="Pod"}`]: becomes(20, 400) },
-    says: "hears nothing of Pod",
+    says: "no watch events for Pod",
   },
   {
     alert: "EtcdlikeSnapshotsMissing",

@@ -163,7 +163,7 @@ test("install, with Pods that the restricted standard admits", async () => {
   const notes = await helm(
     ...["install", "one", chart, "--namespace", "system", "--set", "scope.namespaces={apps}"],
   );
-  assert.match(notes, /looks after the namespaces apps/);
+  assert.match(notes, /manages clusters in the namespaces apps/);
   await kubectl("wait", "--for=condition=Established", "--timeout=60s", "crd/etcdlikeclusters.etcdlike.io");
   await eventually("the Deployment's Pod is made", async () => {
     const pods = await kubectl("get", "pods", "-n", "system", "-o", "name");
@@ -424,7 +424,7 @@ test("definitions that are not kept go with the release, and the clusters with t
   assert.match(refused.stderr, /invalid ownership metadata/);
   await helm("install", "three", chart, ...values, "--take-ownership");
   const notes = await helm("get", "notes", "three", "--namespace", "system");
-  assert.match(notes, /DELETES the custom resource definitions/);
+  assert.match(notes, /DELETES the CRDs/);
   await kubectl("delete", "elc", "--all", "-A");
   // The Job that deletes what is declared would wait for a kubelet.
   await helm("uninstall", "three", "--namespace", "system", "--no-hooks");

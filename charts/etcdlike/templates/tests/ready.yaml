@@ -1,4 +1,4 @@
-# `helm test`: the operator answers, has read everything it watches, and one of them leads.
+# `helm test`: checks that the operator is ready and serves its metrics.
 apiVersion: v1
 kind: Pod
 metadata:
@@ -32,7 +32,7 @@ spec:
           const at = "http://{{ include "etcdlike.operatorName" . }}.{{ .Release.Namespace }}.svc:8080";
           const ready = await fetch(`${at}/readyz`);
           console.log(await ready.text());
-          if (ready.status !== 200) throw new Error(`/readyz answered ${ready.status}`);
+          if (ready.status !== 200) throw new Error(`/readyz returned ${ready.status}`);
           const metrics = await (await fetch(`${at}/metrics`)).text();
-          if (!metrics.includes("leader_election_master_status")) throw new Error("no metrics");
+          if (!metrics.includes("leader_election_master_status")) throw new Error("/metrics lacks leader_election_master_status");
       securityContext: {{- include "etcdlike.containerSecurityContext" . | nindent 8 }}
