@@ -44,6 +44,15 @@ async function follow(subject: Subject, manifests: readonly Manifest[]): Promise
 async function prepare(subject: Subject, page: string): Promise<void> {
   await subject.applySecret("example-login", { username: "root", password: "by hand" });
   await subject.kubectl("create", "serviceaccount", "db");
+  if (page === "scheduling-and-storage.md") {
+    await make({
+      ...{ apiVersion: "storage.k8s.io/v1", kind: "StorageClass", metadata: { name: "fast-ssd" } },
+      provisioner: "kubernetes.io/host-path",
+    });
+    // The page also taints the nodes. That would keep the other pages' Pods off them.
+    await kubectl("label", "nodes", "--all", "example.com/pool=etcd");
+    await kubectl("create", "priorityclass", "etcd-critical", "--value=1000000");
+  }
   if (page !== "backup-and-restore.md") return;
   const destination = { s3: await subject.useBucket(minio) };
   await subject.apply("EtcdLikeCluster", "example", { replicas: 1 });
