@@ -1,6 +1,7 @@
 // The errors that services return. Codes and texts are part of the protocol, because client libraries compare the
 // texts. So they are all in this table. The numbers of the codes belong to the transport (network/grpc/status.ts).
 
+import type { RevisionFailure } from "../core/mvcc/range/range.ts";
 import { nameBytesMax } from "../lib/named-records.ts";
 
 /** The gRPC code names in the spelling of Go's codes package, which error texts and metric labels use. */
@@ -210,4 +211,9 @@ export function responseDropped(): ApiError {
  */
 export function rpcErrorText({ code, message }: ErrorEntry): string {
   return `rpc error: code = ${code} desc = ${message}`;
+}
+
+/** Returns the error for a request whose revision cannot be read. */
+export function revisionError({ reason }: RevisionFailure): ApiError {
+  return apiError(reason === "compacted" ? "compacted" : "futureRevision");
 }

@@ -1,93 +1,53 @@
-// Serves keys and values. Requests are checked before they are proposed. Long ranges are read in slices, so that
-// heartbeats are sent on time.
+// Serves keys and values. It checks every request, proposes writes, and passes reads to reads/.
 
-import { type ReadTxnOutcome, readLongTxn } from "../core/apply/long-reads.ts";
-import { hasLongOps } from "../core/apply/long-requests.ts";
 import type { Applied } from "../core/apply/outcome.ts";
 import { recordsBytes, returnsFewRecords, txnRecordsBytes } from "../core/apply/response-records.ts";
-import { isReadOnly, isSerializable, rangeResponse } from "../core/apply/txn.ts";
-import type { Requester } from "../core/auth/requester.ts";
-import type { RangeAnswer, RevisionFailure } from "../core/mvcc/range/range.ts";
-import type { RangeStreamJob } from "../core/mvcc/range/range-stream.ts";
-import type { ReadOutcome } from "../core/replica/read-barrier.ts";
-import { must } from "../lib/assert.ts";
-import { codecs } from "../wire/codecs.ts";
-import {
-  type CompactionRequest,
-  type CompactionResponse,
-  type DeleteRangeRequest,
-  type OutgoingDeleteRangeResponse,
-  type OutgoingPutResponse,
-  type OutgoingRangeResponse,
-  type OutgoingRangeStreamResponse,
-  type OutgoingTxnResponse,
-  type PutRequest,
-  type RangeRequest,
-  type ResponseHeader,
-  type SharedRangeResponse,
-  SortOrder,
-  SortTarget,
-  type TxnRequest,
+import { isReadOnly } from "../core/apply/txn.ts";
+import type {
+  CompactionRequest,
+  CompactionResponse,
+  DeleteRangeRequest,
+  OutgoingDeleteRangeResponse,
+  OutgoingPutResponse,
+  OutgoingRangeResponse,
+  OutgoingRangeStreamResponse,
+  OutgoingTxnResponse,
+  PutRequest,
+  RangeRequest,
+  ResponseHeader,
+  SharedRangeResponse,
+  TxnRequest,
 } from "../wire/rpc.ts";
 import type { Answer, Call } from "./call.ts";
-import { ApiError, apiError } from "./errors.ts";
 import { checkDeleteRange, checkPut, checkRange, checkTxn } from "./kv-checks.ts";
-import type { Admission, Repeatable } from "./limits/admission.ts";
+import type { Admission } from "./limits/admission.ts";
 import { checkQuota, putBytes, txnBytes } from "./limits/quota.ts";
-import { OverBudget } from "./limits/response-budget.ts";
 import { opsOfDelete, opsOfTxn } from "./limits/response-size.ts";
 import { SizeCheck } from "./limits/size-check.ts";
-import { type MemberApi, readSlice } from "./member-api.ts";
-import { type LongRange, LongRanges } from "./reads/long-ranges.ts";
-import { SlowReads } from "./reads/slow-reads.ts";
+import type { MemberApi } from "./member-api.ts";
+import { streamRange } from "./reads/range-stream.ts";
+import { Reads } from "./reads/reads.ts";
 
 type PutApplied = Extract<Applied, { readonly case: "put" }>;
 type DeleteApplied = Extract<Applied, { readonly case: "deleteRange" }>;
 type TxnApplied = Extract<Applied, { readonly case: "txn" }>;
 
-/** A range that is being answered. */
-interface Read {
-  readonly request: RangeRequest;
-  readonly call: Call;
-  readonly answer: Answer<OutgoingRangeResponse | SharedRangeResponse>;
-  /** When it arrived. What it waits for its barrier counts. */
-  readonly startedMs: number;
-}
-
-const passed: ReadOutcome = { ok: true };
-
-const firstKey = codecs.RangeRequest.create({ key: Uint8Array.of(0), limit: 1, keysOnly: true });
-
-/** After this many streamed or dropped bytes, the garbage that they left is collected. */
-const garbageBytesMax = 4 * 1024 * 1024;
-
-/**
- * An open RangeStream keeps compactions from removing records, so a client that takes nothing for this long is cut off.
- */
-const stallSeconds = 60;
-
 export class KvService {
   readonly #api: MemberApi;
-  readonly #longRanges: LongRanges;
-  readonly #admission: Admission;
+  readonly #reads: Reads;
   readonly #sizeCheck: SizeCheck;
   readonly #collectYoungGarbage: () => void;
-  readonly #slowReads: SlowReads;
   /** The most records in the response to a transaction that fit into memory, however large they are. */
   readonly #keysUnchecked: number;
-  /** The bytes of responses that were read at once and dropped since the last collection. */
-  #droppedBytes = 0;
 
   /** `collectYoungGarbage` frees memory that was allocated recently and is no longer used. */
   constructor(api: MemberApi, admission: Admission, collectYoungGarbage: () => void) {
     this.#api = api;
-    this.#admission = admission;
-    this.#longRanges = new LongRanges(api, admission);
-    this.#sizeCheck = new SizeCheck(api, admission);
     this.#collectYoungGarbage = collectYoungGarbage;
-    this.#slowReads = new SlowReads(api.options);
+    this.#sizeCheck = new SizeCheck(api, admission);
     const { poolBytes } = admission.budgets.objects.limits;
     this.#keysUnchecked = Math.max(1, Math.floor(poolBytes / api.options.requestBytesMax));
+    this.#reads = new Reads(api, admission, { collectYoungGarbage, keysUnchecked: this.#keysUnchecked });
   }
 
   range(
@@ -96,67 +56,16 @@ export class KvService {
     answer: Answer<OutgoingRangeResponse | SharedRangeResponse>,
   ): void {
     checkRange(request);
-    const read = { request, call, answer, startedMs: this.#api.options.clock.nowMs() };
-    if (request.serializable) this.#range(read, passed);
-    else this.#api.replica.readBarrier((barrier) => this.#range(read, barrier));
+    this.#reads.range(request, call, answer);
   }
 
-  /**
-   * Reads the first key for a health check, whoever asks. Rejects with the error that a client would get. A linearizable
-   * one also waits for the log, as every such read of etcd does: a member whose disk hangs must not count as healthy.
-   */
-  async probe({ isSerializable }: { readonly isSerializable: boolean }): Promise<void> {
-    const startedMs = this.#api.options.clock.nowMs();
-    try {
-      if (!isSerializable) await Promise.all([this.#api.readBarrier(), this.#api.logSynced()]);
-      const found = this.#readOne(firstKey);
-      if (this.#slowReads.isSlow(startedMs)) {
-        const response = rangeResponse(this.#api.header(found.revision), found);
-        this.#slowReads.logRange(firstKey, startedMs, { response });
-      }
-    } catch (error) {
-      if (this.#slowReads.isSlow(startedMs)) this.#slowReads.logRange(firstKey, startedMs, { error });
-      throw error;
-    }
+  /** Reads the first key for a health check. Rejects with the error that a client would get. */
+  probe(options: { readonly isSerializable: boolean }): Promise<void> {
+    return this.#reads.probe(options);
   }
 
-  async *rangeStream(request: RangeRequest, call: Call): AsyncGenerator<OutgoingRangeStreamResponse> {
-    checkRange(request);
-    if (request.sortOrder !== SortOrder.NONE || request.sortTarget !== SortTarget.KEY) {
-      throw new ApiError("Unimplemented", "RangeStream does not support custom sort orders");
-    }
-    if (hasRevisionFilter(request)) {
-      throw new ApiError("Unimplemented", "RangeStream does not support revision filters");
-    }
-    if (!request.serializable) await this.#api.readBarrier();
-    const { callers } = this.#api;
-    const who = callers.require({ range: request }, call);
-    const { store } = this.#api.replica;
-    const started = store.startRangeStream(request, this.#api.options.requestBytesMax);
-    if (!started.ok) throw revisionError(started);
-    const { job } = started;
-    const checkStore = this.#api.storeCheck();
-    try {
-      let garbageBytes = 0;
-      while (!job.isDone && !call.isCancelled) {
-        const chunk = await this.#nextChunk(job, checkStore);
-        callers.requireUnchanged(who);
-        garbageBytes += chunkBytes(chunk);
-        const timer = this.#api.options.clock.after(stallSeconds * 1000, () => call.abort(stalled()));
-        try {
-          yield chunk;
-        } finally {
-          timer.cancel();
-        }
-        // Chunks are stored outside of the heap, where V8 lets tens of megabytes of garbage pile up. Between two chunks
-        // almost nothing is in use, so a collection here takes a fraction of a millisecond and keeps the memory flat.
-        if (garbageBytes < garbageBytesMax) continue;
-        garbageBytes = 0;
-        this.#collectYoungGarbage();
-      }
-    } finally {
-      job.close();
-    }
+  rangeStream(request: RangeRequest, call: Call): AsyncGenerator<OutgoingRangeStreamResponse> {
+    return streamRange(this.#api, { request, call, collectYoungGarbage: this.#collectYoungGarbage });
   }
 
   put(request: PutRequest, call: Call, answer: Answer<OutgoingPutResponse>): void {
@@ -179,37 +88,19 @@ export class KvService {
   txn(request: TxnRequest, call: Call, answer: Answer<OutgoingTxnResponse>): void {
     checkQuota(this.#api, txnBytes(request));
     checkTxn(request, this.#api.options.txnOpsMax);
-    if (!isReadOnly(request)) {
-      const who = this.#api.callers.whoIs(call);
-      const operation = { txn: request };
-      const propose = (held: typeof answer): void =>
-        this.#api.proposeFor(operation, "txn", who, held, txnResponse);
-      if (returnsFewRecords(request, this.#keysUnchecked)) propose(answer);
-      else {
-        const ops = opsOfTxn(request);
-        this.#sizeCheck.run({ request: operation, ops, call, propose, bytesOf: txnRecordsBytes }, answer);
-      }
+    if (isReadOnly(request)) {
+      this.#reads.txn(request, call, answer);
       return;
     }
-    const read = this.#timedTxn(request, answer);
-    if (isSerializable(request)) this.#readTxn(request, call, read);
-    else this.#api.afterBarrier(read, () => this.#readTxn(request, call, read));
-  }
-
-  /** Returns an answer that logs the transaction if it comes late. */
-  #timedTxn(request: TxnRequest, answer: Answer<OutgoingTxnResponse>): Answer<OutgoingTxnResponse> {
-    const startedMs = this.#api.options.clock.nowMs();
-    const slowReads = this.#slowReads;
-    return {
-      succeed(response, release) {
-        if (slowReads.isSlow(startedMs)) slowReads.logTxn(request, startedMs, { response });
-        answer.succeed(response, release);
-      },
-      fail(error) {
-        if (slowReads.isSlow(startedMs)) slowReads.logTxn(request, startedMs, { error });
-        answer.fail(error);
-      },
-    };
+    const who = this.#api.callers.whoIs(call);
+    const operation = { txn: request };
+    const propose = (held: typeof answer): void =>
+      this.#api.proposeFor(operation, "txn", who, held, txnResponse);
+    if (returnsFewRecords(request, this.#keysUnchecked)) propose(answer);
+    else {
+      const ops = opsOfTxn(request);
+      this.#sizeCheck.run({ request: operation, ops, call, propose, bytesOf: txnRecordsBytes }, answer);
+    }
   }
 
   async compact(request: CompactionRequest, call: Call): Promise<CompactionResponse> {
@@ -222,205 +113,6 @@ export class KvService {
       await new Promise<void>((done) => replica.flush(done));
     }
     return { header };
-  }
-
-  async #readLongTxn(
-    request: TxnRequest,
-    { call, who }: { readonly call: Call; readonly who: Requester },
-    answer: Answer<OutgoingTxnResponse>,
-  ): Promise<void> {
-    const header = this.#api.header(this.#api.currentRevision);
-    const view = this.#api.replica.store.openView();
-    const reservation = this.#admission.reserve("objects", [call]);
-    const { metrics } = this.#api.options;
-    const reading = readLongTxn(request, { view, metrics, hold: reservation.resize });
-    let outcome: ReadTxnOutcome | undefined;
-    const step = (): boolean => {
-      const { done, value } = reading.next();
-      if (done === true) outcome = value;
-      return done === true;
-    };
-    try {
-      await this.#api.inSlices(step, call);
-      this.#api.callers.requireUnchanged(who);
-      if (outcome?.ok !== true) throw apiError(must(outcome, "the last slice has the outcome").refusal);
-      const { succeeded, responses } = outcome.value;
-      const release = this.#admission.track(call, reservation.bytes, reservation.release);
-      answer.succeed({ header, succeeded, responses }, release);
-    } catch (error) {
-      reservation.release();
-      answer.fail(error);
-    } finally {
-      view.close();
-    }
-  }
-
-  #readTxn(request: TxnRequest, call: Call, answer: Answer<OutgoingTxnResponse>): void {
-    const isLong = hasLongOps(request) || !returnsFewRecords(request, this.#keysUnchecked);
-    const attempt = (attempted: Answer<OutgoingTxnResponse>): void => {
-      const who = this.#api.callers.require({ txn: request }, call);
-      if (isLong) void this.#readLongTxn(request, { call, who }, attempted);
-      else this.#readShortTxn(request, call, attempted);
-    };
-    const requestBytes = (): number => codecs.TxnRequest.encode(request).length;
-    this.#admission.run({ call, attempt, requestBytes }, answer);
-  }
-
-  #readShortTxn(request: TxnRequest, call: Call, answer: Answer<OutgoingTxnResponse>): void {
-    const header = this.#api.header(this.#api.currentRevision);
-    const outcome = this.#api.replica.applier.readTxn(request);
-    if (!outcome.ok) throw apiError(outcome.refusal);
-    const { succeeded, responses } = outcome.value;
-    const release = this.#admitWhole(call, txnRecordsBytes(outcome.value));
-    answer.succeed({ header, succeeded, responses }, release);
-  }
-
-  /** Answers a range once its barrier has ended. A single key is frequent, so it is tried without any closure first. */
-  #range(read: Read, barrier: ReadOutcome): void {
-    try {
-      if (!barrier.ok) throw apiError(barrier.reason);
-      if (read.request.rangeEnd.length === 0) this.#attemptRange(read);
-      else this.#admission.run(this.#repeatable(read), read.answer);
-    } catch (error) {
-      if (error instanceof OverBudget)
-        this.#admission.enqueue(this.#repeatable(read), read.answer, error.fits);
-      else this.#failRange(read, error);
-    }
-  }
-
-  #repeatable(read: Read): Repeatable<OutgoingRangeResponse | SharedRangeResponse> {
-    const attempt = (answer: Read["answer"]): void => {
-      const attempted = { ...read, answer };
-      try {
-        this.#attemptRange(attempted);
-      } catch (error) {
-        this.#failRange(attempted, error);
-      }
-    };
-    return { call: read.call, attempt, requestBytes: () => codecs.RangeRequest.encode(read.request).length };
-  }
-
-  #attemptRange(read: Read): void {
-    const { request, call } = read;
-    const who = this.#api.callers.require({ range: request }, call);
-    if (request.rangeEnd.length === 0) this.#answerRange(read, this.#readOne(request));
-    else this.#readSeveral(read, who);
-  }
-
-  /** Reads one key at once. Throws an ApiError when the revision cannot be read. */
-  #readOne(request: RangeRequest): RangeAnswer {
-    const startedMs = this.#api.options.clock.nowMs();
-    const outcome = this.#api.replica.store.range(request);
-    this.#measureRange(startedMs, outcome.ok);
-    if (!outcome.ok) throw revisionError(outcome);
-    return outcome;
-  }
-
-  /** Reads a range. What is more than one slice is read together with all who ask for the same. */
-  #readSeveral(read: Read, who: Requester): void {
-    const { request } = read;
-    const startedMs = this.#api.options.clock.nowMs();
-    const started = this.#api.replica.store.startRange(request);
-    if (!started.ok) {
-      this.#measureRange(startedMs, false);
-      throw revisionError(started);
-    }
-    const { job } = started;
-    const same = this.#longRanges.find(request, job.revision);
-    if (same !== undefined) {
-      job.close();
-      this.#answerFrom(same, read, who);
-      return;
-    }
-    try {
-      if (job.step(this.#longRanges.firstSlice)) {
-        this.#measureRange(startedMs, true);
-        this.#answerRange(read, job.answer());
-      }
-    } catch (error) {
-      job.close();
-      throw error;
-    }
-    if (!job.isDone) this.#answerFrom(this.#longRanges.read(job, request), read, who);
-  }
-
-  /** Many requests may read and drop a large response in one turn of the event loop, in which V8 would collect nothing. */
-  #admitWhole(call: Call, bytes: number): (() => void) | undefined {
-    try {
-      return this.#admission.admitWhole(call, bytes);
-    } catch (error) {
-      this.#droppedBytes += bytes;
-      if (this.#droppedBytes >= garbageBytesMax) {
-        this.#droppedBytes = 0;
-        this.#collectYoungGarbage();
-      }
-      throw error;
-    }
-  }
-
-  /** Throws OverBudget if the response has to wait. */
-  #answerRange({ request, call, answer, startedMs }: Read, found: RangeAnswer): void {
-    const release = this.#admitWhole(call, recordsBytes(found.kvs));
-    const response = rangeResponse(this.#api.header(found.revision), found);
-    if (this.#slowReads.isSlow(startedMs)) this.#slowReads.logRange(request, startedMs, { response });
-    answer.succeed(response, release);
-  }
-
-  #failRange({ request, answer, startedMs }: Read, error: unknown): void {
-    // A range that has to wait is read again, and is logged then.
-    if (!(error instanceof OverBudget) && this.#slowReads.isSlow(startedMs)) {
-      this.#slowReads.logRange(request, startedMs, { error });
-    }
-    answer.fail(error);
-  }
-
-  #answerFrom(range: LongRange, read: Read, who: Requester): void {
-    const startedMs = this.#api.options.clock.nowMs();
-    const revision = this.#api.currentRevision;
-    range.join(read.call, {
-      succeed: (shared, leave) => {
-        try {
-          this.#api.callers.requireUnchanged(who);
-        } catch (error) {
-          leave();
-          this.#failRange(read, error);
-          return;
-        }
-        this.#measureRange(startedMs, true);
-        const response = { header: this.#api.header(revision), shared };
-        if (this.#slowReads.isSlow(read.startedMs)) {
-          this.#slowReads.logRange(read.request, read.startedMs, { response });
-        }
-        read.answer.succeed(response, this.#admission.track(read.call, shared.size, leave));
-      },
-      fail: (error) => {
-        if (!(error instanceof OverBudget)) this.#measureRange(startedMs, false);
-        this.#failRange(read, error);
-      },
-    });
-  }
-
-  #measureRange(startedMs: number, isOk: boolean): void {
-    const { clock, metrics } = this.#api.options;
-    const seconds = (clock.nowMs() - startedMs) / 1000;
-    metrics.ranges.increment();
-    (isOk ? metrics.rangeSeconds : metrics.failedRangeSeconds).observe(seconds);
-  }
-
-  async #nextChunk(job: RangeStreamJob, checkStore: () => void): Promise<OutgoingRangeStreamResponse> {
-    checkStore();
-    let progress = job.step(readSlice);
-    while (progress.kind === "working") {
-      await this.#api.givingWay();
-      checkStore();
-      progress = job.step(readSlice);
-    }
-    const { kvs, end } = progress.chunk;
-    if (end === undefined) {
-      return { rangeResponse: { header: undefined, kvs, more: false, count: 0 } };
-    }
-    const { revision, count, more } = end;
-    return { rangeResponse: { header: this.#api.header(revision), kvs, more, count } };
   }
 }
 
@@ -438,27 +130,4 @@ function deletedBytes({ prevKvs }: OutgoingDeleteRangeResponse): number {
 
 function txnResponse(header: ResponseHeader, { value }: TxnApplied): OutgoingTxnResponse {
   return { header, succeeded: value.succeeded, responses: value.responses };
-}
-
-function stalled(): ApiError {
-  return new ApiError("Aborted", `etcdserver: the client took nothing of the range for ${stallSeconds}s`);
-}
-
-function chunkBytes({ rangeResponse: part }: OutgoingRangeStreamResponse): number {
-  if (part === undefined || part instanceof Uint8Array) return part?.length ?? 0;
-  return part.kvs.reduce((bytes, kv) => bytes + (kv instanceof Uint8Array ? kv.length : 0), 0);
-}
-
-/** Returns the error for a request whose revision cannot be read. */
-export function revisionError({ reason }: RevisionFailure): ApiError {
-  return apiError(reason === "compacted" ? "compacted" : "futureRevision");
-}
-
-function hasRevisionFilter(request: RangeRequest): boolean {
-  return (
-    request.minModRevision !== 0 ||
-    request.maxModRevision !== 0 ||
-    request.minCreateRevision !== 0 ||
-    request.maxCreateRevision !== 0
-  );
 }

@@ -21,8 +21,7 @@ import {
 } from "../wire/rpc.ts";
 import { alarmText } from "./alarm-text.ts";
 import type { Call } from "./call.ts";
-import { ApiError, apiError, apiErrors } from "./errors.ts";
-import { revisionError } from "./kv-service.ts";
+import { ApiError, apiError, apiErrors, revisionError } from "./errors.ts";
 import { moveLeadership } from "./leadership.ts";
 import { turnToHold } from "./limits/hold-turn.ts";
 import { type MemberApi, readSlice } from "./member-api.ts";

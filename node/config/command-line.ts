@@ -94,7 +94,7 @@ function readBytes(path: string, readFile: CommandLineInput["readFile"]): Uint8A
 }
 
 /** Returns the text of --version: etcd's four lines, because tools parse them, then our own. */
-export function versionText(): string {
+function versionText(): string {
   const architectures: Readonly<Record<string, string>> = { x64: "amd64" };
   const architecture = architectures[process.arch] ?? process.arch;
   return [

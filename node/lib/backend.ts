@@ -20,7 +20,7 @@ export const etcdBuckets = [
 export const etcdBucketsByName = [...etcdBuckets].sort();
 /** All of etcd's buckets but the one with the history of the keys, in byte order of their names. */
 export const smallBucketsByName = etcdBucketsByName.filter((bucket) => bucket !== "key");
-export const ownBuckets = ["index", "index_chunks", "index_history", "lease_keys"] as const;
+const ownBuckets = ["index", "index_chunks", "index_history", "lease_keys"] as const;
 export const buckets = [...etcdBuckets, ...ownBuckets] as const;
 
 export type Bucket = (typeof buckets)[number];

@@ -10,7 +10,7 @@ import { loadKoffi } from "./system-library.ts";
 import { writeAll } from "./write-all.ts";
 
 /** The file from which Kubernetes reads a container's termination message. */
-export const defaultTerminationLog = "/dev/termination-log";
+const defaultTerminationLog = "/dev/termination-log";
 
 /** The exit code for errors without a reason of their own: a bug, or an error that nobody expected. */
 const unexpectedExitCode = 1;

@@ -92,7 +92,7 @@ export function timestamp(at: Date): string {
 }
 
 /** Returns fields in the form in which etcd logs them: ids as hexadecimal text, errors as their message. */
-export function printable(fields: LogFields | undefined): Record<string, unknown> {
+function printable(fields: LogFields | undefined): Record<string, unknown> {
   const result: Record<string, unknown> = {};
   if (fields === undefined) return result;
   for (const [key, value] of Object.entries(fields)) {

@@ -7,11 +7,11 @@ import { WireError } from "./error.ts";
 import { bigInt64, bigUint64, saturatedInt64, saturatedUint64 } from "./int64.ts";
 
 export const wireVarint = 0;
-export const wireFixed64 = 1;
+const wireFixed64 = 1;
 export const wireBytes = 2;
-export const wireGroup = 3;
-export const wireGroupEnd = 4;
-export const wireFixed32 = 5;
+const wireGroup = 3;
+const wireGroupEnd = 4;
+const wireFixed32 = 5;
 
 /** The highest field number that protobuf allows. No message has such a field. */
 const fieldNumberMax = 2 ** 29 - 1;

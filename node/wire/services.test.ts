@@ -2,7 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { utf8 } from "../lib/bytes.ts";
 import { codecs } from "./codecs.ts";
-import { methodByPath, methods, services } from "./services.ts";
+import { methods, services } from "./services.ts";
+import { methodByPath } from "./testing/method-by-path.ts";
 
 test("the table holds the methods of all services", () => {
   const counts = new Map<string, number>();

@@ -64,10 +64,6 @@ export const methods: readonly Method[] = Object.values(services).flatMap((servi
   Object.values(service as Record<string, Method>),
 );
 
-export const methodByPath: ReadonlyMap<string, Method> = new Map(
-  methods.map((method) => [method.path, method]),
-);
-
 function methodsOf<Service extends { readonly kind: "service" }>(service: Service): MethodsOf<Service> {
   const descriptor = service as unknown as DescService;
   const entries = descriptor.methods.map((method) => [

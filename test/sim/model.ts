@@ -4,7 +4,7 @@
 
 import { must } from "../../node/lib/assert.ts";
 import { textOf } from "../../node/lib/bytes.ts";
-import { goSorted } from "../../node/lib/collections/go-sort.ts";
+import { goSorted } from "../../node/lib/testing/go-sorted.ts";
 import {
   AlarmAction,
   type AlarmRequest,

@@ -1,5 +1,8 @@
-// Identifies the user of a call by its token or certificate, and refuses what this user may not do by the rules of
+// Identifies the user of a request by its token or certificate, and rejects what this user may not do by the rules of
 // core/apply/access.ts. Everything is allowed while authentication is off.
+//
+// A log entry carries its user and the auth revision, and every member checks both when it applies the entry. A read is checked
+// in the event loop turn in which it is served. member/access.test.ts calls every method as every kind of client.
 
 import type { AuthRefusal, AuthStore } from "../../core/auth/auth-store.ts";
 import { nobody, type Requester } from "../../core/auth/requester.ts";

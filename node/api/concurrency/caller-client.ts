@@ -17,8 +17,8 @@ import type {
 } from "../../wire/rpc.ts";
 import { services } from "../../wire/services.ts";
 import type { Answer, Call } from "../call.ts";
-import { ApiError } from "../errors.ts";
-import { type KvService, revisionError } from "../kv-service.ts";
+import { ApiError, revisionError } from "../errors.ts";
+import type { KvService } from "../kv-service.ts";
 import type { LeaseService } from "../lease-service.ts";
 import { type MemberApi, readSlice } from "../member-api.ts";
 

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { textOf, utf8 } from "../../lib/bytes.ts";
 import { leaseId, nodeId } from "../../lib/ids.ts";
-import { silentMetrics } from "../../lib/metrics.ts";
 import { SeededRandom } from "../../lib/random.ts";
+import { silentMetrics } from "../../lib/testing/silent-metrics.ts";
 import { MemoryEngine } from "../../storage/testing/memory-engine.ts";
 import { codecs } from "../../wire/codecs.ts";
 import {

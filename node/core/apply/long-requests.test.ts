@@ -3,8 +3,8 @@ import { test } from "node:test";
 import { type Bucket, buckets } from "../../lib/backend.ts";
 import { emptyBytes, textOf, utf8 } from "../../lib/bytes.ts";
 import { leaseId } from "../../lib/ids.ts";
-import { silentMetrics } from "../../lib/metrics.ts";
 import { SeededRandom } from "../../lib/random.ts";
+import { silentMetrics } from "../../lib/testing/silent-metrics.ts";
 import { MemoryEngine } from "../../storage/testing/memory-engine.ts";
 import { codecs } from "../../wire/codecs.ts";
 import {

@@ -143,7 +143,7 @@ export function runReadOnlyTxn(request: TxnRequest, path: TxnPath, view: TxnView
 }
 
 /** Returns the header of a response inside a transaction, which holds only the revision. */
-export function innerHeader(revision: number): ResponseHeader {
+function innerHeader(revision: number): ResponseHeader {
   return { clusterId: 0n, memberId: noNode, revision, raftTerm: 0 };
 }
 

@@ -16,7 +16,7 @@ import { LeaseClock } from "./lease-clock.ts";
 import { attachmentKey, attachmentRange, decodeLease, encodeLease, leaseKey } from "./record.ts";
 
 /** The longest TTL. A grant with a longer one is refused. */
-export const ttlMaxSeconds = 9_000_000_000;
+const ttlMaxSeconds = 9_000_000_000;
 
 export interface LessorOptions {
   /** A shorter TTL is raised to this one, because a lease must outlive an election. */
@@ -29,7 +29,7 @@ export interface LessorOptions {
   readonly expiriesPerSecondMax: number;
 }
 
-export const defaultLessorOptions: LessorOptions = {
+const defaultLessorOptions: LessorOptions = {
   minTtlSeconds: 2,
   checkpointIntervalMs: 300_000,
   expiredRetryMs: 3_000,

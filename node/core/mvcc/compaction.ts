@@ -29,7 +29,7 @@ const scheduledKey = utf8("scheduledCompactRev");
 const finishedKey = utf8("finishedCompactRev");
 
 /** The compact revision before the first compaction. */
-export const neverCompacted: Revision = -1;
+const neverCompacted: Revision = -1;
 
 /** The number of hashes that are kept, which is the same as in etcd. */
 const hashesMax = 10;

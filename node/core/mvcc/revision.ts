@@ -92,7 +92,7 @@ export function writeUint32(target: Uint8Array, offset: number, value: number): 
   target[offset + 3] = value;
 }
 
-export function readUint32(source: Uint8Array, offset: number): number {
+function readUint32(source: Uint8Array, offset: number): number {
   return (
     (((source[offset] as number) << 24) |
       ((source[offset + 1] as number) << 16) |

@@ -11,10 +11,10 @@ import { SeededRandom } from "../../lib/random.ts";
 import type { ConfState, Entry, HardState, Message, Snapshot } from "../../wire/raft.ts";
 import { confChangeOf } from "./conf-change.ts";
 import { emptyConfState } from "./conf-state.ts";
-import { describeMessage } from "./describe.ts";
 import { MemoryStorage } from "./memory-storage.ts";
 import { isStorageThread } from "./message.ts";
 import { RawNode } from "./raw-node.ts";
+import { describeMessage } from "./testing/describe-ready.ts";
 
 interface Options {
   readonly async: boolean;

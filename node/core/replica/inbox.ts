@@ -1,5 +1,6 @@
-// Hands messages of other members to Raft, or refuses them. A member that proves who it is may end this one, by telling
-// it of entries that it lost; a sender that only claims to be a member may not.
+// Passes messages of other members to Raft, or rejects them. Without peer certificates, anybody can post a message in a
+// member's name. So a heartbeat about entries that this member acknowledged and lost makes it exit (DATA_LOST) only when the
+// sender is proven, as on a stream that this member opened to its leader.
 
 import { FatalError } from "../../lib/fatal.ts";
 import { hexId } from "../../lib/ids.ts";

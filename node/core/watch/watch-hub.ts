@@ -1,20 +1,21 @@
 // The watch hub gives events to watchers. The store reports every revision to it after the revision is applied, and the
-// responses come out of the streams. A synced watcher gets events as they happen. A lagging one gets them from history
-// in bounded rounds. A watcher lags when it starts at a past revision, when the consumer of its stream is slow, or when
-// the store was replaced. If a compaction removes events that a watcher still needs, its watch is canceled with the
-// compact revision, unless it is behind only because of a large revision (compaction-holds.ts).
+// responses come out of the streams. A synced watcher gets events as they happen, and a lagging one from history
+// (catch-up.ts). An event is encoded once and shared. Events that wait for a slow consumer join one response, whose encoding
+// the watchers of one range share. A stream has a byte budget, which shrinks while all streams together hold much.
+//
+// The events of a revision that was written in slices are not kept in memory. Its watchers read it from history in one pass
+// for all (revision-pass.ts). A watcher that needs more than 50,000 events or 16 MiB of it gets it in parts, which are read
+// as the client takes them (revision-reading.ts). With `fragment`, each part is a response. Without it, the parts are pieces
+// of one gRPC message or JSON line, and the revision is read twice, because a message begins with its length.
 //
 // The hub does not know sockets, permissions or clocks. It is tested by a table of etcd's rules, and by random
 // histories with slow consumers and compactions against the nine guarantees of etcd's watch.
 
 import { assert, must } from "../../lib/assert.ts";
 import type { Random } from "../../lib/random.ts";
-import { CatchUpRound, type CatchUpRoundParts } from "./catch-up-round.ts";
-import { CompactionHolds } from "./compaction-holds.ts";
+import { CatchUp } from "./catch-up.ts";
 import type { EventChain } from "./event-chain.ts";
 import { joined, wants } from "./interest.ts";
-import { LaggingWatchers } from "./lagging-watchers.ts";
-import { LargeRevisions } from "./large-revisions.ts";
 import { newWatcher } from "./new-watcher.ts";
 import { UnheldRevision } from "./unheld-revision.ts";
 import { type RevisionEvents, SharedEvent, type WatchEvent, type WatchHistory } from "./watch-event.ts";
@@ -28,7 +29,6 @@ import {
   overtakenResponse,
   progressResponse,
   refusedResponse,
-  responseOverheadBytes,
 } from "./watch-response.ts";
 import {
   type CreateOutcome,
@@ -48,41 +48,29 @@ export interface WatchHubPorts {
   readonly onSyncWanted: () => void;
 }
 
-/** The events of a whole revision are kept in memory for a watcher up to this many times the events of a round. */
-const wholeRounds = 25;
-
 export class WatchHub {
   readonly #history: WatchHistory;
   readonly #random: Random;
-  readonly #onSyncWanted: () => void;
   readonly #options: WatchHubOptions;
   readonly #host: WatchStreamHost;
   readonly #streams = new Set<WatchStream>();
   /** All watchers, including lagging ones. */
   readonly #index = new WatchIndex<Watcher>();
-  readonly #lagging = new LaggingWatchers();
-  /** The compact revision up to which the watchers that it overtook were canceled. */
-  #canceledUpTo: number;
   /** The last revision that was reported. It equals the store's current revision whenever other code runs. */
   #revision: number;
   #watcherCount = 0;
   #eventCount = 0;
-  #isSyncWanted = false;
   /** Streams whose consumers are told at the end of the call. */
   #readable: WatchStream[] = [];
   readonly #groups: Set<Watcher>[] = [];
   #unheld: UnheldRevision | undefined;
-  readonly #holds: CompactionHolds;
-  readonly #large: LargeRevisions;
-  readonly #roundParts: CatchUpRoundParts;
+  readonly #catchUp: CatchUp;
 
   constructor(ports: WatchHubPorts, options: Partial<WatchHubOptions> = {}) {
     this.#history = ports.history;
     this.#random = ports.random;
-    this.#onSyncWanted = ports.onSyncWanted;
     this.#options = { ...defaultWatchHubOptions, ...options };
     this.#revision = ports.history.currentRevision();
-    this.#canceledUpTo = ports.history.compactRevision();
     this.#host = {
       pool: { bytes: 0, bytesMax: this.#options.queuedBytesMax },
       create: (stream, request) => this.#create(stream, request),
@@ -91,37 +79,23 @@ export class WatchHub {
       requestProgress: (stream) => this.#requestProgress(stream),
       close: (stream) => this.#close(stream),
       becameReadable: (stream) => this.#readable.push(stream),
-      becameWritable: () => this.#wantSync(),
+      becameWritable: () => this.#catchUp.wantSync(),
       wantsPart: (watcher, reading) => {
-        this.#large.want(reading, watcher);
-        this.#wantSync();
+        this.#catchUp.large.want(reading, watcher);
+        this.#catchUp.wantSync();
       },
-      readingDone: (watcher, revision) => this.#goOnBehind(watcher, revision),
+      readingDone: (watcher, revision) => this.#catchUp.goOnBehind(watcher, revision),
     };
-    const { roundEventsMax, batchBytesMax, wholeBytesMax, fragmentBytesMax, messageBytesMax } = this.#options;
-    const partBytesMax = Math.min(batchBytesMax, fragmentBytesMax - responseOverheadBytes);
-    this.#roundParts = {
-      history: ports.history,
-      wholeBytesMax,
-      batchBytesMax,
-      push: (watcher, batch) => this.#pushBatch(watcher, batch),
-    };
-    this.#holds = new CompactionHolds(ports.history, this.#lagging, this.#options);
-    this.#large = new LargeRevisions({
-      history: ports.history,
-      partLimits: { recordsMax: roundEventsMax, bytesMax: partBytesMax },
-      wholeLimits: { eventsMax: wholeRounds * roundEventsMax, bytesMax: wholeBytesMax },
-      messageBytesMax,
-      holds: this.#holds,
-      isLagging: (watcher) => this.#lagging.has(watcher),
-      deliver: (watcher, revision, events) => {
-        if (events !== undefined) this.#pushBatch(watcher, events);
-        this.#goOnBehind(watcher, revision);
+    this.#catchUp = new CatchUp(
+      {
+        ...ports,
+        revision: () => this.#revision,
+        push: (watcher, batch) => this.#pushBatch(watcher, batch),
+        overtake: (watcher) => this.#overtake(watcher),
+        cancelTooLarge: (watcher) => this.#cancelTooLarge(watcher),
       },
-      beginParts: (watcher, revision) => this.#markLagging(watcher, revision),
-      fail: (watcher, failure) =>
-        failure === "changed" ? this.#overtake(watcher) : this.#cancelTooLarge(watcher),
-    });
+      this.#options,
+    );
   }
 
   /** Opens a stream. `onReadable` is called when responses wait in `next()`; see WatchStreamOptions. */
@@ -178,16 +152,15 @@ export class WatchHub {
     for (const watcher of unheld.watchers(this.#streams)) {
       const isHere = watcher.stream.watchers.get(watcher.id) === watcher;
       if (!isHere || !watcher.isSynced || watcher.nextRevision > revision) continue;
-      this.#holds.protect(watcher.stream);
-      this.#markLagging(watcher, revision);
+      this.#catchUp.holds.protect(watcher.stream);
+      this.#catchUp.markLagging(watcher, revision);
     }
     this.#announce();
   }
 
   /** Cancels the watchers that a compaction has overtaken. Called after every compaction, before it removes records. */
   compacted(): void {
-    this.#holds.compacted(this.#canceledUpTo);
-    this.#cancelOvertaken();
+    this.#catchUp.compacted();
     this.#announce();
   }
 
@@ -199,14 +172,14 @@ export class WatchHub {
     this.#revision = this.#history.currentRevision();
     this.#unheld = undefined;
     for (const stream of this.#streams) {
-      this.#holds.drop(stream);
+      this.#catchUp.holds.drop(stream);
       for (const watcher of stream.watchers.values()) {
         if (watcher.isSynced) watcher.nextRevision = Math.max(watcher.nextRevision, previous + 1);
-        if (watcher.nextRevision <= this.#revision) this.#markLagging(watcher, watcher.nextRevision);
-        else this.#markSynced(watcher, watcher.nextRevision);
+        if (watcher.nextRevision <= this.#revision) this.#catchUp.markLagging(watcher, watcher.nextRevision);
+        else this.#catchUp.markSynced(watcher, watcher.nextRevision);
       }
     }
-    this.#cancelOvertaken();
+    this.#catchUp.cancelOvertaken();
     this.#announce();
   }
 
@@ -215,19 +188,14 @@ export class WatchHub {
    * time after onSyncWanted, and again as long as it returns true.
    */
   syncStep(): boolean {
-    this.#isSyncWanted = false;
-    if (this.#history.compactRevision() !== this.#canceledUpTo) this.#cancelOvertaken();
-    this.#large.stepPass();
-    const first = this.#nextReady();
-    if (first !== undefined) this.#catchUpFrom(first.nextRevision);
-    this.#large.fillReading();
+    this.#catchUp.step();
     this.#announce();
-    return this.#large.hasWork || this.#nextReady() !== undefined;
+    return this.#catchUp.hasWork;
   }
 
   /** Sends the periodic progress responses that are due, and ends the holds on compaction that have expired. */
   tick(nowMs: number): void {
-    if (this.#holds.tick(nowMs)) this.#cancelOvertaken();
+    if (this.#catchUp.holds.tick(nowMs)) this.#catchUp.cancelOvertaken();
     for (const stream of this.#streams) {
       if (nowMs < stream.nextProgressMs) continue;
       stream.nextProgressMs = nowMs + this.#progressDelayMs();
@@ -251,7 +219,7 @@ export class WatchHub {
   }
 
   get laggingCount(): number {
-    return this.#lagging.size;
+    return this.#catchUp.laggingCount;
   }
 
   /** The number of events queued so far. An event counts once for each watcher that got it. */
@@ -273,7 +241,7 @@ export class WatchHub {
     this.#unheld?.join(watcher);
     stream.push(createdResponse(this.#revision, watcher.id));
     if (watcher.nextRevision < this.#history.compactRevision()) this.#overtake(watcher);
-    else if (watcher.nextRevision <= this.#revision) this.#markLagging(watcher, watcher.nextRevision);
+    else if (watcher.nextRevision <= this.#revision) this.#catchUp.markLagging(watcher, watcher.nextRevision);
     this.#announce();
     return { ok: true, watchId: watcher.id };
   }
@@ -299,12 +267,12 @@ export class WatchHub {
 
   #close(stream: WatchStream): void {
     for (const watcher of stream.watchers.values()) this.#remove(watcher);
-    this.#holds.drop(stream);
+    this.#catchUp.holds.drop(stream);
     this.#streams.delete(stream);
   }
 
   #remove(watcher: Watcher): void {
-    this.#markSynced(watcher, watcher.nextRevision);
+    this.#catchUp.markSynced(watcher, watcher.nextRevision);
     this.#index.delete(watcher);
     watcher.stream.watchers.delete(watcher.id);
     this.#watcherCount--;
@@ -322,7 +290,7 @@ export class WatchHub {
         for (const watcher of group) {
           if (!watcher.isSynced || !wants(watcher, event)) continue;
           if (watcher.stream.isFull) {
-            this.#markLagging(watcher, revision);
+            this.#catchUp.markLagging(watcher, revision);
           } else {
             this.#eventCount++;
             watcher.stream.pushEvents(watcher, revision, event.encoded(watcher.hasPrevKv));
@@ -343,7 +311,7 @@ export class WatchHub {
           if (watcher.batch === undefined) touched.push(watcher);
           const batch = joined(watcher.batch, event.encoded(watcher.hasPrevKv));
           watcher.batch = batch;
-          if (batch.cost > this.#options.wholeBytesMax) this.#large.readInParts(watcher, revision);
+          if (batch.cost > this.#options.wholeBytesMax) this.#catchUp.large.readInParts(watcher, revision);
         }
       }
     }
@@ -351,101 +319,18 @@ export class WatchHub {
       if (watcher.isTaken) continue;
       if (watcher.stream.isFull) {
         watcher.batch = undefined;
-        this.#markLagging(watcher, revision);
+        this.#catchUp.markLagging(watcher, revision);
       } else {
         this.#pushBatch(watcher, must(watcher.batch, "a watcher with events has no batch"));
       }
-      if (watcher.stream.isFull) this.#holds.protect(watcher.stream);
+      if (watcher.stream.isFull) this.#catchUp.holds.protect(watcher.stream);
     }
-  }
-
-  /** Reads history once from `fromRevision` on, and serves the lagging watchers whose next revision is in that read. */
-  #catchUpFrom(fromRevision: number): void {
-    const { revisions, nextRevision, largeRevision } = this.#history.readEvents(fromRevision, {
-      revisionsMax: this.#options.roundRevisionsMax,
-      bytesMax: this.#options.roundBytesMax,
-      eventsMax: this.#options.roundEventsMax,
-    });
-    if (largeRevision !== undefined) {
-      this.#passLarge(fromRevision, largeRevision);
-      return;
-    }
-    assert(nextRevision > fromRevision, "a read of the history made no progress", {
-      fromRevision,
-      nextRevision,
-    });
-    const chosen: Watcher[] = [];
-    for (const watcher of this.#lagging.ready()) {
-      const isInRead = fromRevision <= watcher.nextRevision && watcher.nextRevision < nextRevision;
-      if (isInRead) chosen.push(watcher);
-      if (chosen.length === this.#options.roundWatchersMax) break;
-    }
-    const round = new CatchUpRound(this.#roundParts, chosen);
-    for (const one of revisions) round.add(one);
-    for (const watcher of chosen) this.#goOnAt(watcher, round.finish(watcher, nextRevision));
-  }
-
-  #goOnAt(watcher: Watcher, nextRevision: number): void {
-    if (watcher.isTaken) {
-      this.#large.readInParts(watcher, nextRevision);
-      return;
-    }
-    this.#markSynced(watcher, nextRevision);
-    if (nextRevision <= this.#revision) this.#markLagging(watcher, nextRevision);
-  }
-
-  /**
-   * Starts to deliver a large revision to all watchers that need it next. There is no revision with events between
-   * `fromRevision` and the large one.
-   */
-  #passLarge(fromRevision: number, revision: number): void {
-    if (this.#large.isPassing) return;
-    const watchers = new Set<Watcher>();
-    for (const watcher of this.#lagging.ready()) {
-      const isNext = fromRevision <= watcher.nextRevision && watcher.nextRevision <= revision;
-      if (isNext) watchers.add(watcher);
-    }
-    this.#large.begin(revision, watchers);
-  }
-
-  /** Continues after the watcher has got everything up to the revision. */
-  #goOnBehind(watcher: Watcher, revision: number): void {
-    watcher.isTaken = false;
-    this.#markSynced(watcher, revision + 1);
-    if (revision < this.#revision) this.#markLagging(watcher, revision + 1);
   }
 
   #pushBatch(watcher: Watcher, batch: EventChain): void {
     watcher.batch = undefined;
     this.#eventCount += batch.length;
     watcher.stream.pushEvents(watcher, this.#revision, batch);
-  }
-
-  #markLagging(watcher: Watcher, nextRevision: number): void {
-    watcher.nextRevision = nextRevision;
-    watcher.firstSub = 0;
-    if (watcher.isSynced) {
-      watcher.isSynced = false;
-      watcher.stream.laggingCount++;
-      this.#lagging.add(watcher);
-    }
-    if (watcher.stream.isWritable) this.#wantSync();
-  }
-
-  #markSynced(watcher: Watcher, nextRevision: number): void {
-    watcher.nextRevision = nextRevision;
-    if (watcher.isSynced) return;
-    watcher.isSynced = true;
-    watcher.stream.laggingCount--;
-    this.#lagging.delete(watcher);
-    if (this.#lagging.size === 0) this.#large.forget();
-  }
-
-  #cancelOvertaken(): void {
-    this.#canceledUpTo = this.#history.compactRevision();
-    for (const watcher of this.#lagging) {
-      if (watcher.nextRevision < this.#holds.readableFrom(watcher.stream)) this.#overtake(watcher);
-    }
   }
 
   #overtake(watcher: Watcher): void {
@@ -459,20 +344,9 @@ export class WatchHub {
     watcher.stream.push(canceledResponse(this.#revision, watcher.id, cancelReasons.revisionTooLarge));
   }
 
-  #nextReady(): Watcher | undefined {
-    for (const watcher of this.#lagging.ready()) return watcher;
-    return undefined;
-  }
-
   #progressDelayMs(): number {
     const interval = this.#options.progressIntervalMs;
     return interval + this.#random.below(Math.floor(interval / 10) + 1);
-  }
-
-  #wantSync(): void {
-    if (this.#isSyncWanted) return;
-    this.#isSyncWanted = true;
-    this.#onSyncWanted();
   }
 
   /**

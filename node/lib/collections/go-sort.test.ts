@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SeededRandom } from "../random.ts";
-import { GoSort, goSorted } from "./go-sort.ts";
+import { goSorted } from "../testing/go-sorted.ts";
+import { GoSort } from "./go-sort.ts";
 
 interface Item {
   readonly kind: number;

@@ -249,14 +249,6 @@ export class GoSort<T> {
   }
 }
 
-/** Returns a copy in Go's order, sorted without a break. */
-export function goSorted<T>(items: readonly T[], compare: (a: T, b: T) => number): T[] {
-  const sorted = [...items];
-  const sort = new GoSort(sorted, compare);
-  while (!sort.step(Number.MAX_SAFE_INTEGER));
-  return sorted;
-}
-
 /** Returns how many bits the number has: 0 for 0, 3 for 4 to 7. */
 function bitLength(value: number): number {
   return 32 - Math.clz32(value);

@@ -19,7 +19,7 @@ export function trailersOnly(error: ApiError, contentType: string, httpStatus = 
 const encoder = new TextEncoder();
 
 /** Encodes a text as UTF-8, with the percent sign and all bytes but printable ASCII written as %XX. */
-export function percentEncoded(text: string): string {
+function percentEncoded(text: string): string {
   const short = text.length > messageCharactersMax ? text.slice(0, messageCharactersMax) : text;
   if (/^[ -$&-~]*$/.test(short)) return short;
   let encoded = "";

@@ -15,10 +15,3 @@ export interface GrpcMetrics {
   /** Counts a request of a client; `version` is the API version that the client names. */
   clientRequest(type: "unary" | "stream", version: string): void;
 }
-
-const silentMethod: MethodMetrics = { started() {}, handled() {}, received() {}, sent() {} };
-
-export const silentGrpcMetrics: GrpcMetrics = {
-  method: () => silentMethod,
-  clientRequest() {},
-};

@@ -1,5 +1,11 @@
-// The gRPC server, on an HTTP/2 server of our own. It gets routes and connections, and knows HTTP/2, metadata and
-// status numbers so that handlers need not. Tested over real sockets, by h2spec and with clients in three languages.
+// The gRPC server, on an HTTP/2 server of our own (http2/). It gets routes and connections, and knows HTTP/2, metadata and
+// status numbers so that handlers need not. It is tested over real sockets, by h2spec and with clients in three languages.
+//
+// A chunk of bytes is parsed in place, and equal header blocks are decoded once while HPACK's table is unchanged. The
+// responses of one event loop turn leave in one write per connection, and long ones are spread over turns, 256 KiB at a time.
+// A connection whose client reads nothing is not read from. Unread responses and unfinished requests are bounded per
+// connection and in total. Resets and frames without effect are counted: a client beyond the limits gets a GOAWAY, and its
+// socket is closed a second later.
 
 import type { Socket } from "node:net";
 import { ApiError, apiError } from "../../api/errors.ts";

@@ -3,19 +3,10 @@
 import { ApiError, type ErrorCode, errorCodes } from "../../api/errors.ts";
 import { methods } from "../../wire/services.ts";
 
-export interface GrpcStatus {
-  readonly code: number;
-  readonly details: string;
-}
-
 const numbers = new Map(errorCodes.map((code, number) => [code, number]));
 
 export function statusNumber(code: ErrorCode): number {
   return numbers.get(code) as number;
-}
-
-export function statusOf(error: ApiError): GrpcStatus {
-  return { code: statusNumber(error.code), details: error.message };
 }
 
 const knownServices = new Set(methods.map((method) => method.service));

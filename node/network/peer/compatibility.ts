@@ -12,7 +12,7 @@ const unnamedVersion = "2.0.0";
 /** The first release that serves both streams. */
 const minStreamVersion = "2.1.0";
 
-export const incompatibleVersionText = "incompatible version";
+const incompatibleVersionText = "incompatible version";
 export const clusterMismatchText = "cluster ID mismatch";
 
 export type Incompatibility = typeof incompatibleVersionText | typeof clusterMismatchText;

@@ -70,7 +70,7 @@ function watch(socket: Socket, message: ClientRequest | ServerResponse, options:
  * not tell. Connections between the same two ports of different addresses are counted as one. That is rare, and then a
  * stalled connection is not noticed while the other one moves.
  */
-export async function unacknowledgedBytes(socket: Socket): Promise<number | undefined> {
+async function unacknowledgedBytes(socket: Socket): Promise<number | undefined> {
   const { localPort, remotePort, remoteFamily } = socket;
   if (localPort === undefined || remotePort === undefined) return undefined;
   const table = remoteFamily === "IPv6" ? "/proc/self/net/tcp6" : "/proc/self/net/tcp";

@@ -76,6 +76,6 @@ export function connectWith(
  * Returns the path of the socket file that a unix URL names: all that follows the scheme, with what looks like host and
  * port.
  */
-export function socketPathOf(url: URL): string {
+function socketPathOf(url: URL): string {
   return url.host + decodeURIComponent(url.pathname);
 }

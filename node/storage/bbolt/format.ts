@@ -9,7 +9,7 @@
 // follows. All integers are little-endian.
 
 export const magic = 0xed0cdaed;
-export const formatVersion = 2;
+const formatVersion = 2;
 export const defaultPageBytes = 4096;
 
 export const pageHeaderBytes = 16;
@@ -78,7 +78,7 @@ export function decodeMeta(bytes: Uint8Array): Meta | undefined {
 }
 
 /** Says whether a page size is possible. bbolt uses the page size of the machine, which is a power of two. */
-export function isPageSize(bytes: number): boolean {
+function isPageSize(bytes: number): boolean {
   return bytes >= 1024 && bytes <= 65_536 && (bytes & (bytes - 1)) === 0;
 }
 

@@ -5,7 +5,7 @@ import { utf8 } from "../../lib/bytes.ts";
 import { ArenaReader } from "../../lib/collections/arena.ts";
 
 /** In the order in which they belong to one compaction, as etcd's failpoints name them. */
-export const compactionStepNames = ["CommitScheduledCompact", "CommitBatch", "SetFinishedCompact"] as const;
+const compactionStepNames = ["CommitScheduledCompact", "CommitBatch", "SetFinishedCompact"] as const;
 export type CompactionStep = (typeof compactionStepNames)[number];
 
 const keyBucket = buckets.indexOf("key");

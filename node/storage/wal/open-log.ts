@@ -38,7 +38,7 @@ export interface OpenedLog {
   readonly repaired: { readonly file: string; readonly offset: number; readonly what: string } | undefined;
 }
 
-export const noSnapshot: LogSnapshot = {
+const noSnapshot: LogSnapshot = {
   index: 0,
   term: 0,
   confState: { voters: [], learners: [], votersOutgoing: [], learnersNext: [], autoLeave: false },

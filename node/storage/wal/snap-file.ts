@@ -10,7 +10,7 @@ import { type Disk, fatalOfDisk, readWhole, writeWhole } from "../disk.ts";
 import { hex16 } from "./segments.ts";
 
 /** The same number as in etcd. */
-export const keptSnapFiles = 5;
+const keptSnapFiles = 5;
 
 const pattern = /^[0-9a-f]{16}-[0-9a-f]{16}\.snap$/;
 

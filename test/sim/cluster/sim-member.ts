@@ -18,8 +18,8 @@ import { packedRecords } from "../../../node/lib/collections/arena.ts";
 import type { FatalError } from "../../../node/lib/fatal.ts";
 import type { NodeId } from "../../../node/lib/ids.ts";
 import { silentLogger } from "../../../node/lib/log.ts";
-import { silentMetrics } from "../../../node/lib/metrics.ts";
 import { type Random, SeededRandom } from "../../../node/lib/random.ts";
+import { silentMetrics } from "../../../node/lib/testing/silent-metrics.ts";
 import {
   MemoryEngine,
   MemoryGeneration,

@@ -34,7 +34,7 @@ export const endings = { none: 0, head: 1, link: 2, behindLink: 3 } as const;
 export type Ending = (typeof endings)[keyof typeof endings];
 
 /** The size of the inverted main and sub. */
-export const historySuffixBytes = 12;
+const historySuffixBytes = 12;
 const endingBytes = 2;
 
 export function bucketOf(table: Table): Bucket {

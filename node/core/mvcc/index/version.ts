@@ -35,10 +35,6 @@ const leaseBytes = 8;
 
 const scratch = new Scratch();
 
-export function encodeVersion(version: Version): Uint8Array {
-  return scratchVersion(version).slice();
-}
-
 /** Returns the encoded version in a buffer that the next call overwrites. This runs for every change. */
 export function scratchVersion({
   main,

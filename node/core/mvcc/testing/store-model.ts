@@ -2,9 +2,9 @@
 // store with it.
 
 import { compareBytes, equalBytes } from "../../../lib/bytes.ts";
-import { goSorted } from "../../../lib/collections/go-sort.ts";
 import { updateCrc32c } from "../../../lib/crc32c.ts";
 import { type LeaseId, noLease } from "../../../lib/ids.ts";
+import { goSorted } from "../../../lib/testing/go-sorted.ts";
 import { encodeKeyValue } from "../../../wire/hot-kv.ts";
 import { type RangeRequest, sortOrders, sortTargets } from "../range/range.ts";
 import { recordKey } from "../revision.ts";

@@ -9,13 +9,13 @@ import { newMessage, noMessages } from "../../../wire/new-message.ts";
 import type { ConfState, Entry, HardState, Message, MessageType, Snapshot } from "../../../wire/raft.ts";
 import { confChangeOf, isConfChange } from "../conf-change.ts";
 import type { RaftConfig } from "../config.ts";
-import { describeEntries, describeMessage, describeReady } from "../describe.ts";
 import { noLimit } from "../entry-size.ts";
 import { MemoryStorage } from "../memory-storage.ts";
 import { isStorageThread } from "../message.ts";
 import { RawNode } from "../raw-node.ts";
 import { type StepOutcome, stepOutcomeTexts } from "../step-outcome.ts";
 import type { Storage } from "../storage.ts";
+import { describeEntries, describeMessage, describeReady } from "./describe-ready.ts";
 import { Output } from "./output.ts";
 import { TranscriptError } from "./transcript.ts";
 

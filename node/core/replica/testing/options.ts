@@ -1,8 +1,8 @@
 // What replicas in tests have in common: nothing is logged or measured, and no timer of theirs is meant to ring.
 
 import { silentLogger } from "../../../lib/log.ts";
-import { silentMetrics } from "../../../lib/metrics.ts";
 import { SeededRandom } from "../../../lib/random.ts";
+import { silentMetrics } from "../../../lib/testing/silent-metrics.ts";
 import type { ReplicaOptions } from "../options.ts";
 
 type Given = "nodeId" | "contents" | "log" | "engine" | "network" | "onRemoved" | "clock";

@@ -5,7 +5,7 @@ import { ConnectionError, ErrorCode } from "./protocol.ts";
 import { staticTable } from "./static-table.ts";
 
 /** The size of a table entry is that of its name and value and this overhead (RFC 7541, section 4.1). */
-export const entryOverheadBytes = 32;
+const entryOverheadBytes = 32;
 const staticCount = staticTable.length - 1;
 
 interface Entry {

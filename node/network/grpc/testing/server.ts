@@ -4,8 +4,8 @@ import { Readable } from "node:stream";
 import { admissionOf } from "../../../api/testing/admission.ts";
 import type { Clock } from "../../../lib/clock.ts";
 import { silentLogger } from "../../../lib/log.ts";
-import { silentGrpcMetrics } from "../metrics.ts";
 import { GrpcServer, type GrpcServerOptions } from "../server.ts";
+import { silentGrpcMetrics } from "./silent-metrics.ts";
 
 const clock: Clock = {
   nowMs: () => performance.now(),

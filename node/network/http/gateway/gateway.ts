@@ -1,7 +1,8 @@
-// etcd's JSON gateway: a POST with JSON is a call of the gRPC API, as etcd offers it with grpc-gateway. The gateway
-// knows neither sockets nor services. It gets requests from the HTTP server, and its calls take the same way as those
-// of gRPC clients, so the same checks and metrics apply. Tested against toy calls here, and against a real etcd by `npm
-// run test:etcd`.
+// etcd's JSON gateway: a POST with JSON is a call of the gRPC API, as etcd offers it with grpc-gateway. The gateway knows
+// neither sockets nor services. A request becomes protobuf (wire/json-request.ts) and a call within the process
+// (api/local-calls.ts), so the checks and metrics of gRPC apply. The encoded response becomes JSON piece by piece while it is
+// sent. Error texts are those of Go's encoding/json and protojson. It is tested with toy calls here, and against a real etcd
+// by `npm run test:conformance`.
 
 import { posix } from "node:path";
 import { Readable } from "node:stream";

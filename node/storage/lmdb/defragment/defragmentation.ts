@@ -1,7 +1,8 @@
-// One defragmentation, as the engine controls it. A thread copies the live store, while flushes go on and are also
-// recorded in a file. Then the thread applies the recorded flushes, in several rounds, until few are left. During the
-// last round the next flush has to wait. So both stores are equal for a moment, in which the engine makes the new one
-// live.
+// One defragmentation, as the engine controls it. A thread copies the live store into a new generation, whose pages it writes
+// itself (tree-writer.ts). Each batch reads the newest flushed state, because LMDB cannot reuse pages while an older one is
+// held. Flushes continue meanwhile and are also recorded in a file. Replaying them corrects the records that changed between
+// batches; the thread does that in rounds, until few are left. The next flush waits for the last round, so both stores are
+// equal for a moment, in which the engine switches CURRENT. The replica and the state machines know nothing of this.
 
 import { Worker } from "node:worker_threads";
 import { smallYoungGeneration } from "../../../lib/memory/garbage.ts";

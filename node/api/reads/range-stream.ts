@@ -1,0 +1,108 @@
+// Serves RangeStream: a range in chunks, of which only one is in memory at a time.
+
+import type { RangeStreamJob } from "../../core/mvcc/range/range-stream.ts";
+import {
+  type OutgoingRangeStreamResponse,
+  type RangeRequest,
+  SortOrder,
+  SortTarget,
+} from "../../wire/rpc.ts";
+import type { Call } from "../call.ts";
+import { ApiError, revisionError } from "../errors.ts";
+import { checkRange } from "../kv-checks.ts";
+import { type MemberApi, readSlice } from "../member-api.ts";
+
+/** After this many streamed bytes, their garbage is collected. */
+const garbageBytesMax = 4 * 1024 * 1024;
+
+/**
+ * An open RangeStream keeps compactions from removing records, so a client that takes nothing for this long is cut off.
+ */
+const stallSeconds = 60;
+
+interface StreamedRange {
+  readonly request: RangeRequest;
+  readonly call: Call;
+  readonly collectYoungGarbage: () => void;
+}
+
+/** Yields the chunks of a range. Throws an ApiError for a request that is invalid, not permitted or compacted. */
+export async function* streamRange(
+  api: MemberApi,
+  { request, call, collectYoungGarbage }: StreamedRange,
+): AsyncGenerator<OutgoingRangeStreamResponse> {
+  checkRange(request);
+  if (request.sortOrder !== SortOrder.NONE || request.sortTarget !== SortTarget.KEY) {
+    throw new ApiError("Unimplemented", "RangeStream does not support custom sort orders");
+  }
+  if (hasRevisionFilter(request)) {
+    throw new ApiError("Unimplemented", "RangeStream does not support revision filters");
+  }
+  if (!request.serializable) await api.readBarrier();
+  const { callers } = api;
+  const who = callers.require({ range: request }, call);
+  const { store } = api.replica;
+  const started = store.startRangeStream(request, api.options.requestBytesMax);
+  if (!started.ok) throw revisionError(started);
+  const { job } = started;
+  const checkStore = api.storeCheck();
+  try {
+    let garbageBytes = 0;
+    while (!job.isDone && !call.isCancelled) {
+      const chunk = await nextChunk(api, job, checkStore);
+      callers.requireUnchanged(who);
+      garbageBytes += chunkBytes(chunk);
+      const timer = api.options.clock.after(stallSeconds * 1000, () => call.abort(stalled()));
+      try {
+        yield chunk;
+      } finally {
+        timer.cancel();
+      }
+      // Chunks are stored outside of the heap, where V8 lets tens of megabytes of garbage pile up. Between two chunks
+      // almost nothing is in use, so a collection here takes a fraction of a millisecond and keeps the memory flat.
+      if (garbageBytes < garbageBytesMax) continue;
+      garbageBytes = 0;
+      collectYoungGarbage();
+    }
+  } finally {
+    job.close();
+  }
+}
+
+async function nextChunk(
+  api: MemberApi,
+  job: RangeStreamJob,
+  checkStore: () => void,
+): Promise<OutgoingRangeStreamResponse> {
+  checkStore();
+  let progress = job.step(readSlice);
+  while (progress.kind === "working") {
+    await api.givingWay();
+    checkStore();
+    progress = job.step(readSlice);
+  }
+  const { kvs, end } = progress.chunk;
+  if (end === undefined) {
+    return { rangeResponse: { header: undefined, kvs, more: false, count: 0 } };
+  }
+  const { revision, count, more } = end;
+  return { rangeResponse: { header: api.header(revision), kvs, more, count } };
+}
+
+function stalled(): ApiError {
+  return new ApiError("Aborted", `etcdserver: the client took nothing of the range for ${stallSeconds}s`);
+}
+
+function chunkBytes({ rangeResponse: part }: OutgoingRangeStreamResponse): number {
+  if (part === undefined || part instanceof Uint8Array) return part?.length ?? 0;
+  return part.kvs.reduce((bytes, kv) => bytes + (kv instanceof Uint8Array ? kv.length : 0), 0);
+}
+
+function hasRevisionFilter(request: RangeRequest): boolean {
+  return (
+    request.minModRevision !== 0 ||
+    request.maxModRevision !== 0 ||
+    request.minCreateRevision !== 0 ||
+    request.maxCreateRevision !== 0
+  );
+}

@@ -1,0 +1,302 @@
+// Serves ranges and read-only transactions whose requests were checked. A read passes the read barrier unless it is
+// serializable, then the caller's permissions, then admission control. Long reads run in slices, so that heartbeats are sent
+// on time. It is tested through the KV service.
+
+import { type ReadTxnOutcome, readLongTxn } from "../../core/apply/long-reads.ts";
+import { hasLongOps } from "../../core/apply/long-requests.ts";
+import { recordsBytes, returnsFewRecords, txnRecordsBytes } from "../../core/apply/response-records.ts";
+import { isSerializable, rangeResponse } from "../../core/apply/txn.ts";
+import type { Requester } from "../../core/auth/requester.ts";
+import type { RangeAnswer } from "../../core/mvcc/range/range.ts";
+import type { ReadOutcome } from "../../core/replica/read-barrier.ts";
+import { must } from "../../lib/assert.ts";
+import { codecs } from "../../wire/codecs.ts";
+import type {
+  OutgoingRangeResponse,
+  OutgoingTxnResponse,
+  RangeRequest,
+  SharedRangeResponse,
+  TxnRequest,
+} from "../../wire/rpc.ts";
+import type { Answer, Call } from "../call.ts";
+import { apiError, revisionError } from "../errors.ts";
+import type { Admission, Repeatable } from "../limits/admission.ts";
+import { OverBudget } from "../limits/response-budget.ts";
+import type { MemberApi } from "../member-api.ts";
+import { type LongRange, LongRanges } from "./long-ranges.ts";
+import { SlowReads } from "./slow-reads.ts";
+
+/** A range that is being answered. */
+interface Read {
+  readonly request: RangeRequest;
+  readonly call: Call;
+  readonly answer: Answer<OutgoingRangeResponse | SharedRangeResponse>;
+  /** When it arrived. What it waits for its barrier counts. */
+  readonly startedMs: number;
+}
+
+const passed: ReadOutcome = { ok: true };
+
+const firstKey = codecs.RangeRequest.create({ key: Uint8Array.of(0), limit: 1, keysOnly: true });
+
+/** After this many bytes of dropped responses, their garbage is collected. */
+const garbageBytesMax = 4 * 1024 * 1024;
+
+interface ReadsOptions {
+  readonly collectYoungGarbage: () => void;
+  /** The most records in the response to a transaction that fit into memory, however large they are. */
+  readonly keysUnchecked: number;
+}
+
+export class Reads {
+  readonly #api: MemberApi;
+  readonly #admission: Admission;
+  readonly #options: ReadsOptions;
+  readonly #longRanges: LongRanges;
+  readonly #slowReads: SlowReads;
+  /** The bytes of responses that were read at once and dropped since the last collection. */
+  #droppedBytes = 0;
+
+  constructor(api: MemberApi, admission: Admission, options: ReadsOptions) {
+    this.#api = api;
+    this.#admission = admission;
+    this.#options = options;
+    this.#longRanges = new LongRanges(api, admission);
+    this.#slowReads = new SlowReads(api.options);
+  }
+
+  range(
+    request: RangeRequest,
+    call: Call,
+    answer: Answer<OutgoingRangeResponse | SharedRangeResponse>,
+  ): void {
+    const read = { request, call, answer, startedMs: this.#api.options.clock.nowMs() };
+    if (request.serializable) this.#range(read, passed);
+    else this.#api.replica.readBarrier((barrier) => this.#range(read, barrier));
+  }
+
+  /**
+   * Reads the first key for a health check, whoever asks. Rejects with the error that a client would get. A linearizable
+   * one also waits for the log, as every such read of etcd does: a member whose disk hangs must not count as healthy.
+   */
+  async probe({ isSerializable }: { readonly isSerializable: boolean }): Promise<void> {
+    const startedMs = this.#api.options.clock.nowMs();
+    try {
+      if (!isSerializable) await Promise.all([this.#api.readBarrier(), this.#api.logSynced()]);
+      const found = this.#readOne(firstKey);
+      if (this.#slowReads.isSlow(startedMs)) {
+        const response = rangeResponse(this.#api.header(found.revision), found);
+        this.#slowReads.logRange(firstKey, startedMs, { response });
+      }
+    } catch (error) {
+      if (this.#slowReads.isSlow(startedMs)) this.#slowReads.logRange(firstKey, startedMs, { error });
+      throw error;
+    }
+  }
+
+  /** Serves a transaction that only reads. */
+  txn(request: TxnRequest, call: Call, answer: Answer<OutgoingTxnResponse>): void {
+    const read = this.#timedTxn(request, answer);
+    if (isSerializable(request)) this.#readTxn(request, call, read);
+    else this.#api.afterBarrier(read, () => this.#readTxn(request, call, read));
+  }
+
+  /** Returns an answer that logs the transaction if it comes late. */
+  #timedTxn(request: TxnRequest, answer: Answer<OutgoingTxnResponse>): Answer<OutgoingTxnResponse> {
+    const startedMs = this.#api.options.clock.nowMs();
+    const slowReads = this.#slowReads;
+    return {
+      succeed(response, release) {
+        if (slowReads.isSlow(startedMs)) slowReads.logTxn(request, startedMs, { response });
+        answer.succeed(response, release);
+      },
+      fail(error) {
+        if (slowReads.isSlow(startedMs)) slowReads.logTxn(request, startedMs, { error });
+        answer.fail(error);
+      },
+    };
+  }
+
+  async #readLongTxn(
+    request: TxnRequest,
+    { call, who }: { readonly call: Call; readonly who: Requester },
+    answer: Answer<OutgoingTxnResponse>,
+  ): Promise<void> {
+    const header = this.#api.header(this.#api.currentRevision);
+    const view = this.#api.replica.store.openView();
+    const reservation = this.#admission.reserve("objects", [call]);
+    const { metrics } = this.#api.options;
+    const reading = readLongTxn(request, { view, metrics, hold: reservation.resize });
+    let outcome: ReadTxnOutcome | undefined;
+    const step = (): boolean => {
+      const { done, value } = reading.next();
+      if (done === true) outcome = value;
+      return done === true;
+    };
+    try {
+      await this.#api.inSlices(step, call);
+      this.#api.callers.requireUnchanged(who);
+      if (outcome?.ok !== true) throw apiError(must(outcome, "the last slice has the outcome").refusal);
+      const { succeeded, responses } = outcome.value;
+      const release = this.#admission.track(call, reservation.bytes, reservation.release);
+      answer.succeed({ header, succeeded, responses }, release);
+    } catch (error) {
+      reservation.release();
+      answer.fail(error);
+    } finally {
+      view.close();
+    }
+  }
+
+  #readTxn(request: TxnRequest, call: Call, answer: Answer<OutgoingTxnResponse>): void {
+    const isLong = hasLongOps(request) || !returnsFewRecords(request, this.#options.keysUnchecked);
+    const attempt = (attempted: Answer<OutgoingTxnResponse>): void => {
+      const who = this.#api.callers.require({ txn: request }, call);
+      if (isLong) void this.#readLongTxn(request, { call, who }, attempted);
+      else this.#readShortTxn(request, call, attempted);
+    };
+    const requestBytes = (): number => codecs.TxnRequest.encode(request).length;
+    this.#admission.run({ call, attempt, requestBytes }, answer);
+  }
+
+  #readShortTxn(request: TxnRequest, call: Call, answer: Answer<OutgoingTxnResponse>): void {
+    const header = this.#api.header(this.#api.currentRevision);
+    const outcome = this.#api.replica.applier.readTxn(request);
+    if (!outcome.ok) throw apiError(outcome.refusal);
+    const { succeeded, responses } = outcome.value;
+    const release = this.#admitWhole(call, txnRecordsBytes(outcome.value));
+    answer.succeed({ header, succeeded, responses }, release);
+  }
+
+  /** Answers a range once its barrier has ended. A single key is frequent, so it is tried without any closure first. */
+  #range(read: Read, barrier: ReadOutcome): void {
+    try {
+      if (!barrier.ok) throw apiError(barrier.reason);
+      if (read.request.rangeEnd.length === 0) this.#attemptRange(read);
+      else this.#admission.run(this.#repeatable(read), read.answer);
+    } catch (error) {
+      if (error instanceof OverBudget)
+        this.#admission.enqueue(this.#repeatable(read), read.answer, error.fits);
+      else this.#failRange(read, error);
+    }
+  }
+
+  #repeatable(read: Read): Repeatable<OutgoingRangeResponse | SharedRangeResponse> {
+    const attempt = (answer: Read["answer"]): void => {
+      const attempted = { ...read, answer };
+      try {
+        this.#attemptRange(attempted);
+      } catch (error) {
+        this.#failRange(attempted, error);
+      }
+    };
+    return { call: read.call, attempt, requestBytes: () => codecs.RangeRequest.encode(read.request).length };
+  }
+
+  #attemptRange(read: Read): void {
+    const { request, call } = read;
+    const who = this.#api.callers.require({ range: request }, call);
+    if (request.rangeEnd.length === 0) this.#answerRange(read, this.#readOne(request));
+    else this.#readSeveral(read, who);
+  }
+
+  /** Reads one key at once. Throws an ApiError when the revision cannot be read. */
+  #readOne(request: RangeRequest): RangeAnswer {
+    const startedMs = this.#api.options.clock.nowMs();
+    const outcome = this.#api.replica.store.range(request);
+    this.#measureRange(startedMs, outcome.ok);
+    if (!outcome.ok) throw revisionError(outcome);
+    return outcome;
+  }
+
+  /** Reads a range. What is more than one slice is read together with all who ask for the same. */
+  #readSeveral(read: Read, who: Requester): void {
+    const { request } = read;
+    const startedMs = this.#api.options.clock.nowMs();
+    const started = this.#api.replica.store.startRange(request);
+    if (!started.ok) {
+      this.#measureRange(startedMs, false);
+      throw revisionError(started);
+    }
+    const { job } = started;
+    const same = this.#longRanges.find(request, job.revision);
+    if (same !== undefined) {
+      job.close();
+      this.#answerFrom(same, read, who);
+      return;
+    }
+    try {
+      if (job.step(this.#longRanges.firstSlice)) {
+        this.#measureRange(startedMs, true);
+        this.#answerRange(read, job.answer());
+      }
+    } catch (error) {
+      job.close();
+      throw error;
+    }
+    if (!job.isDone) this.#answerFrom(this.#longRanges.read(job, request), read, who);
+  }
+
+  /** Many requests may read and drop a large response in one turn of the event loop, in which V8 would collect nothing. */
+  #admitWhole(call: Call, bytes: number): (() => void) | undefined {
+    try {
+      return this.#admission.admitWhole(call, bytes);
+    } catch (error) {
+      this.#droppedBytes += bytes;
+      if (this.#droppedBytes >= garbageBytesMax) {
+        this.#droppedBytes = 0;
+        this.#options.collectYoungGarbage();
+      }
+      throw error;
+    }
+  }
+
+  /** Throws OverBudget if the response has to wait. */
+  #answerRange({ request, call, answer, startedMs }: Read, found: RangeAnswer): void {
+    const release = this.#admitWhole(call, recordsBytes(found.kvs));
+    const response = rangeResponse(this.#api.header(found.revision), found);
+    if (this.#slowReads.isSlow(startedMs)) this.#slowReads.logRange(request, startedMs, { response });
+    answer.succeed(response, release);
+  }
+
+  #failRange({ request, answer, startedMs }: Read, error: unknown): void {
+    // A range that has to wait is read again, and is logged then.
+    if (!(error instanceof OverBudget) && this.#slowReads.isSlow(startedMs)) {
+      this.#slowReads.logRange(request, startedMs, { error });
+    }
+    answer.fail(error);
+  }
+
+  #answerFrom(range: LongRange, read: Read, who: Requester): void {
+    const startedMs = this.#api.options.clock.nowMs();
+    const revision = this.#api.currentRevision;
+    range.join(read.call, {
+      succeed: (shared, leave) => {
+        try {
+          this.#api.callers.requireUnchanged(who);
+        } catch (error) {
+          leave();
+          this.#failRange(read, error);
+          return;
+        }
+        this.#measureRange(startedMs, true);
+        const response = { header: this.#api.header(revision), shared };
+        if (this.#slowReads.isSlow(read.startedMs)) {
+          this.#slowReads.logRange(read.request, read.startedMs, { response });
+        }
+        read.answer.succeed(response, this.#admission.track(read.call, shared.size, leave));
+      },
+      fail: (error) => {
+        if (!(error instanceof OverBudget)) this.#measureRange(startedMs, false);
+        this.#failRange(read, error);
+      },
+    });
+  }
+
+  #measureRange(startedMs: number, isOk: boolean): void {
+    const { clock, metrics } = this.#api.options;
+    const seconds = (clock.nowMs() - startedMs) / 1000;
+    metrics.ranges.increment();
+    (isOk ? metrics.rangeSeconds : metrics.failedRangeSeconds).observe(seconds);
+  }
+}

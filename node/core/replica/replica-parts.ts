@@ -1,0 +1,263 @@
+// Creates the parts of a replica and connects them. It has no logic of its own.
+
+import { Overlay } from "../mvcc/overlay/overlay.ts";
+import type { MemoryStorage } from "../raft/memory-storage.ts";
+import { ApplyLoop } from "./apply-loop.ts";
+import { Background } from "./background.ts";
+import { ConfChanges } from "./conf-changes.ts";
+import { Defragmenter } from "./defragmenter.ts";
+import { type DurableState, readDurableState, writeConfState } from "./durable-state.ts";
+import { Flusher } from "./flusher.ts";
+import { Inbox } from "./inbox.ts";
+import { Renewals } from "./leader/renewals.ts";
+import { createMachines, type Machines } from "./machines.ts";
+import type { ReplicaOptions } from "./options.ts";
+import { PeerReports } from "./peer-reports.ts";
+import { OwnProposals, type OwnProposalsParts } from "./proposals/own-proposals.ts";
+import { Proposer } from "./proposals/proposer.ts";
+import { RequestIds } from "./proposals/request-ids.ts";
+import { RaftLoop } from "./raft-loop.ts";
+import type { ReadDone } from "./read-barrier.ts";
+import { type Recovered, recover } from "./recover.ts";
+import { type AppliedState, Snapshotter } from "./snapshot/snapshotter.ts";
+import { StoreInstallation } from "./snapshot/store-installation.ts";
+
+/** How long a member that was removed goes on, so that the others hear that its removal is committed. */
+const removedLingerMs = 1000;
+
+/** What the parts ask of the replica's own interface. */
+type ReplicaView = OwnProposalsParts["replica"] & {
+  readonly isLeader: boolean;
+  readBarrier(done: ReadDone): void;
+};
+
+export class ReplicaParts {
+  readonly machines: Machines;
+  readonly renewals: Renewals;
+  readonly overlay: Overlay;
+  readonly storage: MemoryStorage;
+  readonly applyLoop: ApplyLoop;
+  readonly snapshotter: Snapshotter;
+  readonly flusher: Flusher;
+  readonly installation: StoreInstallation;
+  readonly loop: RaftLoop;
+  readonly proposer: Proposer;
+  readonly ownProposals: OwnProposals;
+  readonly peerReports: PeerReports;
+  readonly inbox: Inbox;
+  readonly background: Background;
+  readonly defragmenter: Defragmenter;
+  readonly #options: ReplicaOptions;
+  readonly #isRunning: () => boolean;
+
+  /** `replica` is still being constructed, and is used only after it has started. */
+  constructor(options: ReplicaOptions, replica: ReplicaView, isRunning: () => boolean) {
+    this.#options = options;
+    this.#isRunning = isRunning;
+    this.overlay = new Overlay(options.engine, options.postponing);
+    const recovered = recover(options.contents, options.bootstrap, readDurableState(this.overlay));
+    this.storage = recovered.storage;
+
+    const machines = createMachines(this.overlay, options, () => this.background.onSyncWanted());
+    this.machines = machines;
+
+    // The parts call each other. Those created first reach the later ones through functions, which run only after `start`.
+    this.renewals = new Renewals(options, {
+      lessor: this.machines.lessor,
+      isLeader: () => replica.isLeader,
+      readBarrier: (done) => replica.readBarrier(done),
+    });
+    const requestIds = new RequestIds(options.nodeId, options.startMs);
+    this.applyLoop = this.#createApplyLoop(recovered.applied);
+    this.snapshotter = this.#createSnapshotter();
+    this.flusher = this.#createFlusher(recovered.applied.index);
+    this.installation = this.#createInstallation(machines);
+    this.loop = this.#createLoop(recovered, requestIds);
+
+    const parts = {
+      machines,
+      requestIds,
+      applyLoop: this.applyLoop,
+      loop: this.loop,
+      isRunning: this.#isRunning,
+    };
+    this.proposer = new Proposer(options, parts);
+    this.ownProposals = new OwnProposals(options, { ...parts, replica });
+    this.peerReports = new PeerReports(options, parts);
+    this.inbox = this.#createInbox();
+    this.background = this.#createBackground();
+    this.defragmenter = new Defragmenter(options);
+  }
+
+  #createApplyLoop(state: DurableState): ApplyLoop {
+    const { clock, logger, metrics, slowApplyMs } = this.#options;
+    const confChanges = this.#createConfChanges();
+    return new ApplyLoop(
+      {
+        ...{ applier: this.machines.applier, clock, logger, metrics, slowApplyMs },
+        isStoreFull: () => this.flusher.isFull,
+        interference: this.#options.interference,
+        isAwaited: (idLow, idHigh) => this.proposer.isAwaited(idLow, idHigh),
+        onApplied: (idLow, idHigh, outcome) => this.proposer.onApplied(idLow, idHigh, outcome),
+        applyConfChange: (change) => {
+          const applied = confChanges.apply(change);
+          writeConfState(this.overlay, applied.confState);
+          return applied;
+        },
+        onConfChanged: (changeId, outcome) => this.proposer.onChangeApplied(changeId, outcome),
+        onTermBegins: () => this.renewals.onTermBegins(),
+        afterEntry: () => this.flusher.onApplied(),
+        onMessageDone: (message) => {
+          this.loop.deliver(message.responses);
+          this.proposer.answerChanges();
+          this.loop.campaignIfAlone();
+        },
+        onSliceDone: (index) => {
+          this.background.scrub();
+          this.ownProposals.publish();
+          this.loop.onApplied(index);
+          this.loop.driveSoon();
+        },
+      },
+      state,
+    );
+  }
+
+  #createConfChanges(): ConfChanges {
+    const { nodeId, contents, network, logger, learnersMax } = this.#options;
+    return new ConfChanges({
+      ...{
+        nodeId,
+        clusterId: contents.clusterId,
+        members: this.machines.members,
+        network,
+        logger,
+        learnersMax,
+      },
+      applyToRaft: (change) => this.loop.rawNode.applyConfChange(change),
+      currentRevision: () => this.machines.store.currentRevision,
+      onRemoved: () => this.onRemoved(),
+    });
+  }
+
+  #createSnapshotter(): Snapshotter {
+    const { nodeId, log, logger, snapshotCount, snapshotCatchupEntries, contents } = this.#options;
+    return new Snapshotter(
+      {
+        ...{ nodeId, log, storage: this.storage, logger, snapshotCount },
+        catchupEntries: snapshotCatchupEntries,
+        catchupBytesMax: this.#options.catchupBytesMax ?? Number.POSITIVE_INFINITY,
+        pinnedBytesMax: this.#options.pinnedBytesMax ?? Number.POSITIVE_INFINITY,
+        matchIndexes: () => this.loop.rawNode.status().progress.map(({ match }) => match),
+        raftAppliedIndex: () => this.loop.rawNode.basicStatus().applied,
+      },
+      contents.snapshot.index,
+    );
+  }
+
+  #createFlusher(durableIndex: number): Flusher {
+    const { clock, flushIntervalMs, flushBytesMax, metrics } = this.#options;
+    return new Flusher(
+      {
+        overlay: this.overlay,
+        clock,
+        intervalMs: flushIntervalMs,
+        layerBytesMax: flushBytesMax,
+        appliedState: () => this.appliedState(),
+        touchedIndex: () => this.applyLoop.touchedIndex,
+        whenLogged: (index, done) => this.loop.whenLogged(index, done),
+        onFlushed: (flushed) => {
+          this.snapshotter.onFlushed(flushed);
+          this.applyLoop.run();
+        },
+        beforeCut: () => this.machines.store.beforeFlush(),
+        observeSeconds: (seconds) => metrics.backendCommitSeconds.observe(seconds),
+      },
+      durableIndex,
+    );
+  }
+
+  #createInstallation(machines: Machines): StoreInstallation {
+    const { nodeId, log, engine, network, logger } = this.#options;
+    return new StoreInstallation({
+      ...{ nodeId, log, engine, network, logger },
+      ...machines,
+      overlay: this.overlay,
+      storage: this.storage,
+      applyLoop: this.applyLoop,
+      flusher: this.flusher,
+      snapshotter: this.snapshotter,
+      isRunning: this.#isRunning,
+      offer: (message) => {
+        this.loop.rawNode.step(message);
+        this.loop.drive();
+      },
+      onLogged: (index) => this.loop.onLogged(index),
+      deliver: (responses) => this.loop.deliver(responses),
+      drive: () => this.loop.drive(),
+      onRemoved: () => this.onRemoved(),
+      onInstalled: (index) => {
+        this.loop.onApplied(index);
+        this.ownProposals.publish();
+      },
+    });
+  }
+
+  #createLoop(recovered: Recovered, requestIds: RequestIds): RaftLoop {
+    return new RaftLoop(this.#options, {
+      recovered,
+      requestIds,
+      members: this.machines.members,
+      applyLoop: this.applyLoop,
+      installation: this.installation,
+      isRunning: this.#isRunning,
+      proposeWaiting: () => this.proposer.proposeWaiting(),
+      onTick: () => {
+        this.renewals.onTick();
+        this.proposer.expire();
+      },
+      onDemoted: () => {
+        this.renewals.onDemoted();
+        this.peerReports.onDemoted();
+      },
+      onLeaderFound: () => this.ownProposals.publish(),
+    });
+  }
+
+  #createInbox(): Inbox {
+    return new Inbox({
+      rawNode: this.loop.rawNode,
+      logger: this.#options.logger,
+      isRunning: this.#isRunning,
+      onStepped: () => this.loop.driveSoon(),
+    });
+  }
+
+  #createBackground(): Background {
+    const { clock, engine, logger, metrics, compactionBatchRecords, compactionPauseMs } = this.#options;
+    return new Background({
+      ...{
+        clock,
+        store: this.machines.store,
+        hub: this.machines.hub,
+        compactionBatchRecords,
+        compactionPauseMs,
+        logger,
+        metrics,
+      },
+      isStoreFull: () => this.flusher.isFull,
+      sizes: () => engine.size(),
+    });
+  }
+
+  appliedState(): AppliedState {
+    const { clusterVersion } = this.machines.members;
+    return { ...this.applyLoop.state, members: this.machines.members.list(), clusterVersion };
+  }
+
+  onRemoved(): void {
+    this.#options.clock.after(removedLingerMs, () => {
+      if (this.#isRunning()) this.#options.onRemoved();
+    });
+  }
+}

@@ -1,0 +1,190 @@
+// Brings lagging watchers up to date from history, in bounded rounds. A watcher lags when it starts at a past revision, when
+// the consumer of its stream is slow, or when the store was replaced. If a compaction removes events that a watcher still
+// needs, its watch is canceled with the compact revision, unless it is behind only because of a large revision
+// (compaction-holds.ts). It is tested through the hub.
+
+import { assert } from "../../lib/assert.ts";
+import { CatchUpRound, type CatchUpRoundParts } from "./catch-up-round.ts";
+import { CompactionHolds } from "./compaction-holds.ts";
+import type { EventChain } from "./event-chain.ts";
+import { LaggingWatchers } from "./lagging-watchers.ts";
+import { LargeRevisions } from "./large-revisions.ts";
+import type { WatchHistory } from "./watch-event.ts";
+import type { WatchHubOptions } from "./watch-hub-options.ts";
+import { responseOverheadBytes } from "./watch-response.ts";
+import type { Watcher } from "./watch-stream.ts";
+
+export interface CatchUpPorts {
+  readonly history: WatchHistory;
+  readonly onSyncWanted: () => void;
+  /** The last revision that was reported to the hub. */
+  readonly revision: () => number;
+  readonly push: (watcher: Watcher, batch: EventChain) => void;
+  /** Cancels a watch with the compact revision. */
+  readonly overtake: (watcher: Watcher) => void;
+  readonly cancelTooLarge: (watcher: Watcher) => void;
+}
+
+/** The events of a whole revision are kept in memory for a watcher up to this many times the events of a round. */
+const wholeRounds = 25;
+
+export class CatchUp {
+  readonly #ports: CatchUpPorts;
+  readonly #options: WatchHubOptions;
+  readonly #lagging = new LaggingWatchers();
+  /** The compact revision up to which the watchers that it overtook were canceled. */
+  #canceledUpTo: number;
+  #isSyncWanted = false;
+  readonly holds: CompactionHolds;
+  readonly large: LargeRevisions;
+  readonly #roundParts: CatchUpRoundParts;
+
+  constructor(ports: CatchUpPorts, options: WatchHubOptions) {
+    this.#ports = ports;
+    this.#options = options;
+    this.#canceledUpTo = ports.history.compactRevision();
+    const { roundEventsMax, batchBytesMax, wholeBytesMax, fragmentBytesMax, messageBytesMax } = this.#options;
+    const partBytesMax = Math.min(batchBytesMax, fragmentBytesMax - responseOverheadBytes);
+    this.#roundParts = {
+      history: ports.history,
+      wholeBytesMax,
+      batchBytesMax,
+      push: ports.push,
+    };
+    this.holds = new CompactionHolds(ports.history, this.#lagging, this.#options);
+    this.large = new LargeRevisions({
+      history: ports.history,
+      partLimits: { recordsMax: roundEventsMax, bytesMax: partBytesMax },
+      wholeLimits: { eventsMax: wholeRounds * roundEventsMax, bytesMax: wholeBytesMax },
+      messageBytesMax,
+      holds: this.holds,
+      isLagging: (watcher) => this.#lagging.has(watcher),
+      deliver: (watcher, revision, events) => {
+        if (events !== undefined) this.#ports.push(watcher, events);
+        this.goOnBehind(watcher, revision);
+      },
+      beginParts: (watcher, revision) => this.markLagging(watcher, revision),
+      fail: (watcher, failure) =>
+        failure === "changed" ? this.#ports.overtake(watcher) : this.#ports.cancelTooLarge(watcher),
+    });
+  }
+
+  get laggingCount(): number {
+    return this.#lagging.size;
+  }
+
+  /** True when another `step` would have work. */
+  get hasWork(): boolean {
+    return this.large.hasWork || this.#nextReady() !== undefined;
+  }
+
+  /** Does one bounded round of catching up. */
+  step(): void {
+    this.#isSyncWanted = false;
+    if (this.#ports.history.compactRevision() !== this.#canceledUpTo) this.cancelOvertaken();
+    this.large.stepPass();
+    const first = this.#nextReady();
+    if (first !== undefined) this.#catchUpFrom(first.nextRevision);
+    this.large.fillReading();
+  }
+
+  /** Cancels the watchers that a compaction has overtaken, unless their streams hold it back. */
+  compacted(): void {
+    this.holds.compacted(this.#canceledUpTo);
+    this.cancelOvertaken();
+  }
+
+  /** Reads history once from `fromRevision` on, and serves the lagging watchers whose next revision is in that read. */
+  #catchUpFrom(fromRevision: number): void {
+    const { revisions, nextRevision, largeRevision } = this.#ports.history.readEvents(fromRevision, {
+      revisionsMax: this.#options.roundRevisionsMax,
+      bytesMax: this.#options.roundBytesMax,
+      eventsMax: this.#options.roundEventsMax,
+    });
+    if (largeRevision !== undefined) {
+      this.#passLarge(fromRevision, largeRevision);
+      return;
+    }
+    assert(nextRevision > fromRevision, "a read of the history made no progress", {
+      fromRevision,
+      nextRevision,
+    });
+    const chosen: Watcher[] = [];
+    for (const watcher of this.#lagging.ready()) {
+      const isInRead = fromRevision <= watcher.nextRevision && watcher.nextRevision < nextRevision;
+      if (isInRead) chosen.push(watcher);
+      if (chosen.length === this.#options.roundWatchersMax) break;
+    }
+    const round = new CatchUpRound(this.#roundParts, chosen);
+    for (const one of revisions) round.add(one);
+    for (const watcher of chosen) this.#goOnAt(watcher, round.finish(watcher, nextRevision));
+  }
+
+  #goOnAt(watcher: Watcher, nextRevision: number): void {
+    if (watcher.isTaken) {
+      this.large.readInParts(watcher, nextRevision);
+      return;
+    }
+    this.markSynced(watcher, nextRevision);
+    if (nextRevision <= this.#ports.revision()) this.markLagging(watcher, nextRevision);
+  }
+
+  /**
+   * Starts to deliver a large revision to all watchers that need it next. There is no revision with events between
+   * `fromRevision` and the large one.
+   */
+  #passLarge(fromRevision: number, revision: number): void {
+    if (this.large.isPassing) return;
+    const watchers = new Set<Watcher>();
+    for (const watcher of this.#lagging.ready()) {
+      const isNext = fromRevision <= watcher.nextRevision && watcher.nextRevision <= revision;
+      if (isNext) watchers.add(watcher);
+    }
+    this.large.begin(revision, watchers);
+  }
+
+  /** Continues after the watcher has got everything up to the revision. */
+  goOnBehind(watcher: Watcher, revision: number): void {
+    watcher.isTaken = false;
+    this.markSynced(watcher, revision + 1);
+    if (revision < this.#ports.revision()) this.markLagging(watcher, revision + 1);
+  }
+
+  markLagging(watcher: Watcher, nextRevision: number): void {
+    watcher.nextRevision = nextRevision;
+    watcher.firstSub = 0;
+    if (watcher.isSynced) {
+      watcher.isSynced = false;
+      watcher.stream.laggingCount++;
+      this.#lagging.add(watcher);
+    }
+    if (watcher.stream.isWritable) this.wantSync();
+  }
+
+  markSynced(watcher: Watcher, nextRevision: number): void {
+    watcher.nextRevision = nextRevision;
+    if (watcher.isSynced) return;
+    watcher.isSynced = true;
+    watcher.stream.laggingCount--;
+    this.#lagging.delete(watcher);
+    if (this.#lagging.size === 0) this.large.forget();
+  }
+
+  cancelOvertaken(): void {
+    this.#canceledUpTo = this.#ports.history.compactRevision();
+    for (const watcher of this.#lagging) {
+      if (watcher.nextRevision < this.holds.readableFrom(watcher.stream)) this.#ports.overtake(watcher);
+    }
+  }
+
+  #nextReady(): Watcher | undefined {
+    for (const watcher of this.#lagging.ready()) return watcher;
+    return undefined;
+  }
+
+  wantSync(): void {
+    if (this.#isSyncWanted) return;
+    this.#isSyncWanted = true;
+    this.#ports.onSyncWanted();
+  }
+}
