@@ -1,7 +1,7 @@
 // The spec of EtcdLikeCluster: what a user declares.
 
-import { artifactSource, bumpRevision, latestSource } from "./artifact.ts";
 import { authSpec } from "./auth-spec.ts";
+import { bootstrapSpec } from "./bootstrap-spec.ts";
 import { thresholds } from "./defrag.ts";
 import { optionsSpec } from "./options-spec.ts";
 import {
@@ -9,16 +9,15 @@ import {
   type Infer,
   integer,
   list,
-  map,
   object,
   oneOf,
   optional,
   passedOn,
   quantity,
-  type Rule,
   string,
 } from "./schema.ts";
-import { snapshotRef } from "./snapshot.ts";
+import { templateSpec } from "./template-spec.ts";
+import { smallText, stringMap } from "./text-fields.ts";
 import { tlsSpec } from "./tls-spec.ts";
 
 /**
@@ -27,13 +26,6 @@ import { tlsSpec } from "./tls-spec.ts";
 export const defaultVersion = "0.2.0";
 
 export const replicasMax = 9;
-
-const smallText = (description: string) => string({ description, maxLength: 253 });
-const stringMap = (description: string, rules?: readonly Rule[]) =>
-  map(string({ description: "Value of the label or annotation.", maxLength: 4096 }), {
-    ...{ description, maxProperties: 64 },
-    ...(rules === undefined ? {} : { rules }),
-  });
 
 const image = object(
   {
@@ -101,118 +93,6 @@ const storage = object(
   {
     description: "Persistent storage of the members. Each member has its own PersistentVolumeClaim (PVC).",
     default: {},
-  },
-);
-
-const containerResources = (description: string) =>
-  object(
-    {
-      requests: optional(
-        map(quantity({ description: "A resource quantity, such as 500m or 1Gi." }), {
-          description: "Resource requests of the container, by resource name, such as cpu and memory.",
-          maxProperties: 16,
-        }),
-      ),
-      limits: optional(
-        map(quantity({ description: "A resource quantity, such as 500m or 1Gi." }), {
-          description: "Resource limits of the container, by resource name, such as cpu and memory.",
-          maxProperties: 16,
-        }),
-      ),
-    },
-    { description },
-  );
-
-const template = object(
-  {
-    labels: optional(
-      stringMap(
-        "Additional labels for the member Pods. Keys must not start with etcdlike.io/. Changing it " +
-          "triggers a rolling update.",
-      ),
-    ),
-    annotations: optional(
-      stringMap(
-        "Additional annotations for the member Pods. Keys must not start with etcdlike.io/. Changing " +
-          "it triggers a rolling update.",
-      ),
-    ),
-    resources: optional(
-      containerResources(
-        "CPU and memory requests and limits of the member container. None are set by default. Changing " +
-          "it triggers a rolling update.",
-      ),
-    ),
-    agentResources: optional(
-      containerResources(
-        "CPU and memory requests and limits of the agent containers, which take, verify and restore " +
-          "snapshots. If unset, they request 100m CPU and 256Mi memory, with limits of 2 CPUs and 1Gi.",
-      ),
-    ),
-    agentLabels: optional(
-      stringMap(
-        "Additional labels for the Pods that take, verify and restore snapshots, for example labels " +
-          "that an admission policy requires. Keys must not start with etcdlike.io/.",
-      ),
-    ),
-    agentAnnotations: optional(
-      stringMap("Additional annotations for the Pods that take, verify and restore snapshots."),
-    ),
-    nodeSelector: optional(
-      stringMap("Node selector for the member Pods. Changing it triggers a rolling update."),
-    ),
-    tolerations: optional(
-      list(passedOn("A toleration, in the same format as in a Pod spec."), {
-        description: "Tolerations for the member Pods. Changing it triggers a rolling update.",
-        maxItems: 32,
-      }),
-    ),
-    affinity: optional(
-      passedOn(
-        "Affinity for the member Pods, in the same format as in a Pod spec. It applies in addition to " +
-          "spec.spread. Changing it triggers a rolling update.",
-      ),
-    ),
-    priorityClassName: optional(
-      smallText("Name of the PriorityClass of the member Pods. Changing it triggers a rolling update."),
-    ),
-    pod: optional(
-      passedOn(
-        "A strategic merge patch for the spec of the member Pods, for example to add sidecars, " +
-          "environment variables, volumes, a ServiceAccount or a security context. It requires the chart " +
-          "value allowPodTemplates, because it grants more access than the permission to create a " +
-          "cluster otherwise does. Changing it triggers a rolling update.",
-      ),
-    ),
-    terminationGracePeriodSeconds: integer({
-      description:
-        "Time that a member has to shut down gracefully, in seconds. Defaults to 30. Changing it " +
-        "triggers a rolling update.",
-      minimum: 1,
-      maximum: 3600,
-      default: 30,
-    }),
-  },
-  {
-    description: "Settings for the member Pods and for the Pods that take, verify and restore snapshots.",
-    default: {},
-    rules: [
-      {
-        rule: "!has(self.labels) || self.labels.all(name, !name.startsWith('etcdlike.io/'))",
-        message: "labels with the prefix etcdlike.io/ are reserved for the operator",
-        fieldPath: ".labels",
-      },
-      {
-        rule: "!has(self.annotations) || self.annotations.all(name, !name.startsWith('etcdlike.io/'))",
-        message: "annotations with the prefix etcdlike.io/ are reserved for the operator",
-        fieldPath: ".annotations",
-      },
-      {
-        rule: "!has(self.agentLabels) || self.agentLabels.all(name, !name.startsWith('etcdlike.io/'))",
-        message: "labels with the prefix etcdlike.io/ are reserved for the operator",
-        fieldPath: ".agentLabels",
-      },
-    ],
   },
 );
 
@@ -411,61 +291,6 @@ const maintenance = object(
   { description: "Maintenance that the operator performs automatically.", default: {} },
 );
 
-const bootstrap = object(
-  {
-    adoptFrom: optional(
-      object(
-        {
-          clusterId: string({
-            description:
-              "ID of the deleted cluster, in hexadecimal, as shown in its status.clusterId and in the " +
-              "annotation etcdlike.io/cluster-id of its PVCs.",
-            minLength: 1,
-            maxLength: 16,
-            pattern: "^[0-9a-f]+$",
-          }),
-        },
-        {
-          description:
-            "Adopts the PVCs that a deleted cluster with the same name left behind, and starts members on them.",
-        },
-      ),
-    ),
-    restoreFrom: optional(
-      object(
-        {
-          snapshotRef: optional(snapshotRef),
-          source: optional(artifactSource),
-          latest: optional(latestSource),
-          bumpRevision,
-        },
-        {
-          description:
-            "Restores the first member from an etcdlike or etcd snapshot. Set exactly one of snapshotRef, " +
-            "source and latest.",
-          rules: [
-            {
-              rule: "[has(self.snapshotRef), has(self.source), has(self.latest)].filter(given, given).size() == 1",
-              message: "exactly one of snapshotRef, source and latest must be set",
-            },
-          ],
-        },
-      ),
-    ),
-  },
-  {
-    description:
-      "Initial data of the cluster. Set exactly one of adoptFrom and restoreFrom. If bootstrap is " +
-      "unset, the cluster starts empty. Immutable once the cluster is formed.",
-    rules: [
-      {
-        rule: "has(self.adoptFrom) != has(self.restoreFrom)",
-        message: "exactly one of adoptFrom and restoreFrom must be set",
-      },
-    ],
-  },
-);
-
 const delivery = object(
   {
     namespace: string({
@@ -530,7 +355,7 @@ export const clusterSpec = object(
     }),
     image,
     storage,
-    template,
+    template: templateSpec,
     spread,
     services,
     objectLabels: optional(
@@ -556,7 +381,7 @@ export const clusterSpec = object(
     healing,
     maintenance,
     monitoring,
-    bootstrap: optional(bootstrap),
+    bootstrap: optional(bootstrapSpec),
     restartedAt: optional(
       smallText(
         "Set this to a new value, usually the current time, to trigger a rolling restart of the members.",

@@ -1,0 +1,59 @@
+// spec.bootstrap of EtcdLikeCluster: the source of a new cluster's initial data.
+import { artifactSource, bumpRevision, latestSource } from "./artifact.ts";
+import { object, optional, string } from "./schema.ts";
+import { snapshotRef } from "./snapshot.ts";
+
+export const bootstrapSpec = object(
+  {
+    adoptFrom: optional(
+      object(
+        {
+          clusterId: string({
+            description:
+              "ID of the deleted cluster, in hexadecimal, as shown in its status.clusterId and in the " +
+              "annotation etcdlike.io/cluster-id of its PVCs.",
+            minLength: 1,
+            maxLength: 16,
+            pattern: "^[0-9a-f]+$",
+          }),
+        },
+        {
+          description:
+            "Adopts the PVCs that a deleted cluster with the same name left behind, and starts members on them.",
+        },
+      ),
+    ),
+    restoreFrom: optional(
+      object(
+        {
+          snapshotRef: optional(snapshotRef),
+          source: optional(artifactSource),
+          latest: optional(latestSource),
+          bumpRevision,
+        },
+        {
+          description:
+            "Restores the first member from an etcdlike or etcd snapshot. Set exactly one of snapshotRef, " +
+            "source and latest.",
+          rules: [
+            {
+              rule: "[has(self.snapshotRef), has(self.source), has(self.latest)].filter(given, given).size() == 1",
+              message: "exactly one of snapshotRef, source and latest must be set",
+            },
+          ],
+        },
+      ),
+    ),
+  },
+  {
+    description:
+      "Initial data of the cluster. Set exactly one of adoptFrom and restoreFrom. If bootstrap is " +
+      "unset, the cluster starts empty. Immutable once the cluster is formed.",
+    rules: [
+      {
+        rule: "has(self.adoptFrom) != has(self.restoreFrom)",
+        message: "exactly one of adoptFrom and restoreFrom must be set",
+      },
+    ],
+  },
+);

@@ -1,0 +1,115 @@
+// spec.template of EtcdLikeCluster: settings for the member Pods and the snapshot agent Pods.
+import { integer, list, map, object, optional, passedOn, quantity } from "./schema.ts";
+import { smallText, stringMap } from "./text-fields.ts";
+
+const containerResources = (description: string) =>
+  object(
+    {
+      requests: optional(
+        map(quantity({ description: "A resource quantity, such as 500m or 1Gi." }), {
+          description: "Resource requests of the container, by resource name, such as cpu and memory.",
+          maxProperties: 16,
+        }),
+      ),
+      limits: optional(
+        map(quantity({ description: "A resource quantity, such as 500m or 1Gi." }), {
+          description: "Resource limits of the container, by resource name, such as cpu and memory.",
+          maxProperties: 16,
+        }),
+      ),
+    },
+    { description },
+  );
+
+export const templateSpec = object(
+  {
+    labels: optional(
+      stringMap(
+        "Additional labels for the member Pods. Keys must not start with etcdlike.io/. Changing it " +
+          "triggers a rolling update.",
+      ),
+    ),
+    annotations: optional(
+      stringMap(
+        "Additional annotations for the member Pods. Keys must not start with etcdlike.io/. Changing " +
+          "it triggers a rolling update.",
+      ),
+    ),
+    resources: optional(
+      containerResources(
+        "CPU and memory requests and limits of the member container. None are set by default. Changing " +
+          "it triggers a rolling update.",
+      ),
+    ),
+    agentResources: optional(
+      containerResources(
+        "CPU and memory requests and limits of the agent containers, which take, verify and restore " +
+          "snapshots. If unset, they request 100m CPU and 256Mi memory, with limits of 2 CPUs and 1Gi.",
+      ),
+    ),
+    agentLabels: optional(
+      stringMap(
+        "Additional labels for the Pods that take, verify and restore snapshots, for example labels " +
+          "that an admission policy requires. Keys must not start with etcdlike.io/.",
+      ),
+    ),
+    agentAnnotations: optional(
+      stringMap("Additional annotations for the Pods that take, verify and restore snapshots."),
+    ),
+    nodeSelector: optional(
+      stringMap("Node selector for the member Pods. Changing it triggers a rolling update."),
+    ),
+    tolerations: optional(
+      list(passedOn("A toleration, in the same format as in a Pod spec."), {
+        description: "Tolerations for the member Pods. Changing it triggers a rolling update.",
+        maxItems: 32,
+      }),
+    ),
+    affinity: optional(
+      passedOn(
+        "Affinity for the member Pods, in the same format as in a Pod spec. It applies in addition to " +
+          "spec.spread. Changing it triggers a rolling update.",
+      ),
+    ),
+    priorityClassName: optional(
+      smallText("Name of the PriorityClass of the member Pods. Changing it triggers a rolling update."),
+    ),
+    pod: optional(
+      passedOn(
+        "A strategic merge patch for the spec of the member Pods, for example to add sidecars, " +
+          "environment variables, volumes, a ServiceAccount or a security context. It requires the chart " +
+          "value allowPodTemplates, because it grants more access than the permission to create a " +
+          "cluster otherwise does. Changing it triggers a rolling update.",
+      ),
+    ),
+    terminationGracePeriodSeconds: integer({
+      description:
+        "Time that a member has to shut down gracefully, in seconds. Defaults to 30. Changing it " +
+        "triggers a rolling update.",
+      minimum: 1,
+      maximum: 3600,
+      default: 30,
+    }),
+  },
+  {
+    description: "Settings for the member Pods and for the Pods that take, verify and restore snapshots.",
+    default: {},
+    rules: [
+      {
+        rule: "!has(self.labels) || self.labels.all(name, !name.startsWith('etcdlike.io/'))",
+        message: "labels with the prefix etcdlike.io/ are reserved for the operator",
+        fieldPath: ".labels",
+      },
+      {
+        rule: "!has(self.annotations) || self.annotations.all(name, !name.startsWith('etcdlike.io/'))",
+        message: "annotations with the prefix etcdlike.io/ are reserved for the operator",
+        fieldPath: ".annotations",
+      },
+      {
+        rule: "!has(self.agentLabels) || self.agentLabels.all(name, !name.startsWith('etcdlike.io/'))",
+        message: "labels with the prefix etcdlike.io/ are reserved for the operator",
+        fieldPath: ".agentLabels",
+      },
+    ],
+  },
+);
