@@ -30,7 +30,7 @@ interface Followed {
 export class AccountCopies<W extends Followed> {
   readonly #options: AccountCopiesOptions<W>;
   #watched: readonly W[] = [];
-  #obstacle: string | undefined = "they were not asked for yet";
+  #obstacle: string | undefined = "they have not been listed yet";
   #isDecided = false;
 
   constructor(options: AccountCopiesOptions<W>) {
@@ -70,8 +70,8 @@ export class AccountCopies<W extends Followed> {
         this.#isDecided = true;
         if (obstacle !== undefined) {
           this.#obstacle = obstacle;
-          const effect = "clusters are looked after, and users and roles inside them stay as they are";
-          log.warn("EtcdLikeUser and EtcdLikeRole are out of reach", {
+          const effect = "clusters are still reconciled, but their users and roles are not changed";
+          log.warn("cannot list EtcdLikeUser and EtcdLikeRole objects", {
             paths: this.#options.paths,
             problem: obstacle,
             effect,
@@ -80,7 +80,7 @@ export class AccountCopies<W extends Followed> {
           await following;
           this.#watched = [];
         } else {
-          log.info("following EtcdLikeUser and EtcdLikeRole");
+          log.info("watching EtcdLikeUser and EtcdLikeRole objects");
           stopped = new AbortController();
           const either = AbortSignal.any([signal, stopped.signal]);
           this.#watched = this.#options.follow();

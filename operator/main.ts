@@ -67,6 +67,6 @@ try {
   // A process that lost leadership starts anew, so that nothing it still held in mind can act.
   endProcess(outcome === "stopped" ? 0 : 1);
 } catch (error) {
-  log.error("the operator ended", { error: describeError(error) });
+  log.error("the operator exited with an error", { error: describeError(error) });
   endProcess(1);
 }

@@ -110,7 +110,7 @@ test("without CRDs of users and roles, and with a forbidden namespace, the opera
   const about = said.filter((message) => message.includes("EtcdLikeUser"));
   assert.deepEqual(
     about,
-    Array(2).fill("EtcdLikeUser and EtcdLikeRole are out of reach"),
+    Array(2).fill("cannot list EtcdLikeUser and EtcdLikeRole objects"),
     "once for each namespace",
   );
 });

@@ -90,7 +90,7 @@ export async function runOperator(
     name: settings.leaseName,
     identity,
     onBack: () => {
-      log.info("the API server is back");
+      log.info("the API server is reachable again");
       for (const { reflector } of scope.all) reflector.retryNow();
       queue.retryNow();
       snapshots.retryNow();
@@ -266,7 +266,9 @@ function copiesOf(watched: readonly Watched[]) {
 
 function silentWatch(watched: readonly Watched[]): string | undefined {
   const silent = watched.filter(({ reflector }) => reflector.hasSynced && reflector.silenceMs > silenceMaxMs);
-  return silent.length === 0 ? undefined : `silent: ${silent.map(({ name }) => name).join(", ")}`;
+  return silent.length === 0
+    ? undefined
+    : `watches without recent data: ${silent.map(({ name }) => name).join(", ")}`;
 }
 
 function objectsOf<T>(watched: readonly Watched[], { kind }: Resource): readonly T[] {
@@ -302,7 +304,7 @@ async function checkDefinitions(client: KubeClient, log: Logger, signal: AbortSi
   while (!signal.aborted) {
     const found = await problemOfDefinitions(client);
     if (found === undefined) return;
-    log.error("a custom resource definition does not match this version of the operator", { ...found });
+    log.error("a CRD does not match this version of the operator", { ...found });
     await pause(realClock, definitionPauseMs, signal);
   }
 }

@@ -105,7 +105,7 @@ async function release({ client, log }: RemoveAllPorts, { resource, object }: Fo
   const { namespace, name, uid, finalizers = [] } = object.metadata;
   const others = finalizers.filter((one) => !ownFinalizers.includes(one));
   if (others.length === finalizers.length) return;
-  log.warn("removing the finalizer of an object, because no operator does it", {
+  log.warn("removing a finalizer because no operator has removed it", {
     kind: resource.kind,
     namespace,
     name,

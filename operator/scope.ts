@@ -43,7 +43,7 @@ export class Scope {
     const accessible = this.#places.filter((place) => refusalOf(place) === undefined);
     if (accessible.length === 0) return this.#places.map(refusalOf).join("; ");
     const unread = accessible.flatMap(unreadOf);
-    return unread.length === 0 ? undefined : `not read yet: ${unread.join(", ")}`;
+    return unread.length === 0 ? undefined : `caches not synced yet: ${unread.join(", ")}`;
   }
 
   /** Whether the copies of this namespace are complete and current. */

@@ -24,17 +24,17 @@ export interface OperatorSettings {
 }
 
 export const usage = `etcdlike-operator [flags]
-  --namespaces A,B              namespaces to look after; all without it
-  --lease-namespace NAME        namespace of the leader's Lease (default: default)
-  --lease-name NAME             name of the leader's Lease (default: etcdlike-operator)
-  --member-image-repository R   image of members whose cluster names none (default: etcdlike)
-  --allowed-image-repositories A,B  clusters may name images of or below these alone; any without it
-  --snapshot-service-accounts A,B  service accounts that snapshots may name for their role in an object store
-  --allow-pod-templates         clusters may change their Pods by spec.template.pod
-  --pod-ids fixed|platform      which user and group ids Pods name: 65532, or none, as on OpenShift (default: fixed)
-  --ip-family ipv4|ipv6         the first family of Pods' addresses (default: that of the API server's)
-  --listen HOST:PORT            for /livez, /readyz and /metrics (default: 0.0.0.0:8080, or [::]:8080)
-  --workers N                   clusters worked on at a time, 1 to 64 (default: 4)
+  --namespaces A,B                  namespaces to watch (default: all namespaces)
+  --lease-namespace NAME            namespace of the leader election Lease (default: default)
+  --lease-name NAME                 name of the leader election Lease (default: etcdlike-operator)
+  --member-image-repository R       member image for clusters that do not set spec.image.repository (default: etcdlike)
+  --allowed-image-repositories A,B  image repositories, or path prefixes of them, that clusters may use (default: any)
+  --snapshot-service-accounts A,B   ServiceAccounts that snapshots may use to access object storage (default: none)
+  --allow-pod-templates             allow clusters to patch their Pods with spec.template.pod
+  --pod-ids fixed|platform          run Pods with UID and GID 65532, or let the platform assign them, as OpenShift does (default: fixed)
+  --ip-family ipv4|ipv6             primary IP family of the Pods (default: that of the API server's address)
+  --listen HOST:PORT                address for /livez, /readyz and /metrics (default: 0.0.0.0:8080, or [::]:8080 with IPv6)
+  --workers N                       number of clusters to reconcile concurrently, 1 to 64 (default: 4)
 
 etcdlike-operator remove-all [--namespaces A,B]
   Deletes all clusters, snapshots, schedules, restores and defragmentations, and waits until they are gone.

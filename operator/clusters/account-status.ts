@@ -22,7 +22,7 @@ export function reportsWithoutCluster(
   name: string,
   { users, roles }: { readonly users: readonly User[]; readonly roles: readonly Role[] },
 ): readonly AccountReport[] {
-  const message = `there is no EtcdLikeCluster ${name} in this namespace`;
+  const message = `EtcdLikeCluster ${name} does not exist in this namespace`;
   const reason = "ClusterNotFound";
   return [
     ...users.map((object) => ({ kind: "User" as const, object, reason, message }) as const),

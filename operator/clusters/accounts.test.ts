@@ -256,7 +256,7 @@ test("users and roles come, change and go with their objects; those of others st
   ]);
   assert.deepEqual(readyOf(run, "User", "by-hand").slice(0, 2), ["False", "NameTaken"]);
   assert.deepEqual(readyOf(run, "Role", "by-hand").slice(0, 2), ["False", "NameTaken"]);
-  assert.deepEqual(readyOf(run, "User", "shop-2")[2], "another object declares the user shop");
+  assert.deepEqual(readyOf(run, "User", "shop-2")[2], "another object already declares the user shop");
 
   run.world.api.edit("etcdlikeroles", "orders", { spec: { permissions: [{ access: "Read", key: "a" }] } });
   await writeSecret(run, "shop-login", "changed", "shop");

@@ -37,7 +37,7 @@ export async function createObject(
   } catch (error) {
     // Whose it is shows at the next reading.
     if (!isStatus(error, 409)) throw error;
-    return { kind: "NotYet", message: `${resource.kind} ${metadata.name} is there already` };
+    return { kind: "NotYet", message: `${resource.kind} ${metadata.name} already exists` };
   }
 }
 

@@ -18,7 +18,7 @@ export async function createPod(
   const { namespace } = observation.cluster.metadata;
   const pod = podOf(observation, name, initialClusterState);
   const other = initialClusterState === "new" ? await otherPod(client, observation, name) : undefined;
-  if (other !== undefined) return { kind: "NotYet", message: `the Pod ${other} is there` };
+  if (other !== undefined) return { kind: "NotYet", message: `Pod ${other} already exists` };
   try {
     return await create(client, kinds.pod, namespace, pod, { fieldValidation: "Strict" });
   } catch (error) {

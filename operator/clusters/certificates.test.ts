@@ -69,7 +69,8 @@ test("a Secret that somebody spoilt is reported, left as it is, and made anew on
   await run.until(() => {
     const found = run.cluster().status?.conditions?.find((one) => one.type === "CertificatesReady");
     return (
-      found?.status === "False" && found.message.includes(`Secret ${name}: tls.key holds no private key`)
+      found?.status === "False" &&
+      found.message.includes(`Secret ${name}: tls.key contains no valid private key`)
     );
   });
   const { data } = run.world.api.get("secrets", name) as unknown as { data: Record<string, string> };
@@ -85,7 +86,9 @@ test("a lost authority is reported and not replaced, and members go on with what
   run.world.api.erase("secrets", "c-peer-ca");
   await run.until(() => {
     const found = run.cluster().status?.conditions?.find((one) => one.type === "CertificatesReady");
-    return found?.message.startsWith("Secret c-peer-ca is gone") === true;
+    return (
+      found?.message.startsWith("Secret c-peer-ca, which held the CA's private key, is missing") === true
+    );
   });
   for (let i = 0; i < 300; i++) {
     await run.passes();
@@ -160,7 +163,7 @@ test("members wait for a Secret that somebody else writes, and the operator spea
   const run = new Run({ spec: { tls: given } });
   const problem = () =>
     run.cluster().status?.conditions?.find((one) => one.type === "CertificatesReady")?.message;
-  await run.until(() => problem() === "Secret given is not there");
+  await run.until(() => problem() === "Secret given does not exist");
   for (let i = 0; i < 10; i++) {
     await run.passes();
     run.world.tick();
@@ -188,5 +191,5 @@ test("a Secret of another's under a name that the operator would take is left al
   }
   assert.deepEqual(run.world.api.get("secrets", "c-peer-ca")?.["data"], { mine: "" });
   assert.deepEqual(run.world.podNames(), []);
-  assert.ok(run.told.some((text) => /^CertificateFailed: .*c-peer-ca is there already/.test(text)));
+  assert.ok(run.told.some((text) => /^CertificateFailed: .*c-peer-ca already exists/.test(text)));
 });

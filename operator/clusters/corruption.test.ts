@@ -15,7 +15,7 @@ test("whoever differs from what a quorum agrees on is replaced", () => {
   assert.ok(step.kind === "Begin" && step.operation.type === "Replace", JSON.stringify(step));
   assert.deepEqual(
     [step.operation.member, step.operation.reason],
-    ["c-1", "its data differ from those that a quorum agrees on"],
+    ["c-1", "its KV hash differs from the one that a quorum agrees on"],
   );
 });
 
@@ -75,12 +75,16 @@ test("a cluster is not ready while members have raised the alarm in nobody's nam
   const { status } = decide(observationOf({ alarms: corrupt("0"), hashes }));
   const told = (type: string) => status.conditions?.find((one) => one.type === type);
   assert.equal(told("Ready")?.status, "False");
-  assert.equal(told("Available")?.message, "the cluster refuses writes: members raised the alarm CORRUPT");
+  assert.equal(told("Available")?.message, "the cluster rejects writes: members raised the CORRUPT alarm");
 });
 
 const unclear: readonly (readonly [string, Situation, RegExp])[] = [
   ["all differ", { hashes: { "c-0": "x", "c-1": "y", "c-2": "z" } }, /no quorum agrees/],
-  ["one cannot tell, and two differ", { hashes: { "c-0": "x", "c-1": "y" } }, /c-2 compares its data/],
+  [
+    "one cannot tell, and two differ",
+    { hashes: { "c-0": "x", "c-1": "y" } },
+    /waiting for the KV hash of c-2/,
+  ],
   ["the alarm names one that is right", { hashes: { "c-0": "y", "c-1": "x", "c-2": "x" } }, /c-0 differs/],
   ["all agree by now", { hashes: { "c-0": "x", "c-1": "x", "c-2": "x" } }, /alarm disarm/],
   [
@@ -91,7 +95,7 @@ const unclear: readonly (readonly [string, Situation, RegExp])[] = [
   [
     "without it the rest would have no quorum",
     { hashes: { "c-0": "x", "c-1": "y", "c-2": "x" }, silent: ["c-0"], awaySeconds: 10 },
-    /no quorum/,
+    /without losing quorum/,
   ],
 ];
 for (const [what, situation, message] of unclear) {

@@ -111,7 +111,7 @@ const scenarios: readonly Scenario[] = [
       const name = run.world.leaderName() ?? "";
       run.world.wipe(name);
       await run.until(() => run.cluster().status?.operation?.type === "Replace");
-      assert.equal(run.cluster().status?.operation?.reason, "it ended with DATA_LOST");
+      assert.equal(run.cluster().status?.operation?.reason, "it exited with DATA_LOST");
       await run.until(() => !names(run).includes(name));
       await ready(run, 3);
       assert.ok(!names(run).includes(name), "the new member has another name");
@@ -323,7 +323,9 @@ const scenarios: readonly Scenario[] = [
       run.world.wipe(two);
       run.world.loseNodeOf(three);
       await run.restore("back");
-      await run.until(() => run.cluster().status?.operation?.message?.includes(`the Pod ${three}`) === true);
+      await run.until(
+        () => run.cluster().status?.operation?.message?.includes(`waiting for Pod ${three}`) === true,
+      );
       assert.equal(run.world.formations, 1, "what may still run is waited for");
       run.world.findNodeOf(three);
       await run.until(() => run.cluster().status?.lastRestore?.name === "back");
@@ -354,7 +356,9 @@ const scenarios: readonly Scenario[] = [
       const [stuck = ""] = before;
       run.world.loseNodeOf(stuck);
       await run.restore("back");
-      await run.until(() => run.cluster().status?.operation?.message?.includes(`the Pod ${stuck}`) === true);
+      await run.until(
+        () => run.cluster().status?.operation?.message?.includes(`waiting for Pod ${stuck}`) === true,
+      );
       run.world.api.erase("etcdlikerestores", "back");
       run.world.findNodeOf(stuck);
       await ready(run, 3);

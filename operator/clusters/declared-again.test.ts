@@ -13,7 +13,7 @@ test("members of the cluster before are finished off, and the new one forms with
   await run.replace();
   await run.passes();
   assert.deepEqual(api.all("etcdlikemembers"), [], "nobody holds the old members back");
-  assert.match(JSON.stringify(run.cluster().status?.conditions), /of an earlier cluster of this name/);
+  assert.match(JSON.stringify(run.cluster().status?.conditions), /PVCs of a previous cluster with this name/);
   await run.until(() => run.isReady());
   assert.ok(before.every((name) => !run.world.podNames().includes(name)));
   assert.notEqual(run.cluster().metadata.uid, uid);

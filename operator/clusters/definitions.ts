@@ -32,7 +32,7 @@ export async function problemOfDefinitions(client: KubeClient): Promise<Definiti
     try {
       const { revision } = await readDefinition(client, resource);
       if (!(revision >= schemaRevisionMin)) {
-        const problem = `its schema revision is ${revision}, at least ${schemaRevisionMin} is needed`;
+        const problem = `its schema revision is ${revision}, but at least ${schemaRevisionMin} is required`;
         return { definition, problem };
       }
       revisions.push(revision);
@@ -44,7 +44,7 @@ export async function problemOfDefinitions(client: KubeClient): Promise<Definiti
   const [ofClusters = 0] = revisions;
   const newest = Math.min(schemaRevision, Math.max(...revisions));
   if (ofClusters >= newest) return undefined;
-  const problem = `its schema revision is ${ofClusters}, and that of others is ${newest} already`;
+  const problem = `its schema revision is ${ofClusters}, but other CRDs already have ${newest}`;
   return { definition: nameOf(kinds.cluster), problem };
 }
 
@@ -61,12 +61,11 @@ export async function accountsObstacleOf(
       const name = nameOf(resource);
       try {
         const { revision, isTerminating } = await readDefinition(client, resource, signal);
-        if (isTerminating) return `the definition ${name} is being deleted`;
+        if (isTerminating) return `the CRD ${name} is being deleted`;
         if (revision >= accountsRevision) return undefined;
-        return `the definition ${name} has schema revision ${revision}, and ${accountsRevision} is needed`;
+        return `the CRD ${name} has schema revision ${revision}, but ${accountsRevision} is required`;
       } catch (error) {
-        if (isRefusedOrMissing(error))
-          return `the definition ${name} cannot be read: ${describeError(error)}`;
+        if (isRefusedOrMissing(error)) return `the CRD ${name} cannot be read: ${describeError(error)}`;
         throw error;
       }
     }),

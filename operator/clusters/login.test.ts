@@ -66,10 +66,7 @@ test("a cluster whose data came with users is told why the root Secret of anothe
     accounts.isEnabled = true;
     const ready = () => run.cluster().status?.conditions?.find(({ type }) => type === "AuthReady");
     await run.until(() => ready()?.reason === "LoginRefused", 60);
-    assert.match(
-      ready()?.message ?? "",
-      /x-root-login does not count: it belongs to EtcdLikeCluster x.*copy/,
-    );
+    assert.match(ready()?.message ?? "", /x-root-login is not usable: it belongs to EtcdLikeCluster x.*copy/);
     await write({ name: "copy" });
     run.set({ auth: { credentialsSecretRef: { name: "copy" } } });
     await run.until(() => run.isReady());

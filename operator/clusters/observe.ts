@@ -254,7 +254,7 @@ async function authOf(
 }
 
 function noAccess(cluster: Cluster): Answer {
-  const error = `the operator has no certificate to ask it with: Secret ${operatorSecretNameOf(cluster)}`;
+  const error = `the operator has no client certificate to connect with: see Secret ${operatorSecretNameOf(cluster)}`;
   return { probe: { isAnswered: false, error } };
 }
 

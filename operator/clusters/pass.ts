@@ -157,7 +157,7 @@ function otherOperatorOf(ports: PassPorts, cluster: Cluster | undefined): string
   const now = { nowMs: clock.nowMs(), wallMs: clock.wallMs() };
   const other = memory.otherOperatorOf(cluster, settings.operator, now);
   if (other === undefined) return undefined;
-  const message = `${other} looks after this cluster, so ${settings.operator} leaves it alone`;
+  const message = `this cluster is managed by ${other}, so ${settings.operator} ignores it`;
   ports.tell(cluster, { type: "Warning", reason: "ManagedByAnother", message });
   return other;
 }

@@ -74,13 +74,12 @@ export function passwordFactOf(
   const refused = (problem: string): PasswordFact => ({ version, password: "", problem, ...owned });
   const mine = [cluster.metadata.uid, owner?.metadata.uid];
   const other = owners.find((one) => one.apiVersion.startsWith(`${group}/`) && !mine.includes(one.uid));
-  if (other !== undefined)
-    return refused(`it belongs to ${other.kind} ${other.name}, and is for nobody else`);
+  if (other !== undefined) return refused(`it belongs to ${other.kind} ${other.name} and cannot be shared`);
   // Root's password outlives its cluster, and has no owner then.
   const { [labels.cluster]: of = cluster.metadata.name } = secret.metadata.labels ?? {};
   if (of !== cluster.metadata.name) {
-    const cure = `name a copy of it without the label ${labels.cluster}`;
-    return refused(`it belongs to ${resources.cluster.kind} ${of}, and is for nobody else: ${cure}`);
+    const cure = `use a copy of it without the label ${labels.cluster}`;
+    return refused(`it belongs to ${resources.cluster.kind} ${of} and cannot be shared: ${cure}`);
   }
   const [name, password] = [textOf(secret, loginKeys.name), textOf(secret, loginKeys.password)];
   // A Secret without the right name is for something else, and its content is not told.
@@ -90,7 +89,7 @@ export function passwordFactOf(
   const isAnybodys = user === rootUser && cluster.spec.auth?.enabled !== true;
   if (name !== user && !isAnybodys) return refused(`its ${loginKeys.name} is not ${user}`);
   if (Buffer.byteLength(password) > passwordBytesMax) {
-    return refused(`its ${loginKeys.password} has more than ${passwordBytesMax} bytes`);
+    return refused(`its ${loginKeys.password} is longer than ${passwordBytesMax} bytes`);
   }
   return { version, password, ...owned };
 }
@@ -132,7 +131,7 @@ export async function makeSecret(
   } catch (error) {
     if (!(isStatus(error, 409) && error.reason === "AlreadyExists")) throw error;
     // Made by an attempt whose answer was lost, or by somebody else: it is read like any other.
-    return { kind: "NotYet", message: `Secret ${secret} is there already` };
+    return { kind: "NotYet", message: `Secret ${secret} already exists` };
   }
 }
 

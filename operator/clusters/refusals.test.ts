@@ -47,7 +47,7 @@ test("a cluster that another operator looks after is left alone until that one i
     run.world.tick();
   }
   assert.equal(run.changes, 0);
-  assert.match(run.told[0] ?? "", /^ManagedByAnother: other\/operator looks after this cluster/);
+  assert.match(run.told[0] ?? "", /^ManagedByAnother: this cluster is managed by other\/operator,/);
   await run.until(() => run.isReady());
   assert.equal(run.cluster().status?.operator, "system/operator");
 });

@@ -137,7 +137,7 @@ export async function resize(
     })) as VolumeClaim;
     const { storage = size } = spec?.resources?.requests ?? {};
     if (amountOf(storage) === amountOf(size)) return done;
-    return await refuse(`a webhook makes it ask for ${storage}`);
+    return await refuse(`an admission webhook changed the requested size to ${storage}`);
   } catch (error) {
     if (!isStatus(error, 403, 422)) throw error;
     return refuse(error.message);

@@ -19,8 +19,11 @@ test("a Secret of another cluster, or with the key of an authority, is not given
   const problemOf = (...of: Parameters<typeof secretOf>) =>
     givenSecretFactOf(secretOf(...of), cluster).problem;
   assert.match(problemOf("uid-x") ?? "", /belongs to EtcdLikeCluster x/);
-  assert.match(problemOf("uid", { "etcdlike.io/authority-phase": "Steady" }) ?? "", /certificate authority/);
-  assert.equal(problemOf("uid"), "tls.crt is not there");
+  assert.match(
+    problemOf("uid", { "etcdlike.io/authority-phase": "Steady" }) ?? "",
+    /holds a CA's private key/,
+  );
+  assert.equal(problemOf("uid"), "tls.crt is missing");
 });
 
 test("an image outside of the allowed repositories is not started", () => {

@@ -33,11 +33,11 @@ export function givenSecretFactOf(secret: Secret, cluster: Cluster): SecretFact 
   const owner = owners.find((one) => one.apiVersion.startsWith(`${group}/`));
   const refused = (problem: string) => ({ name, resourceVersion, problem, trusted: [], notes: {} });
   if (owner !== undefined && owner.uid !== cluster.metadata.uid) {
-    return refused(`it belongs to ${owner.kind} ${owner.name}, and is for nobody else`);
+    return refused(`it belongs to ${owner.kind} ${owner.name} and cannot be shared`);
   }
   const isAuthority = secret.metadata.annotations?.[annotations.authorityPhase] !== undefined;
   return isAuthority
-    ? refused("it is a certificate authority, whose key members never get")
+    ? refused("it holds a CA's private key, which members must not get")
     : secretFactOf(secret);
 }
 
@@ -51,7 +51,7 @@ function read(secret: Secret): SecretFact {
   });
   if (!content.isSound) return { name, resourceVersion, problem: content.problem, trusted: [], notes };
   if (notes.phase === "Introducing" && textOf(secret, nextCert) === undefined) {
-    return { name, resourceVersion, problem: `${nextCert} is not there`, trusted: [], notes };
+    return { name, resourceVersion, problem: `${nextCert} is missing`, trusted: [], notes };
   }
   const { certificate, trusted, signer } = content;
   return {

@@ -121,7 +121,7 @@ export function podFactOf(pod: Pod): PodFact {
 function restoreErrorOf(container: ContainerStatus | undefined): string | undefined {
   const ended = container?.state?.terminated ?? container?.lastState?.terminated;
   if (ended === undefined || ended.exitCode === 0) return undefined;
-  return agentResultOf(ended.message ?? "")?.error ?? `it ended with code ${ended.exitCode}`;
+  return agentResultOf(ended.message ?? "")?.error ?? `it exited with code ${ended.exitCode}`;
 }
 
 /** Returns the exit of a container that is not running; between restarts it stands in lastState. */

@@ -40,19 +40,19 @@ export async function findBrokenReference(
   for (const { name, keys, isOptional, onlyOf } of secrets) {
     const secret = await readSecret(client, namespace, name);
     if (secret === undefined && isOptional === true) continue;
-    if (secret === undefined) return { reason: "SecretMissing", message: `there is no Secret ${name}` };
+    if (secret === undefined) return { reason: "SecretMissing", message: `Secret ${name} does not exist` };
     const other = secret.metadata.ownerReferences?.find(
       ({ apiVersion, uid }) =>
         onlyOf !== undefined && apiVersion.startsWith(`${onlyOf.group}/`) && uid !== onlyOf.uid,
     );
     if (other !== undefined) {
-      const message = `Secret ${name} belongs to ${other.kind} ${other.name}, and is for nobody else`;
+      const message = `Secret ${name} belongs to ${other.kind} ${other.name} and cannot be shared`;
       return { reason: "SecretUnfit", message };
     }
     const mark = onlyOf === undefined ? undefined : secret.metadata.labels?.[onlyOf.label.name];
     if (mark !== undefined && mark !== onlyOf?.label.value) {
-      const cure = `name a copy of it without the label ${onlyOf?.label.name}`;
-      const message = `Secret ${name} belongs to ${mark}, and is for nobody else: ${cure}`;
+      const cure = `use a copy of it without the label ${onlyOf?.label.name}`;
+      const message = `Secret ${name} belongs to ${mark} and cannot be shared: ${cure}`;
       return { reason: "SecretUnfit", message };
     }
     const missing = keys.filter((key) => secret.data?.[key] === undefined);
@@ -63,7 +63,7 @@ export async function findBrokenReference(
   for (const { name, foreignLabel } of claims) {
     const claim = await readClaim(client, namespace, name);
     if (claim === undefined) {
-      return { reason: "ClaimMissing", message: `there is no PersistentVolumeClaim ${name}` };
+      return { reason: "ClaimMissing", message: `PersistentVolumeClaim ${name} does not exist` };
     }
     const user = claim.metadata.labels?.[foreignLabel];
     if (user !== undefined) {

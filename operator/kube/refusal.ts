@@ -63,6 +63,6 @@ function knownReasonOf(message: string): RefusalReason | undefined {
 
 /** Returns the error for a name that another owner's object has. */
 export function nameTaken(kind: string, name: string, owner = "cluster"): ApiError {
-  const message = `${kind} ${name} is there already and is not this ${owner}'s, so it stays as it is`;
+  const message = `${kind} ${name} already exists and does not belong to this ${owner}, so it is left unchanged`;
   return new ApiError({ status: 409, reason: "NameTaken", message });
 }

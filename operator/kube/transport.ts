@@ -37,7 +37,10 @@ export function createTransport(access: ApiAccess, options: TransportOptions): K
    */
   async function prepared(request: { method: string; path: string; query?: ApiRequest["query"] }) {
     const cluster = access.getCurrentCluster();
-    if (cluster === null) throw new Error("neither a kubeconfig nor the Pod says where the API server is");
+    if (cluster === null)
+      throw new Error(
+        "cannot find the API server: there is neither a kubeconfig nor an in-cluster configuration",
+      );
     const url = new URL(cluster.server.replace(/\/$/, "") + request.path);
     for (const [name, value] of Object.entries(request.query ?? {})) url.searchParams.set(name, value);
     const given: RequestOptions & Record<string, unknown> = { headers: {} };
@@ -81,7 +84,7 @@ export function createTransport(access: ApiAccess, options: TransportOptions): K
     return new Promise((resolve, reject) => {
       const outgoing = send(url, requestOptions);
       const timer = setTimeout(() => {
-        outgoing.destroy(new Error(`no complete answer within ${timeoutMs} ms`));
+        outgoing.destroy(new Error(`no complete response within ${timeoutMs} ms`));
       }, timeoutMs);
       outgoing.on("response", (response) => {
         options.onAnswer?.(request.method, response.statusCode ?? 0);
@@ -113,7 +116,7 @@ export function createTransport(access: ApiAccess, options: TransportOptions): K
         const text = await textOf(response, `watch ${request.path}`);
         stopTimer();
         parsedAnswer(response, text);
-        throw new Error(`watch ${request.path} answered ${response.statusCode}, expected 200`);
+        throw new Error(`watch ${request.path} returned status ${response.statusCode}, expected 200`);
       }
       stopTimer();
       await eventsOf(response, request);
@@ -126,7 +129,7 @@ async function textOf(response: IncomingMessage, what: string): Promise<string> 
   try {
     for await (const chunk of response) chunks.push(chunk as Buffer);
   } catch (cause) {
-    throw new Error(`${what}: the connection ended within the answer`, { cause });
+    throw new Error(`${what}: the connection closed before the response was complete`, { cause });
   }
   return Buffer.concat(chunks).toString("utf8");
 }
@@ -137,7 +140,7 @@ function parsedAnswer(response: IncomingMessage, text: string): unknown {
   try {
     body = text === "" ? undefined : JSON.parse(text);
   } catch (cause) {
-    if (status < 400) throw new Error("the API server's answer is not JSON", { cause });
+    if (status < 400) throw new Error("the API server's response is not JSON", { cause });
   }
   if (status < 400) return body;
   const retryAfter = Number(response.headers["retry-after"]);

@@ -14,11 +14,11 @@ test("alarms are read from the texts of a status", () => {
 test("the reason why a member does not answer keeps still while nothing changes", () => {
   const deadline = (seconds: string) =>
     reasonOf(new MemberError(4, `Deadline exceeded after ${seconds}s,LB pick: 0.001s`, "Maintenance/Status"));
-  assert.equal(deadline("5.003"), "no answer within 5 s");
+  assert.equal(deadline("5.003"), "no response within 5 s");
   assert.equal(deadline("5.007"), deadline("5.003"));
   assert.equal(
     reasonOf(new MemberError(14, "No connection established. Last error: x", "y")),
-    "it cannot be reached",
+    "it is unreachable",
   );
   assert.equal(reasonOf(new MemberError(9, "etcdserver: not leader", "y")), "etcdserver: not leader");
 });
@@ -27,7 +27,7 @@ test("a member that nobody listens for is an answer, not an error", async (t) =>
   const members = new GrpcMembers();
   t.after(() => members.close());
   assert.deepEqual(await members.ask({ address: "127.0.0.1:1" }), {
-    probe: { isAnswered: false, error: "it cannot be reached" },
+    probe: { isAnswered: false, error: "it is unreachable" },
   });
 });
 

@@ -328,8 +328,8 @@ function hex(id: bigint): string {
  */
 export function reasonOf(error: unknown): string {
   if (!(error instanceof MemberError)) return error instanceof Error ? error.message : String(error);
-  if (error.code === codes.deadlineExceeded) return `no answer within ${askTimeoutMs / 1000} s`;
-  if (error.code === codes.unavailable) return "it cannot be reached";
+  if (error.code === codes.deadlineExceeded) return `no response within ${askTimeoutMs / 1000} s`;
+  if (error.code === codes.unavailable) return "it is unreachable";
   return error.text;
 }
 

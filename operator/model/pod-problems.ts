@@ -40,7 +40,7 @@ export function problemOfContainer(container: ContainerStatus | undefined): Prob
   if (configReason !== undefined) return { reason: configReason, message };
   const ended = terminated ?? container?.lastState?.terminated;
   if (running !== undefined || ended?.reason !== "OOMKilled") return undefined;
-  return { reason: "OOMKilled", message: "it needed more memory than its limit allows" };
+  return { reason: "OOMKilled", message: "it exceeded its memory limit" };
 }
 
 /** Returns the scheduler's message while it finds no node; undefined when it has found one, or has not looked yet. */
@@ -48,5 +48,5 @@ export function unschedulableText(conditions: readonly PodCondition[] | undefine
   const unplaced = conditions?.find(
     ({ type, status, reason }) => type === "PodScheduled" && status === "False" && reason === "Unschedulable",
   );
-  return unplaced === undefined ? undefined : (unplaced.message ?? "no node takes it");
+  return unplaced === undefined ? undefined : (unplaced.message ?? "no node is available");
 }

@@ -48,7 +48,8 @@ export function chooseSurvivor({ member, acceptBehind }: Wanted, candidates: rea
 function automatic(best: Candidate | undefined, candidates: readonly Candidate[]): Choice {
   if (best === undefined) {
     const message =
-      "no member answers, so it is unknown whose log is the newest: set survivor.member to the member to restore from";
+      "no member responds, so it is unknown which one has the newest Raft log: set survivor.member " +
+      "to the member to restore from";
     return { ok: false, isFinal: false, message };
   }
   const unknown = candidates.filter(({ raftIndex }) => raftIndex === undefined).map(({ name }) => name);
@@ -92,7 +93,7 @@ export function positionsOf(candidates: readonly Candidate[]): string {
 }
 
 function positionOf({ lastLog, raftIndex, isCurrent }: Candidate): string {
-  if (raftIndex === undefined) return "no answer";
+  if (raftIndex === undefined) return "no response";
   if (lastLog?.index === 0) return "an empty disk";
   if (lastLog !== undefined) return `log up to term ${lastLog.term}, index ${lastLog.index}`;
   if (isCurrent) return `index ${raftIndex}, with a quorum`;

@@ -103,12 +103,12 @@ test("what is read of a Secret's files, and what is wrong with them", () => {
     return read.isSound ? "sound" : read.problem;
   });
   assert.deepEqual(problems, [
-    "tls.crt is not there",
-    "ca.crt holds no certificate in PEM",
-    "tls.crt holds a certificate that cannot be read",
-    "tls.key is not there",
-    "tls.key holds no private key that can be read",
-    "tls.key is not the key of tls.crt",
-    "tls.crt is signed by no certificate of ca.crt",
+    "tls.crt is missing",
+    "ca.crt contains no PEM certificate",
+    "tls.crt contains a certificate that cannot be parsed",
+    "tls.key is missing",
+    "tls.key contains no valid private key",
+    "tls.key does not match tls.crt",
+    "tls.crt is not signed by any certificate in ca.crt",
   ]);
 });

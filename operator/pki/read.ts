@@ -33,12 +33,12 @@ export function readPem({ certPem, keyPem, caPem }: PemFiles): PemContent {
   const trusted = parsed("ca.crt", caPem);
   if (typeof trusted === "string") return { isSound: false, problem: trusted };
   const [leaf] = chain;
-  if (leaf === undefined) return { isSound: false, problem: "tls.crt holds no certificate" };
+  if (leaf === undefined) return { isSound: false, problem: "tls.crt contains no certificate" };
   const keyProblem = problemOfKey(leaf, keyPem);
   if (keyProblem !== undefined) return { isSound: false, problem: keyProblem };
   const signer = trusted.find((one) => isSignedBy(leaf, one));
   if (signer === undefined && chain.length === 1) {
-    return { isSound: false, problem: "tls.crt is signed by no certificate of ca.crt" };
+    return { isSound: false, problem: "tls.crt is not signed by any certificate in ca.crt" };
   }
   return {
     isSound: true,
@@ -49,22 +49,22 @@ export function readPem({ certPem, keyPem, caPem }: PemFiles): PemContent {
 }
 
 function parsed(file: string, pem: string | undefined): readonly X509Certificate[] | string {
-  if (pem === undefined) return `${file} is not there`;
+  if (pem === undefined) return `${file} is missing`;
   const texts = pem.match(/-----BEGIN CERTIFICATE-----[\s\S]*?-----END CERTIFICATE-----/g);
-  if (texts === null) return `${file} holds no certificate in PEM`;
+  if (texts === null) return `${file} contains no PEM certificate`;
   try {
     return texts.map((text) => new X509Certificate(text));
   } catch {
-    return `${file} holds a certificate that cannot be read`;
+    return `${file} contains a certificate that cannot be parsed`;
   }
 }
 
 function problemOfKey(leaf: X509Certificate, keyPem: string | undefined): string | undefined {
-  if (keyPem === undefined) return "tls.key is not there";
+  if (keyPem === undefined) return "tls.key is missing";
   try {
-    return leaf.checkPrivateKey(createPrivateKey(keyPem)) ? undefined : "tls.key is not the key of tls.crt";
+    return leaf.checkPrivateKey(createPrivateKey(keyPem)) ? undefined : "tls.key does not match tls.crt";
   } catch {
-    return "tls.key holds no private key that can be read";
+    return "tls.key contains no valid private key";
   }
 }
 

@@ -25,7 +25,7 @@ test("a service account takes the Secret's place, if the operator gives it to sn
   assert.ok(!JSON.stringify(env).includes("secretKeyRef"));
   assert.deepEqual(identity, { serviceAccountName: "backup" });
   const settings = { operator: "system/operator", memberImageRepository: "etcdlike" };
-  assert.match(problemOfIdentity(source, settings) ?? "", /service account backup/);
+  assert.match(problemOfIdentity(source, settings) ?? "", /ServiceAccount backup/);
   assert.equal(problemOfIdentity(source, { ...settings, snapshotServiceAccounts: ["backup"] }), undefined);
   assert.equal(problemOfIdentity({ s3 }, settings), undefined);
 });

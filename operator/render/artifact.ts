@@ -85,7 +85,7 @@ export function problemOfIdentity(
 ): string | undefined {
   const name = s3?.serviceAccountName;
   if (name === undefined || allowed.includes(name)) return undefined;
-  return `the service account ${name} is not among those that the operator allows for snapshots`;
+  return `the operator does not allow ServiceAccount ${name} for snapshots (chart value snapshotServiceAccounts)`;
 }
 
 /** Returns the objects that have to exist before a Pod is made that reaches the artifact. */

@@ -24,7 +24,7 @@ export function problemOfRepository(
   );
   return isAllowed
     ? undefined
-    : `images of ${repository} are not allowed here, but those of ${allowed.join(", ")}`;
+    : `image repository ${repository} is not allowed; allowed repositories: ${allowed.join(", ")}`;
 }
 
 /** Returns a cluster's image; for a cluster that is gone, the one that a new cluster would get. */

@@ -59,7 +59,7 @@ test("the member's program, identity and data stay, and the operator has to allo
     }
     assert.match(problem(ours({ env: list })), /containers\[0\].env must be a list of objects/);
   }
-  assert.match(problem({ containers: [sidecar] }, false), /is not allowed here/);
+  assert.match(problem({ containers: [sidecar] }, false), /spec.template.pod is not allowed/);
 });
 
 test("images that are added are of the repositories that are allowed, whatever they are for", () => {
@@ -72,14 +72,17 @@ test("images that are added are of the repositories that are allowed, whatever t
     return problemOfPod({ ...observation, members, settings }, "c-0");
   };
   const of = (image: string) => ({ name: "log", image });
-  assert.match(problem({ containers: [of("log:1")] }) ?? "", /images of log are not allowed here/);
-  assert.match(problem({ initContainers: [of("other.example/log")] }) ?? "", /images of other.example\/log /);
+  assert.match(problem({ containers: [of("log:1")] }) ?? "", /image repository log is not allowed/);
+  assert.match(
+    problem({ initContainers: [of("other.example/log")] }) ?? "",
+    /image repository other.example\/log /,
+  );
   const restore = { name: "restore", image: "other.example/log" };
-  assert.match(problem({ initContainers: [restore] }) ?? "", /images of other.example\/log /);
+  assert.match(problem({ initContainers: [restore] }) ?? "", /image repository other.example\/log /);
   const volumeOf = (image: unknown) => ({ volumes: [{ name: "models", image }] });
   assert.match(
     problem(volumeOf({ reference: "other.example/log:1" })) ?? "",
-    /images of other.example\/log /,
+    /image repository other.example\/log /,
   );
   assert.equal(problem(volumeOf({ reference: "registry.example:5000/team/models:1" })), undefined);
   for (const image of [null, "x", {}]) assert.equal(problem(volumeOf(image)), undefined);

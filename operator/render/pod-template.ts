@@ -21,7 +21,10 @@ export function problemOfTemplate(
 ): string | undefined {
   if (cluster.spec.template.pod === undefined) return undefined;
   if (settings.allowsPodTemplates !== true) {
-    return "spec.template.pod can give Pods every Secret and service account of the namespace, and is not allowed here";
+    return (
+      "spec.template.pod is not allowed (chart value allowPodTemplates), because it can give Pods " +
+      "access to every Secret and ServiceAccount in the namespace"
+    );
   }
   const merged = withTemplate(spec, cluster);
   const misshapen = misshapenOf(merged, ["containers", "initContainers", "volumes"], "");
@@ -72,11 +75,11 @@ const keptParts: readonly {
     of: (spec: JsonObject) => memberOf(spec)[field] ?? null,
   })),
   {
-    what: "variables that the operator sets",
+    what: "environment variables that the operator sets",
     of: (spec, base) => named(memberOf(spec)["env"], memberOf(base)["env"], "name"),
   },
   {
-    what: "the member's mounts",
+    what: "the member's volume mounts",
     of: (spec, base) => named(memberOf(spec)["volumeMounts"], memberOf(base)["volumeMounts"], "mountPath"),
   },
 ];

@@ -61,7 +61,7 @@ function findSource({ snapshotRef, source, latest }: Declared, { cluster, snapsh
   const name = snapshotRef?.name ?? "";
   const snapshot = snapshots.find(({ metadata }) => metadata.name === name);
   if (snapshot === undefined)
-    return { ok: false, isFinal: false, message: `there is no EtcdLikeSnapshot ${name}` };
+    return { ok: false, isFinal: false, message: `EtcdLikeSnapshot ${name} does not exist` };
   const { phase, artifact, conditions } = snapshot.status ?? {};
   const verified = conditions?.find(({ type }) => type === "Verified");
   if (verified?.status === "False") {
@@ -69,7 +69,7 @@ function findSource({ snapshotRef, source, latest }: Declared, { cluster, snapsh
   }
   if (phase === "Failed") return { ok: false, isFinal: true, message: `EtcdLikeSnapshot ${name} failed` };
   if (artifact === undefined) {
-    return { ok: false, isFinal: false, message: `EtcdLikeSnapshot ${name} is not taken yet` };
+    return { ok: false, isFinal: false, message: `EtcdLikeSnapshot ${name} has not completed yet` };
   }
   return { ok: true, source: sourceOf(snapshot) };
 }

@@ -29,11 +29,15 @@ export function registerClusterMetrics(registry: Registry, read: () => readonly 
         }
       },
     });
-  perCluster("etcdlike_cluster_desired_members", "Members that spec asks for.", (one) => one.desiredMembers);
-  perCluster("etcdlike_cluster_healthy_members", "Members that are healthy.", (one) => one.healthyMembers);
+  perCluster(
+    "etcdlike_cluster_desired_members",
+    "Desired number of members (spec.replicas).",
+    (one) => one.desiredMembers,
+  );
+  perCluster("etcdlike_cluster_healthy_members", "Number of healthy members.", (one) => one.healthyMembers);
   new Gauge({
     name: "etcdlike_cluster_condition",
-    help: "1 while a condition of the cluster is True, with its reason.",
+    help: "1 while a condition of the cluster is True, labeled with the condition and its reason.",
     labelNames: [...labelNames, "condition", "reason"],
     registers,
     collect() {

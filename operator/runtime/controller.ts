@@ -42,7 +42,7 @@ async function work({ queue, clock, log, pass, fieldsOf, onPass }: ControllerOpt
         const delayMs = queue.addAfterFailure(key);
         // A conflict means that the cache was behind, which is routine.
         const level = isStatus(error, 409) ? "info" : "warn";
-        log[level]("a pass failed", { key, ...fieldsOf?.(key), error: describeError(error), delayMs });
+        log[level]("reconcile failed", { key, ...fieldsOf?.(key), error: describeError(error), delayMs });
       }
     } finally {
       queue.done(key);

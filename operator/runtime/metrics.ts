@@ -46,8 +46,10 @@ export function createMetrics(sources: MetricSources): OperatorMetrics {
         this.set(read());
       },
     });
-  gauge("workqueue_depth", "Keys that wait to be worked on.", sources.queueDepth);
-  gauge("leader_election_master_status", "1 while this process leads.", () => (sources.isLeader() ? 1 : 0));
+  gauge("workqueue_depth", "Current number of keys in the work queue.", sources.queueDepth);
+  gauge("leader_election_master_status", "1 while this operator instance is the leader, otherwise 0.", () =>
+    sources.isLeader() ? 1 : 0,
+  );
   const counted = (name: string, help: string, read: () => number) =>
     new Counter({
       name,
@@ -58,11 +60,15 @@ export function createMetrics(sources: MetricSources): OperatorMetrics {
         this.inc(read());
       },
     });
-  counted("workqueue_adds_total", "Keys added to the queue.", sources.queueAdds);
-  counted("workqueue_retries_total", "Keys added again after a failure.", sources.queueRetries);
+  counted("workqueue_adds_total", "Total number of keys added to the work queue.", sources.queueAdds);
+  counted(
+    "workqueue_retries_total",
+    "Total number of keys requeued after a failed reconcile.",
+    sources.queueRetries,
+  );
   new Gauge({
     name: "etcdlike_operator_watch_silence_seconds",
-    help: "Time since the API server said anything.",
+    help: "Seconds since a watch last received data from the API server, by resource kind.",
     labelNames: ["kind"],
     registers,
     collect() {
@@ -72,7 +78,9 @@ export function createMetrics(sources: MetricSources): OperatorMetrics {
   });
   new Gauge({
     name: "etcdlike_operator_namespace_accessible",
-    help: "0 while a namespace of the operator's scope is missing or forbidden, so that its clusters are not managed.",
+    help:
+      "0 while a namespace in the operator's scope is missing or forbidden, which leaves its " +
+      "clusters unmanaged.",
     labelNames: ["namespace"],
     registers,
     collect() {
@@ -82,7 +90,7 @@ export function createMetrics(sources: MetricSources): OperatorMetrics {
   });
   new Gauge({
     name: "etcdlike_cluster_ready",
-    help: "1 while the cluster's condition Ready is True.",
+    help: "1 while the cluster's Ready condition is True.",
     labelNames: ["namespace", "cluster"],
     registers,
     collect() {
@@ -95,7 +103,7 @@ export function createMetrics(sources: MetricSources): OperatorMetrics {
   });
   new Gauge({
     name: "etcdlike_operator_certificate_expiry_timestamp_seconds",
-    help: "When the first certificate of this side of the cluster ends, in Unix time.",
+    help: "Earliest expiry time of the cluster's peer or client certificates, as a Unix timestamp.",
     labelNames: ["namespace", "cluster", "plane"],
     registers,
     collect() {
@@ -107,26 +115,28 @@ export function createMetrics(sources: MetricSources): OperatorMetrics {
   });
   const requests = new Counter({
     name: "rest_client_requests_total",
-    help: "Requests to the API server by method and status code; code 0 had no answer.",
+    help:
+      "Total number of requests to the API server, by method and status code. Code 0 means that " +
+      "there was no response.",
     labelNames: ["method", "code"],
     registers,
   });
   const passes = new Counter({
     name: "controller_runtime_reconcile_total",
-    help: "Passes over a cluster by result.",
+    help: "Total number of reconciles, by controller and result.",
     labelNames: ["controller", "result"],
     registers,
   });
   const passSeconds = new Histogram({
     name: "controller_runtime_reconcile_time_seconds",
-    help: "Duration of passes.",
+    help: "Duration of reconciles in seconds, by controller.",
     labelNames: ["controller"],
     buckets: [0.01, 0.05, 0.1, 0.5, 1, 5, 10, 30],
     registers,
   });
   const actions = new Counter({
     name: "etcdlike_operator_actions_total",
-    help: "Actions taken by kind and result.",
+    help: "Total number of actions that the operator performed, by action and result.",
     labelNames: ["action", "result"],
     registers,
   });

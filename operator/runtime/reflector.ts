@@ -110,7 +110,7 @@ export class Reflector<T extends KubeObject> {
         const delayMs = Math.max(backoffMs(failures, { ...backoff, random }), retryAfterMs(error));
         const level = isStatus(error, 410) ? "info" : "warn";
         const fields = { path, error: describeError(error), failures, delayMs };
-        if (!isStillForbidden) log[level]("a watch failed and is retried", fields);
+        if (!isStillForbidden) log[level]("a watch failed and will be retried", fields);
         const woken = new AbortController();
         this.#wake = () => woken.abort();
         await pause(clock, delayMs, AbortSignal.any([signal, woken.signal]));
@@ -187,7 +187,7 @@ export class Reflector<T extends KubeObject> {
     } catch (error) {
       // A dead connection says nothing about the server, so the watch resumes at once from the last known point.
       if (!isSilent || signal.aborted) throw error;
-      this.#options.log.warn("a watch fell silent and was opened again", { path, silenceMaxMs });
+      this.#options.log.warn("a watch received no data and was reopened", { path, silenceMaxMs });
     } finally {
       cancelWatchdog();
       signal.removeEventListener("abort", onAbort);

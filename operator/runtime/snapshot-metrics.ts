@@ -39,17 +39,17 @@ export function registerSnapshotMetrics(
     });
   perSchedule(
     "etcdlike_snapshot_schedule_last_run_timestamp_seconds",
-    "When a snapshot was last due; 0 before the first.",
+    "Time when a snapshot of the schedule was last due, as a Unix timestamp; 0 before the first.",
     (one) => one.lastRunSeconds,
   );
   perSchedule(
     "etcdlike_snapshot_schedule_last_success_timestamp_seconds",
-    "When a snapshot was last stored; 0 before the first.",
+    "Time when a snapshot of the schedule was last stored, as a Unix timestamp; 0 before the first.",
     (one) => one.lastSuccessSeconds,
   );
   new Gauge({
     name: "etcdlike_snapshot_refuted",
-    help: "1 for a snapshot that its verification found damaged.",
+    help: "1 for a snapshot that failed verification because it is damaged.",
     labelNames: ["namespace", "snapshot", "cluster"],
     registers,
     collect() {

@@ -31,7 +31,7 @@ test("a Job of somebody else that has the name is named, and stays as it is", as
   await world.add("jobs", { metadata: { name: "one-take" }, spec: { theirs: true } });
   await world.create(snapshots, "one", { spec });
   await passes(world);
-  assert.match(told(world, snapshots, "one"), /^NameTaken: Job one-take is there already/);
+  assert.match(told(world, snapshots, "one"), /^NameTaken: Job one-take already exists/);
   assert.deepEqual(world.api.get("jobs", "one-take")?.["spec"], { theirs: true });
   assert.equal(world.told.filter((event) => event.includes("CompleteNameTaken")).length, 1);
   world.api.erase("jobs", "one-take");
@@ -127,7 +127,7 @@ test("a restore takes back that a Secret is missing, once it is there", async ()
   const { destination: _, ...rest } = spec;
   await world.create(restores, "back", { spec: { ...rest, consent: "c", source, bumpRevision: 1 } });
   await passes(world);
-  assert.equal(told(world, restores, "back"), "SecretMissing: there is no Secret late");
+  assert.equal(told(world, restores, "back"), "SecretMissing: Secret late does not exist");
   const data = { AWS_ACCESS_KEY_ID: "YQ==", AWS_SECRET_ACCESS_KEY: "Yg==" };
   await world.add("secrets", { metadata: { name: "late" }, data });
   await passes(world, 1);

@@ -86,7 +86,7 @@ test("a missing Secret or claim is told at once, and the snapshot taken when it 
   for (let round = 0; round < 2; round++) await world.pass();
   assert.equal(complete("wrong-keys")?.["reason"], "SecretUnfit");
   assert.equal(complete("no-secret")?.["reason"], "SecretMissing");
-  assert.equal(complete("no-claim")?.["message"], "there is no PersistentVolumeClaim backupz");
+  assert.equal(complete("no-claim")?.["message"], "PersistentVolumeClaim backupz does not exist");
   assert.equal(complete("of-member")?.["reason"], "ClaimInUse");
   assert.deepEqual(world.names("jobs"), ["no-claim-take", "no-secret-take"], "their Pods wait");
   const data = { AWS_ACCESS_KEY_ID: "YQ==", AWS_SECRET_ACCESS_KEY: "Yg==" };

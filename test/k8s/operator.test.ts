@@ -127,7 +127,7 @@ test("a run of defragmentation for a cluster that is not there says so", async (
   assert.equal(outcome.code, 0, outcome.stderr);
   await eventually("it is told", async () => {
     const text = await kubectl("get", "eld", "lost", "-o", "jsonpath={.status.phase} {.status.message}");
-    return text === "Pending there is no EtcdLikeCluster nowhere in this namespace";
+    return text === "Pending EtcdLikeCluster nowhere does not exist in this namespace";
   });
 });
 

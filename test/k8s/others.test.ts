@@ -61,7 +61,9 @@ test("objects that were there before stay as they are, and outlive the cluster",
   const before = await specs();
   await apply(kubectl, cluster("shop"));
   await eventually("the one in the way is named", async () =>
-    (await conditionOf("shop", "ObjectsReady")).includes("Service/shop-client was there before"),
+    (await conditionOf("shop", "ObjectsReady")).includes(
+      "Service/shop-client already exists and does not belong",
+    ),
   );
   await eventually("the member's Pod is made all the same", async () =>
     (await kubectl("get", "pods", "-l", "etcdlike.io/cluster=shop", "-o", "name")).includes("pod/shop-0-"),
@@ -245,7 +247,7 @@ test("a second operator leaves the clusters of the first alone, and says so", as
   await eventually("the second one says so", async () => {
     const messages = await kubectl("get", "events", "-o", "jsonpath={.items[*].message}");
     return messages.includes(
-      "default/etcdlike-operator looks after this cluster, so default/second leaves it alone",
+      "this cluster is managed by default/etcdlike-operator, so default/second ignores it",
     );
   });
   assert.deepEqual([await operatorOf(), await pods()], ["default/etcdlike-operator", before]);

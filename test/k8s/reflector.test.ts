@@ -132,7 +132,7 @@ test("a connection that only fell silent is given up and resumed", async () => {
   proxy.silence();
   await put("silent", "1");
   await eventually("the copy follows", agrees);
-  assert.ok(problems.slice(before).some((text) => text.includes("fell silent")));
+  assert.ok(problems.slice(before).some((text) => text.includes("received no data and was reopened")));
   assert.equal(reflector.lists, 1);
   proxy.hear();
 });

@@ -99,7 +99,7 @@ async function isKeptAside(victim: Pod): Promise<boolean> {
 
 async function lastWords(victim: Pod): Promise<string> {
   const events = await kubectl("get", "events", "-n", "apps", "-o", "jsonpath={.items[*].message}");
-  return new RegExp(`${victim.metadata.name}: it ended with (\\w+)`).exec(events)?.[1] ?? "";
+  return new RegExp(`${victim.metadata.name}: it exited with (\\w+)`).exec(events)?.[1] ?? "";
 }
 
 test("helm install, and a cluster of three members is Ready", async (t) => {
@@ -233,7 +233,7 @@ test("a cluster declared again where its volumes still are is not formed a secon
   });
   await make(cluster);
   await eventually("it says what is in the way", async () =>
-    (await condition("Progressing", "message")).includes("volumes of a cluster of this name exist"),
+    (await condition("Progressing", "message")).includes("PVCs of a previous cluster with this name exist"),
   );
   assert.equal((await kubectl("get", "elm", "-n", "apps", "-o", "name")).trim(), "");
 });

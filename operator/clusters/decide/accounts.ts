@@ -157,7 +157,7 @@ class Planner {
     const message =
       cluster.status?.clusterId === undefined
         ? "the cluster is not formed yet"
-        : "no member tells its users: see the condition AuthReady of the cluster";
+        : "cannot list users on any member: see the AuthReady condition of the cluster";
     for (const object of roles) this.#report("Role", object, "Pending", message);
     for (const object of users) this.#report("User", object, "Pending", message);
     const record = cluster.status?.accounts;
@@ -303,8 +303,11 @@ class Planner {
   #problemOf(place: PasswordPlace): PasswordProblem | undefined {
     const { user, secret, isMade, owner } = place;
     if (owner !== undefined && isMade && ownSecretNamesOf(this.#observation.cluster).includes(secret)) {
-      const cure = "give this object another name, or name another Secret in passwordSecretRef";
-      return { reason: "SecretUnfit", message: `Secret ${secret} is for the cluster's own users: ${cure}` };
+      const cure = "rename this object, or set passwordSecretRef to another Secret";
+      return {
+        reason: "SecretUnfit",
+        message: `Secret ${secret} is reserved for the cluster's built-in users: ${cure}`,
+      };
     }
     const fact = this.#observation.passwords.get(passwordKeyOf(place));
     if (fact?.problem !== undefined) {
@@ -314,12 +317,13 @@ class Planner {
     const isLost = this.#hadPassword.has(user) && this.#hadPassword.get(user) === givenSecretOf(place);
     if (isMade && (!isLost || user === operatorUser)) {
       this.#missing ??= place;
-      const message = `Secret ${secret} is about to be made`;
+      const message = `Secret ${secret} is being created`;
       return { reason: "SecretMissing", message, isBeingMade: true };
     }
     const rest = isLost
-      ? `is gone; the password of ${user} stays as it is. Create the Secret again with this password, or with another one`
-      : "is not there";
+      ? `was deleted; the password of ${user} is unchanged. Recreate the Secret with the same password ` +
+        "or a new one"
+      : "does not exist";
     return { reason: "SecretMissing", message: `Secret ${secret} ${rest}` };
   }
 
@@ -356,11 +360,11 @@ class Planner {
   ): boolean {
     const what = kind === "User" ? "user" : "role";
     if (taken.has(name)) {
-      this.#report(kind, object, "NameTaken", `another object declares the ${what} ${name}`);
+      this.#report(kind, object, "NameTaken", `another object already declares the ${what} ${name}`);
       return true;
     }
     if (!isOurs) {
-      const message = `the ${what} ${name} was in the cluster before, and stays as it is`;
+      const message = `the ${what} ${name} already exists in the cluster and is left unchanged`;
       this.#report(kind, object, "NameTaken", message);
       return true;
     }
@@ -369,13 +373,13 @@ class Planner {
       held.add(name);
       return false;
     }
-    this.#report(kind, object, "TooMany", `a cluster has at most ${accountsMax} declared ${what}s`);
+    this.#report(kind, object, "TooMany", `a cluster can have at most ${accountsMax} declared ${what}s`);
     return true;
   }
 
   /** `count`: how many changes there were before those of this object. */
   #reportChanges(kind: "User" | "Role", object: User | Role, count: number): void {
-    if (this.#changes.length > count) this.#report(kind, object, "Pending", "it is being changed");
+    if (this.#changes.length > count) this.#report(kind, object, "Pending", "changes are being applied");
     else this.#report(kind, object, "Applied", "");
   }
 

@@ -24,13 +24,13 @@ export function stepBeforeAdopting(view: View): Step | undefined {
     const isGoing = ({ isTerminating, ownerUid }: VolumeFact) =>
       isTerminating || (ownerUid !== undefined && ownerUid !== observation.cluster.metadata.uid);
     if (kept.every(isGoing)) {
-      return wait(`volumes of an earlier cluster of this name are being deleted: ${listOf(kept)}`);
+      return wait(`waiting for the PVCs of a previous cluster with this name to be deleted: ${listOf(kept)}`);
     }
     const ids = [...new Set(kept.flatMap(({ clusterId }) => (clusterId === undefined ? [] : [clusterId])))];
     const way = ids.map((id) => `spec.bootstrap.adoptFrom.clusterId: ${id}`).join(" or ");
     return wait(
-      `volumes of a cluster of this name exist, which a new cluster must not take over: ${listOf(kept)}. ` +
-        `${way === "" ? "" : `Take them over with ${way}, `}delete them, or use another name`,
+      `PVCs of a previous cluster with this name exist, and a new cluster must not reuse them: ${listOf(kept)}. ` +
+        `${way === "" ? "" : `Adopt them with ${way}, `}delete them, or use another name`,
       "VolumesExist",
     );
   }
@@ -38,16 +38,13 @@ export function stepBeforeAdopting(view: View): Step | undefined {
   const [first] = adoptableOf(observation, clusterId);
   if (first === undefined) {
     const there = kept.length === 0 ? "none" : listOf(kept);
-    return wait(
-      `no volume of the cluster ${clusterId} can be taken over; there are: ${there}`,
-      "VolumesExist",
-    );
+    return wait(`no PVC of cluster ${clusterId} can be adopted; existing PVCs: ${there}`, "VolumesExist");
   }
   return begin(observation, {
     type: "Adopt",
     member: first.member,
     clusterId,
-    reason: `spec.bootstrap.adoptFrom names the cluster ${clusterId}`,
+    reason: `spec.bootstrap.adoptFrom is set to cluster ${clusterId}`,
   });
 }
 
@@ -84,7 +81,7 @@ export function stepOfAdopt(view: View, { clusterId = "", reason: why, startedAt
   if (view.hasQuorum) return stepBeforeServing(view) ?? { kind: "Finish" };
   const isOverdue = nowMs - Date.parse(startedAt) > cluster.spec.progressDeadlineSeconds * 1_000;
   if (isOverdue) return { kind: "Finish" };
-  return wait("the members start on their volumes");
+  return wait("waiting for the members to start on the adopted PVCs");
 }
 
 /** By member; of a volume that was put aside nobody knows whether it is behind. */
@@ -101,8 +98,8 @@ function adoptableOf({ volumes }: Observation, clusterId: string): readonly Adop
 function listOf(volumes: readonly VolumeFact[]): string {
   return volumes
     .map(({ name, clusterId, isQuarantined }) => {
-      const of = clusterId === undefined ? "of no known cluster" : `of cluster ${clusterId}`;
-      return `${name} (${of}${isQuarantined ? ", put aside" : ""})`;
+      const of = clusterId === undefined ? "of an unknown cluster" : `of cluster ${clusterId}`;
+      return `${name} (${of}${isQuarantined ? ", quarantined" : ""})`;
     })
     .join(", ");
 }

@@ -24,7 +24,7 @@ function* stepsToChange(view: View): Generator<Step> {
   const { missing, changes, recordAfter: record } = accountsPlanOf(observation);
   const [first] = changes;
   if (first !== undefined) {
-    const why = `users, roles or authentication differ from what is declared, first in ${first.kind}`;
+    const why = `users, roles or authentication differ from the declared state; the first change is ${first.kind}`;
     yield act({ kind: "ChangeAccounts", changes, record, why });
   }
   if (missing !== undefined) {
@@ -44,8 +44,11 @@ export function stepBeforeServing(view: View): Step | undefined {
   const why =
     memberTooOldOf(view) ??
     accountsPlanOf(view.observation).problem?.message ??
-    "members do not tell their users";
-  return wait(`the cluster serves nobody before authentication is enabled: ${why}`, "CredentialsMissing");
+    "cannot list users on any member";
+  return wait(
+    `the cluster does not serve clients until authentication is enabled: ${why}`,
+    "CredentialsMissing",
+  );
 }
 
 /** A restore gives root the password of this cluster's Secret, so the Secret has to exist before the first Pod. */
@@ -54,12 +57,12 @@ export function stepToRootPassword({ observation: { cluster, passwords } }: View
   const place = rootPlaceOf(cluster);
   const fact = passwords.get(passwordKeyOf(place));
   if (fact === undefined && place.isMade) {
-    return act({ kind: "MakePassword", place, why: "the restore gives root a new password" });
+    return act({ kind: "MakePassword", place, why: "the restore sets a new root password" });
   }
-  const problem = fact === undefined ? "it is not there" : fact.problem;
+  const problem = fact === undefined ? "it does not exist" : fact.problem;
   if (problem === undefined) return undefined;
   return wait(
-    `the restore needs root's new password from Secret ${place.secret}: ${problem}`,
+    `the restore needs the new root password from Secret ${place.secret}: ${problem}`,
     "CredentialsMissing",
   );
 }
@@ -70,16 +73,19 @@ export function lockOutOf({ probes, roster, cluster, passwords }: Observation): 
   const refused = Object.values(probes).find((probe) => !probe.isAnswered && probe.isLoginRefused === true);
   if (refused === undefined || refused.isAnswered) return undefined;
   const { auth } = cluster.spec;
-  const whose = auth?.enabled === true ? "root" : "a user with the role root";
+  const whose = auth?.enabled === true ? "root" : "a user with the root role";
   const place = rootPlaceOf(cluster);
   const unfit = auth && passwords.get(passwordKeyOf(place))?.problem;
   if (unfit !== undefined) {
-    return `members do not let the operator sign in (${refused.error}), and Secret ${place.secret} does not count: ${unfit}`;
+    return (
+      `the operator cannot authenticate to the members (${refused.error}), and Secret ` +
+      `${place.secret} is not usable: ${unfit}`
+    );
   }
   const cure = auth
-    ? `put username and password of ${whose} into Secret ${place.secret}`
-    : "name a Secret with a user and its password in spec.auth.credentialsSecretRef";
-  return `members do not let the operator sign in (${refused.error}): ${cure}`;
+    ? `put the username and password of ${whose} into Secret ${place.secret}`
+    : "set spec.auth.credentialsSecretRef to a Secret with a username and password";
+  return `the operator cannot authenticate to the members (${refused.error}): ${cure}`;
 }
 
 export function authVerdict({ observation }: View): readonly ClusterVerdictOf<"AuthReady">[] {
@@ -96,18 +102,18 @@ export function authVerdict({ observation }: View): readonly ClusterVerdictOf<"A
   }
   if (auth === undefined) {
     const why = observation.authError === undefined ? "" : `: ${observation.authError}`;
-    return [{ type, holds: false, reason: "Unknown", message: `no member tells its users${why}` }];
+    return [{ type, holds: false, reason: "Unknown", message: `cannot list users on any member${why}` }];
   }
   if (enabled !== undefined && enabled !== auth.isEnabled) {
-    const message = `authentication is about to be ${enabled ? "enabled" : "disabled"}`;
+    const message = `authentication is being ${enabled ? "enabled" : "disabled"}`;
     return [{ type, holds: false, reason: "Changing", message }];
   }
   if (changes.some((change) => "user" in change && change.user === rootUser)) {
-    return [{ type, holds: false, reason: "Changing", message: "root is about to get its password" }];
+    return [{ type, holds: false, reason: "Changing", message: "the root password is being set" }];
   }
   return [
     auth.isEnabled
-      ? { type, holds: true, reason: "Enabled", message: "clients have to sign in" }
-      : { type, holds: true, reason: "Disabled", message: "clients need no user" },
+      ? { type, holds: true, reason: "Enabled", message: "clients must authenticate" }
+      : { type, holds: true, reason: "Disabled", message: "clients do not need to authenticate" },
   ];
 }

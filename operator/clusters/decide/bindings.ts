@@ -24,7 +24,7 @@ function stepsOf(observation: Observation, wanted: readonly WantedBinding[]): re
     const place = { namespace, name };
     if (entries === undefined || !isWatched(observation, namespace)) return [];
     if (canonical(entries) === canonical(existing.get(keyOf(place)))) return [];
-    return act({ kind: "WriteBinding", place, why: `Secret ${keyOf(place)} is not current` });
+    return act({ kind: "WriteBinding", place, why: `Secret ${keyOf(place)} is out of date` });
   });
 }
 
@@ -37,7 +37,12 @@ function stepsToDeleteCopies(observation: Observation): readonly Step[] {
     if (namespace === cluster.metadata.namespace || wanted.has(keyOf(place))) return [];
     // While users cannot be listed, it is unknown whether this one still exists.
     if (authError !== undefined && name.endsWith(userBindingNameOf({ name: "" }))) return [];
-    return act({ kind: "DeleteBinding", place, uid, why: `Secret ${keyOf(place)} is no longer delivered` });
+    return act({
+      kind: "DeleteBinding",
+      place,
+      uid,
+      why: `Secret ${keyOf(place)} is no longer requested by spec.binding.deliverTo`,
+    });
   });
 }
 
@@ -80,7 +85,7 @@ export function bindingsVerdict(view: View): ClusterVerdictOf<"BindingsReady"> {
   const deliveries = cluster.spec.binding?.deliverTo ?? [];
   for (const { namespace } of deliveries) {
     if (!isWatched(observation, namespace))
-      problems.push(`the operator's scope.namespaces lacks ${namespace}`);
+      problems.push(`namespace ${namespace} is not in the operator's scope.namespaces`);
   }
   if (problems.length > 0) return { type, holds: false, reason: "NotWritten", message: problems.join("; ") };
   const unknown = deliveries.find(
@@ -93,10 +98,10 @@ export function bindingsVerdict(view: View): ClusterVerdictOf<"BindingsReady"> {
   const existing = new Set(bindings?.existing.map(keyOf));
   const missing = wantedBindingsOf(observation).find((one) => !existing.has(keyOf(one)));
   if (missing !== undefined) {
-    const message = `Secret ${keyOf(missing)} is written once its credentials work`;
+    const message = `Secret ${keyOf(missing)} will be written once its credentials work`;
     return { type, holds: false, reason: "Pending", message };
   }
   return steps.length > 0
     ? { type, holds: false, reason: "Pending", message: "a binding Secret is being updated" }
-    : { type, holds: true, reason: "Current", message: "all binding Secrets are current" };
+    : { type, holds: true, reason: "Current", message: "all binding Secrets are up to date" };
 }

@@ -101,7 +101,7 @@ test("an authority comes first, then a certificate for everybody", () => {
 test("no Pod is made before its certificate, nor with one that would end it", () => {
   const missing = { ...base, withoutPod: ["c-0"], hasQuorum: false };
   assert.equal(next(missing, authority("peer"), leaf("peer")), "CreatePod");
-  const broken = leaf("peer", { problem: "tls.key is not there" });
+  const broken = leaf("peer", { problem: "tls.key is missing" });
   assert.equal(next(missing, authority("peer"), broken), "Wait CertificateProblem");
 });
 
@@ -193,13 +193,13 @@ test("an authority is replaced in time for its last certificate", () => {
 });
 
 test("while a Secret is broken, nothing is done that relies on what it holds", () => {
-  const broken = leaf("peer", { problem: "tls.crt is not there" });
+  const broken = leaf("peer", { problem: "tls.crt is missing" });
   assert.equal(next(base, authority("peer"), broken), "Rest");
   const ca = authority("peer", { phase: "Introducing", trusted: ["one", "two"] });
   assert.equal(next(base, ca, broken), "Rest");
   assert.match(
     conditionOf("CertificatesReady", base, ca, broken),
-    /^False Problem: Secret c-0-peer-tls: tls.crt is not there$/,
+    /^False Problem: Secret c-0-peer-tls: tls.crt is missing$/,
   );
   assert.match(conditionOf("Degraded", base, ca, broken), /^True CertificateProblem/);
 });
@@ -208,13 +208,13 @@ test("an authority that is lost or broken is reported, and never replaced by ano
   assert.equal(next(base, leaf("peer")), "Rest");
   assert.match(
     conditionOf("CertificatesReady", base, leaf("peer")),
-    /Secret c-peer-ca is gone, and with it the key of the certificate authority/,
+    /Secret c-peer-ca, which held the CA's private key, is missing/,
   );
-  const broken = authority("peer", { problem: "tls.key is not the key of tls.crt" });
+  const broken = authority("peer", { problem: "tls.key does not match tls.crt" });
   assert.equal(next(base, broken, leaf("peer", { daysLeft: 1 })), "Rest");
   assert.match(
     conditionOf("CertificatesReady", base, broken, leaf("peer")),
-    /c-peer-ca: tls.key is not the key/,
+    /c-peer-ca: tls.key does not match/,
   );
 });
 
@@ -227,9 +227,12 @@ test("a Secret that somebody else writes is used as it is, and reported when it 
   const given = (daysLeft: number) => secret("given", { daysLeft, hosts: "", trusted: ["theirs"] });
   assert.equal(next(situation, given(80)), "Rest");
   assert.match(conditionOf("CertificatesReady", situation, given(80)), /^True Valid/);
-  assert.match(conditionOf("CertificatesReady", situation), /Secret given is not there/);
-  assert.match(conditionOf("CertificatesReady", situation, given(2)), /ends at .* and is not renewed/);
-  assert.match(conditionOf("CertificatesReady", situation, given(-1)), /the certificate ended at/);
+  assert.match(conditionOf("CertificatesReady", situation), /Secret given does not exist/);
+  assert.match(
+    conditionOf("CertificatesReady", situation, given(2)),
+    /expires at .* and has not been renewed/,
+  );
+  assert.match(conditionOf("CertificatesReady", situation, given(-1)), /the certificate expired at/);
   assert.equal(next({ ...situation, outdated: ["c-0"] }), "Wait CertificateProblem");
 });
 
@@ -246,7 +249,7 @@ test("status says when the first certificate ends, and how far an authority's re
       authorityExpiresAt: "2034-03-20T12:00:00Z",
       authorityPhase: "Introducing",
       phaseSince: "2026-01-01T11:59:00Z",
-      message: "until 2026-01-01T12:05:00Z at least",
+      message: "this phase of the CA rotation lasts until at least 2026-01-01T12:05:00Z",
     },
   ]);
   assert.equal(status.conditions?.find((one) => one.type === "Ready")?.status, "True");

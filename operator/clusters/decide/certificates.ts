@@ -86,7 +86,7 @@ export function* stepsToCertificates(observation: Observation): Generator<Step> 
     if (authority === undefined) {
       // Another one would not be trusted by those who hold certificates of the one that is gone.
       if (leaves.some((one) => one.fact !== undefined)) continue;
-      const why = `the ${plane} side has no certificate authority`;
+      const why = `the ${plane} CA does not exist yet`;
       yield act({ kind: "CreateAuthority", plane, ...requestOf(cluster, "rotateAuthorities"), why });
       continue;
     }
@@ -137,16 +137,18 @@ function reasonToIssue(
   leaf: Leaf,
 ): string | undefined {
   const { fact } = leaf;
-  if (fact?.certificate === undefined) return "there is no certificate";
-  if (fact.notes.hosts !== namesNoteOf(leaf)) return "its names have changed";
-  if (isAskedFor(cluster, "rotateCertificates", fact)) return "a rotation was asked for";
+  if (fact?.certificate === undefined) return "the certificate does not exist";
+  if (fact.notes.hosts !== namesNoteOf(leaf)) return "the certificate's host names have changed";
+  if (isAskedFor(cluster, "rotateCertificates", fact)) return "a rotation was requested";
   if (authority.certificate === undefined) return undefined;
-  if (fact.signer !== authority.certificate.fingerprint) return "the certificate authority is another";
+  if (fact.signer !== authority.certificate.fingerprint) return "the CA has changed";
   const { notAfterMs } = fact.certificate;
   const isNear = notAfterMs - nowMs <= cluster.spec.tls.rotation.renewBeforeSeconds * 1_000;
   // No certificate outlives its authority.
   const wouldLast = Math.min(nowMs + certificateValidityMs, authority.certificate.notAfterMs);
-  return isNear && wouldLast - notAfterMs > hourMs ? `it ends at ${secondTime(notAfterMs)}` : undefined;
+  return isNear && wouldLast - notAfterMs > hourMs
+    ? `the certificate expires at ${secondTime(notAfterMs)}`
+    : undefined;
 }
 
 /** All certificates fit to the authority as it is: whether it goes on to its next phase. */
@@ -157,7 +159,7 @@ function stepToRotate(observation: Observation, plane: Plane, authority: SecretF
     const leftMs = (authority.certificate?.notAfterMs ?? 0) - nowMs;
     const isAsked = isAskedFor(cluster, "rotateAuthorities", authority);
     if (!isAsked && leftMs > certificateValidityMs + 4 * overlapMsOf(cluster, plane)) return undefined;
-    const why = `the ${plane} side gets another certificate authority: ${isAsked ? "it was asked for" : "the one there ends"}`;
+    const why = `rotating the ${plane} CA: ${isAsked ? "a rotation was requested" : "the current CA expires soon"}`;
     const request = requestOf(cluster, "rotateAuthorities");
     return act({ kind: "RotateAuthority", plane, to: "Introducing", resourceVersion, ...request, why });
   }
@@ -170,14 +172,14 @@ function stepToRotate(observation: Observation, plane: Plane, authority: SecretF
         plane,
         to: "Retiring",
         resourceVersion,
-        why: `the new certificate authority of the ${plane} side is trusted everywhere`,
+        why: `the new ${plane} CA is trusted everywhere`,
       })
     : act({
         kind: "RotateAuthority",
         plane,
         to: "Steady",
         resourceVersion,
-        why: `the old certificate authority of the ${plane} side is no longer needed`,
+        why: `the old ${plane} CA is no longer needed`,
       });
 }
 
@@ -218,7 +220,7 @@ export function problemToStart(observation: Observation, member: string): string
     if (!hasTls(cluster, plane)) continue;
     const name = memberSecretNameOf(cluster, plane, member);
     const fact = factOf(observation, name);
-    if (fact === undefined) return `Secret ${name} is not there`;
+    if (fact === undefined) return `Secret ${name} does not exist`;
     if (fact.problem !== undefined) return `Secret ${name}: ${fact.problem}`;
   }
   return undefined;
@@ -257,10 +259,10 @@ function reportOf(observation: Observation, plane: Plane) {
   const facts = leaves.flatMap(({ fact }) => (fact === undefined ? [] : [fact]));
   const problems = [
     ...(isMade && authority === undefined && facts.length > 0
-      ? [`Secret ${name} is gone, and with it the key of the certificate authority`]
+      ? [`Secret ${name}, which held the CA's private key, is missing`]
       : []),
     ...(authority?.problem === undefined ? [] : [`Secret ${name}: ${authority.problem}`]),
-    ...(isMade || facts.length > 0 ? [] : [`Secret ${given} is not there`]),
+    ...(isMade || facts.length > 0 ? [] : [`Secret ${given} does not exist`]),
     ...facts.flatMap((fact) => problemOf(fact, observation.nowMs)),
   ];
   const ends = facts.flatMap(({ certificate }) =>
@@ -270,7 +272,10 @@ function reportOf(observation: Observation, plane: Plane) {
   const isRotating = authority !== undefined && phase !== "Steady";
   const message =
     problems[0] ??
-    (isRotating ? `until ${secondTime(phaseEndMsOf(observation, plane, authority))} at least` : undefined);
+    (isRotating
+      ? "this phase of the CA rotation lasts until at least " +
+        `${secondTime(phaseEndMsOf(observation, plane, authority))}`
+      : undefined);
   const status: PlaneStatus = {
     plane: plane === "peer" ? "Peer" : "Client",
     source: cluster.spec.tls[plane].source,
@@ -293,9 +298,9 @@ function problemOf({ name, problem, certificate }: SecretFact, nowMs: number): r
   if (certificate === undefined) return [];
   const { notBeforeMs, notAfterMs } = certificate;
   const lateMs = Math.min(3 * dayMs, (notAfterMs - notBeforeMs) / 10);
-  if (nowMs >= notAfterMs) return [`Secret ${name}: the certificate ended at ${secondTime(notAfterMs)}`];
+  if (nowMs >= notAfterMs) return [`Secret ${name}: the certificate expired at ${secondTime(notAfterMs)}`];
   if (nowMs >= notAfterMs - lateMs) {
-    return [`Secret ${name}: the certificate ends at ${secondTime(notAfterMs)} and is not renewed`];
+    return [`Secret ${name}: the certificate expires at ${secondTime(notAfterMs)} and has not been renewed`];
   }
   return [];
 }

@@ -100,7 +100,7 @@ function verdictsOf(
       type: "Paused",
       holds: cluster.spec.paused,
       reason: cluster.spec.paused ? "Paused" : "Active",
-      message: cluster.spec.paused ? "spec.paused is set: the operator only reports" : "",
+      message: cluster.spec.paused ? "spec.paused is set: the operator only updates the status" : "",
     },
   ];
   return verdicts.map(({ type, holds, reason, message }) => ({
@@ -121,11 +121,16 @@ function availableOf(view: View, step: Step, status: ClusterStatus): ClusterVerd
     return { type, holds: false, reason: "Bootstrapping", message: `the cluster is not formed yet${why}` };
   }
   if (cluster.spec.replicas === 0) {
-    return { type, holds: false, reason: "Hibernated", message: "replicas is 0: no member runs" };
+    return {
+      type,
+      holds: false,
+      reason: "Hibernated",
+      message: "spec.replicas is 0: the cluster is hibernated",
+    };
   }
   for (const raised of view.observation.roster?.alarms ?? []) {
     const reason = refusingAlarms.get(raised.alarm);
-    const message = `the cluster refuses writes: ${whoRaised(raised)} raised the alarm ${raised.alarm}`;
+    const message = `the cluster rejects writes: ${whoRaised(raised)} raised the ${raised.alarm} alarm`;
     if (reason !== undefined) return { type, holds: false, reason, message };
   }
   const lockOut = lockOutOf(view.observation);
@@ -135,7 +140,7 @@ function availableOf(view: View, step: Step, status: ClusterStatus): ClusterVerd
       type,
       holds: false,
       reason: "QuorumLost",
-      message: `${`no quorum answers; ${status.quorum ?? ""}`.trim()}: ${lostQuorumText(view)}`,
+      message: `${`quorum is lost; ${status.quorum ?? ""}`.trim()}: ${lostQuorumText(view)}`,
     };
   }
   const isWhole = view.voters.every((entry) =>
@@ -180,7 +185,7 @@ function progressingOf(view: View, step: Step, status: ClusterStatus): ClusterVe
   }
   // The next reconcile follows at once, and may begin the next operation.
   if (step.kind === "Finish")
-    return { type, holds: true, reason: "Acting", message: "an operation has ended" };
+    return { type, holds: true, reason: "Acting", message: "an operation has finished" };
   if (step.kind === "Act" && isQuiet(step.action)) {
     return { type, holds: false, reason: "Idle", message: step.action.why };
   }
@@ -252,8 +257,9 @@ function certificatesReadyOf({
   const type = "CertificatesReady";
   if (certificates === undefined) return [];
   if (problems.length > 0) return [{ type, holds: false, reason: "Problem", message: problems.join("; ") }];
-  if (!isComplete) return [{ type, holds: false, reason: "Issuing", message: "certificates are being made" }];
-  return [{ type, holds: true, reason: "Valid", message: "all certificates are there and valid" }];
+  if (!isComplete)
+    return [{ type, holds: false, reason: "Issuing", message: "certificates are being issued" }];
+  return [{ type, holds: true, reason: "Valid", message: "all certificates exist and are valid" }];
 }
 
 /** The disruption budget of a single member lets it go: a node that could never be drained would be worse. */
@@ -261,9 +267,10 @@ function survivesDrainOf({ observation, voters }: View): ClusterVerdictOf<"Survi
   const type = "SurvivesDrain";
   const count = Math.max(voters.length, observation.cluster.spec.replicas);
   if (count !== 1)
-    return { type, holds: true, reason: "SeveralMembers", message: "members leave nodes one by one" };
+    return { type, holds: true, reason: "SeveralMembers", message: "node drains evict one member at a time" };
   const message =
-    "while the node of the only member is drained nothing is served, until it runs on another; three members go on";
+    "draining the node of the only member makes the cluster unavailable until the member runs on " +
+    "another node; a cluster of three members stays available";
   return { type, holds: false, reason: "OneMember", message };
 }
 
@@ -274,7 +281,7 @@ function updatedOf(view: View, status: ClusterStatus): ClusterVerdictOf<"AllMemb
     type,
     holds: isUpdated,
     reason: isUpdated ? "Updated" : "Outdated",
-    message: `${status.updatedReplicas} of ${view.members.length} members run what spec says`,
+    message: `${status.updatedReplicas} of ${view.members.length} members are up to date`,
   };
 }
 

@@ -69,15 +69,17 @@ export function stepAtCorruption(view: View): Step | undefined {
   const agreed = agreedHashOf(view);
   const other = view.members.find(({ name }) => (hashes?.get(name) ?? agreed) !== agreed);
   if (agreed !== undefined && other !== undefined) {
-    const cure = `${other.name} differs from a quorum, and it is not named: delete its EtcdLikeMember to replace it`;
-    return wait(`the alarm CORRUPT stands, and ${cure}`, "NotSafe");
+    const cure =
+      `the data of ${other.name} differs from the quorum's, but the alarm does not name it: delete ` +
+      "its EtcdLikeMember to replace it";
+    return wait(`CORRUPT alarm is active; ${cure}`, "NotSafe");
   }
   const silent = view.members.find((one) => isCompared(one) && !hashes?.has(one.name));
-  if (silent !== undefined) return wait(`the alarm CORRUPT stands, and ${silent.name} compares its data`);
+  if (silent !== undefined) return wait(`CORRUPT alarm is active; waiting for the KV hash of ${silent.name}`);
   if (agreed !== undefined) {
-    const cure = "all that answer hold the same: take it back with etcdctl alarm disarm";
-    return wait(`the alarm CORRUPT stands, and ${cure}`, "NotSafe");
+    const cure = "all responding members have the same KV hash: disarm it with etcdctl alarm disarm";
+    return wait(`CORRUPT alarm is active; ${cure}`, "NotSafe");
   }
-  const message = "members hold different data, and no quorum agrees, so no member is replaced for it";
+  const message = "the members' KV hashes differ and no quorum agrees on one, so no member is replaced";
   return wait(message, "MajorityUnclear");
 }

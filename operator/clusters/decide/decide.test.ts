@@ -261,7 +261,7 @@ test("a member that answers for another cluster is not believed", () => {
   const { status } = decide(observationOf({ foreign: ["c-2"] }));
   const member = status.members?.find((one) => one.name === "c-2");
   assert.equal(member?.health, "Failed");
-  assert.match(member?.reason ?? "", /answers for cluster bad/);
+  assert.match(member?.reason ?? "", /reports a different cluster ID, bad/);
 });
 
 test("the same observation gives the same decision", () => {

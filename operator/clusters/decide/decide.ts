@@ -117,7 +117,7 @@ function mainStep(view: View, rendered: Rendered, postponed: Postponed): Step {
   const lockOut = lockOutOf(observation);
   if (lockOut !== undefined) return wait(lockOut, "LoginRefused");
   if (!view.hasQuorum)
-    return wait(`too few members answer to change anything: ${lostQuorumText(view)}`, "QuorumLost");
+    return wait(`cannot make changes without quorum: ${lostQuorumText(view)}`, "QuorumLost");
   return (
     stepToMark(view) ??
     stepToFence(view) ??
@@ -148,7 +148,7 @@ function schemeMismatch({ observation: { cluster, roster } }: View): string | un
     ({ peerUrl }) => memberOfPeerUrl(cluster, peerUrl) !== undefined && !peerUrl.startsWith(`${scheme}://`),
   );
   if (other === undefined) return undefined;
-  return `spec.tls.peer asks for ${scheme}, and the cluster has a member at ${other.peerUrl}`;
+  return `spec.tls.peer requires ${scheme}, but the cluster has a member with the peer URL ${other.peerUrl}`;
 }
 
 /** The first member forms the cluster, unless anything says that there is one already. */
@@ -158,7 +158,9 @@ function stepBeforeBootstrap(view: View): Step {
   const latched = stepToLatchAgain(view);
   if (latched !== undefined) return latched;
   if (foreignMembers.length > 0) {
-    return wait(`members of an earlier cluster of this name are being deleted: ${foreignMembers.join(", ")}`);
+    return wait(
+      `waiting for the members of a previous cluster with this name to be deleted: ${foreignMembers.join(", ")}`,
+    );
   }
   const taken = stepBeforePeerService(view);
   if (taken !== undefined) return taken;
@@ -173,7 +175,7 @@ function stepBeforeBootstrap(view: View): Step {
   return begin(observation, {
     type: "Bootstrap",
     member: seed?.metadata.name ?? newName(view, 0),
-    reason: "the first member forms the cluster",
+    reason: "bootstrapping the cluster with its first member",
   });
 }
 
@@ -184,7 +186,7 @@ function* stepsToCorrect({ observation, members }: View, { templateHash }: Rende
   for (const { name, member, pod } of members) {
     if (member === undefined || pod?.isIdle !== true || pod.isTerminating) continue;
     if (pod.templateHash === templateHash(name) || obstacleToPod(observation, name) !== undefined) continue;
-    const why = "it does not run, and its Pod is not what spec says";
+    const why = "its Pod is not running and does not match the spec";
     yield act({ kind: "DeletePod", name, uid: pod.uid, isReplaced: true, why });
   }
 }
@@ -197,7 +199,7 @@ function stepToHibernate(view: View): Step {
       kind: "DeletePod",
       name: last.name,
       uid: last.pod.uid,
-      why: "replicas is 0: all members stop",
+      why: "spec.replicas is 0: stopping all members",
     });
   }
   return { kind: "Rest" };
@@ -212,7 +214,7 @@ function stepToPods(view: View, operation: Operation | undefined): Step | undefi
     if (view.hasQuorum && operation !== undefined && isCaredFor(operation, one.name)) continue;
     const { pod, volume } = one;
     if (pod !== undefined && !pod.isTerminating && (pod.phase === "Failed" || pod.phase === "Succeeded")) {
-      const why = `its Pod ended: ${pod.phase}`;
+      const why = `its Pod terminated with phase ${pod.phase}`;
       return act({ kind: "DeletePod", name: one.name, uid: pod.uid, why });
     }
     const isOut = view.hasQuorum && one.entry === undefined;
@@ -247,7 +249,7 @@ function stepToLabel(view: View): Step | undefined {
     (volume) => volume.hasInstanceLabel === true && !volume.isTerminating,
   );
   if (marked !== undefined) {
-    const why = `Argo CD would delete it for its label ${instanceLabel}`;
+    const why = `Argo CD would prune the PVC because of its label ${instanceLabel}`;
     return act({ kind: "UnlabelVolume", name: marked.name, why });
   }
   const { uid } = observation.cluster.metadata;
@@ -278,7 +280,7 @@ function stepToMark(view: View): Step | undefined {
       });
     }
     if (pod.initialCluster !== initialCluster) {
-      const why = "should its disk be lost, it asks the members of now";
+      const why = "the member needs the current member list in case it loses its data";
       return act({ kind: "UpdatePod", name, initialCluster, why });
     }
   }
@@ -298,15 +300,18 @@ function stepToHeal(view: View): Step | undefined {
   if (first === undefined) return undefined;
   const { one, reason } = first;
   if (view.voters.length === 1 && one.health !== "Healthy") {
-    return wait(`the only voter ${one.name} cannot be replaced: ${reason}`, "DataLost");
+    return wait(`cannot replace ${one.name}, the only voter: ${reason}`, "DataLost");
   }
   if (view.voters.length > 1 && !mayRemove(view, one)) {
-    return wait(`${one.name} cannot be replaced while the rest would have no quorum: ${reason}`, "NotSafe");
+    return wait(`cannot replace ${one.name} without losing quorum: ${reason}`, "NotSafe");
   }
   const count = (cluster.status?.replacedAt ?? []).filter((at) => isWithin(hourMs, at, nowMs)).length;
   const isAsked = one.member?.metadata.deletionTimestamp !== undefined;
   if (!isAsked && count >= cluster.spec.healing.maxReplacementsPerHour) {
-    return wait(`${one.name} is not replaced: ${count} were within an hour`, "RateLimited");
+    return wait(
+      `not replacing ${one.name}: ${count} ${count === 1 ? "member was" : "members were"} replaced in the last hour (healing.maxReplacementsPerHour)`,
+      "RateLimited",
+    );
   }
   return (
     stepToWaitForRetry(view) ??
@@ -335,21 +340,20 @@ function stepToUpdate(view: View, { templateHash }: Rendered): Step | undefined 
   if (outdated?.pod === undefined || spec.updateStrategy.type === "OnDelete") return undefined;
   const stopper = view.members.find((one) => one.exitReason === "UNKNOWN_ENTRY");
   if (stopper !== undefined && stopper.name !== outdated.name) {
-    return wait(`nothing is updated: ${stopper.name} ended with UNKNOWN_ENTRY`, "NotSafe");
+    return wait(`rolling update is stopped: ${stopper.name} exited with UNKNOWN_ENTRY`, "NotSafe");
   }
   const ill = view.members.find((one) => one.health !== "Healthy" && one.name !== outdated.name);
   if (ill !== undefined)
-    return wait(`${outdated.name} is not updated while ${ill.name} is not healthy: ${ill.reason}`);
+    return wait(`not updating ${outdated.name} while ${ill.name} is not healthy: ${ill.reason}`);
   const obstacle = obstacleToPod(view.observation, outdated.name);
   if (obstacle !== undefined) {
-    return wait(`${outdated.name} is not updated: ${obstacle.message}`, obstacle.reason);
+    return wait(`not updating ${outdated.name}: ${obstacle.message}`, obstacle.reason);
   }
   const tooLarge = stepBeforeLargerQuota(view.observation, outdated);
   if (tooLarge !== undefined) return tooLarge;
-  if (!mayRestart(view, outdated))
-    return wait(`without ${outdated.name} there would be no quorum`, "NotSafe");
+  if (!mayRestart(view, outdated)) return wait(`restarting ${outdated.name} would lose quorum`, "NotSafe");
   const { name, pod } = outdated;
-  const reason = "its Pod is not what spec says";
+  const reason = "its Pod does not match the spec";
   const replaced = act({ kind: "DeletePod", name, uid: pod.uid, isReplaced: true, why: reason });
   // An operation would be begun and given up again each time. Only one that leads needs it, to hand over before.
   const isTriedAlone = refusalOfStep(view, replaced) !== undefined && !mustHandOver(view, outdated);

@@ -18,8 +18,9 @@ export function reasonToSkip(rule: DefragRule, sizes: StoreSizes): string | unde
     rule.quotaUsageAbove !== undefined &&
     sizes.dbQuotaBytes > 0 &&
     sizes.dbSizeBytes * 100 >= sizes.dbQuotaBytes * Number.parseInt(rule.quotaUsageAbove, 10);
-  const figures = `${freeBytes} bytes of ${sizes.dbSizeBytes} are free, the quota is ${sizes.dbQuotaBytes}`;
-  if (!exceedsFreeSpace && !isFull) return `it is below what the rule asks for: ${figures}`;
-  if (freeBytes < amountOf(rule.minReclaim)) return `it would free less than ${rule.minReclaim}: ${figures}`;
+  const figures = `${freeBytes} of ${sizes.dbSizeBytes} bytes are free, and the quota is ${sizes.dbQuotaBytes} bytes`;
+  if (!exceedsFreeSpace && !isFull) return `the member is below the rule's thresholds: ${figures}`;
+  if (freeBytes < amountOf(rule.minReclaim))
+    return `defragmentation would reclaim less than ${rule.minReclaim}: ${figures}`;
   return undefined;
 }

@@ -56,7 +56,7 @@ const inFlight = {
   type: "Defragment",
   member: "c-1",
   run: "run",
-  reason: "run asks for it",
+  reason: "requested by EtcdLikeDefrag run",
   startedAt: "2026-01-01T12:00:00Z",
   holder: "h",
 } as const;
@@ -107,7 +107,7 @@ test("members that the rule leaves alone are skipped, and the run says why", () 
   const spec = { rule: { all: false, freeSpaceAbove: "1Gi", minReclaim: "32Mi" } };
   const { status } = written({ defrags: [runOf(undefined, spec)], sizes: [100, 60, 0] });
   assert.ok(status.members?.every(({ outcome }) => outcome === "Skipped"));
-  assert.match(status.members?.[0]?.reason ?? "", /40 bytes of 100 are free/);
+  assert.match(status.members?.[0]?.reason ?? "", /40 of 100 bytes are free/);
 });
 
 test("one member after the other, the leader last", () => {
@@ -151,7 +151,7 @@ test("a member that takes too long has failed, and the others go on", () => {
   const { status } = written({ defrags: [run], status: { operation: { ...inFlight, startedAt } } });
   assert.deepEqual(
     [status.members?.[1]?.outcome, status.members?.[1]?.reason],
-    ["Failed", "it took longer than 3600 s"],
+    ["Failed", "defragmentation took longer than 3600 s"],
   );
 });
 
@@ -188,7 +188,7 @@ test("a run that is over is deleted after its time, and not without one", () => 
 test("a run whose cluster is not there says so, once", () => {
   const status = statusWithoutCluster(runOf());
   assert.equal(status?.phase, "Pending");
-  assert.match(status?.message ?? "", /there is no EtcdLikeCluster c in this namespace/);
+  assert.match(status?.message ?? "", /EtcdLikeCluster c does not exist in this namespace/);
   assert.equal(statusWithoutCluster(runOf(status)), undefined);
   assert.equal(
     statusWithoutCluster(runOf({ ...outcomes(), completedAt: "2026-01-01T11:59:00Z" })),

@@ -24,7 +24,7 @@ export function stepToDefragment(view: View): Step | undefined {
   );
   const expired = runs.find((run) => isExpired(run, view.observation.nowMs));
   if (expired !== undefined) {
-    const why = "ttlSecondsAfterFinished is over";
+    const why = "ttlSecondsAfterFinished has expired";
     return act({ kind: "DeleteDefrag", name: expired.metadata.name, why });
   }
   const run = runs.find((one) => !isOver(one) && one.metadata.deletionTimestamp === undefined);
@@ -39,12 +39,12 @@ export function stepOfDefragment(view: View, operation: Operation): Step {
   if (run === undefined || entry === undefined || !isOpen(entry)) return { kind: "Finish" };
   const member = view.members.find((one) => one.name === name);
   if (member?.entry === undefined && view.hasQuorum) {
-    return record(run, name, { outcome: "Skipped", reason: "it is not a member any more" });
+    return record(run, name, { outcome: "Skipped", reason: "it is no longer a member" });
   }
   if (member === undefined || obstacleOf(view, member) !== undefined) return { kind: "Finish" };
   const elapsedMs = view.observation.nowMs - Date.parse(operation.startedAt);
   if (elapsedMs > run.spec.memberTimeoutSeconds * 1_000) {
-    const reason = `it took longer than ${run.spec.memberTimeoutSeconds} s`;
+    const reason = `defragmentation took longer than ${run.spec.memberTimeoutSeconds} s`;
     return record(run, name, { outcome: "Failed", reason });
   }
   if (entry.outcome === "Pending") return record(run, name, { outcome: "Running" });
@@ -63,7 +63,7 @@ export function withOutcome(
 
 /** Returns the status of a run whose cluster does not exist; undefined when it says so already, or is over. */
 export function statusWithoutCluster(run: Defrag): DefragStatus | undefined {
-  const message = `there is no EtcdLikeCluster ${run.spec.clusterRef.name} in this namespace`;
+  const message = `EtcdLikeCluster ${run.spec.clusterRef.name} does not exist in this namespace`;
   if (isOver(run) || run.status?.message === message) return undefined;
   return { ...run.status, phase: run.status?.phase ?? "Pending", message };
 }
@@ -71,10 +71,11 @@ export function statusWithoutCluster(run: Defrag): DefragStatus | undefined {
 function stepOfRun(view: View, run: Defrag): Step {
   const ill = view.members.find((one) => one.health !== "Healthy" || one.probe === undefined);
   if (ill !== undefined) {
-    return told(run, `no member is defragmented while ${ill.name} is not healthy: ${ill.reason}`);
+    return told(run, `not defragmenting any member while ${ill.name} is not healthy: ${ill.reason}`);
   }
   const { status } = run;
-  if (status?.members === undefined) return write(run, plannedStatus(view, run), "its members are chosen");
+  if (status?.members === undefined)
+    return write(run, plannedStatus(view, run), "the members to defragment have been selected");
   const open = status.members
     .filter(isOpen)
     .map((entry) => ({ entry, member: view.members.find((one) => one.name === entry.name) }))
@@ -82,7 +83,7 @@ function stepOfRun(view: View, run: Defrag): Step {
   const [next] = open;
   if (next === undefined) return stepToFinish(view, run, status);
   if (next.member === undefined) {
-    return record(run, next.entry.name, { outcome: "Skipped", reason: "it is not a member any more" });
+    return record(run, next.entry.name, { outcome: "Skipped", reason: "it is no longer a member" });
   }
   const obstacle = obstacleOf(view, next.member);
   if (obstacle !== undefined) return told(run, obstacle);
@@ -90,7 +91,7 @@ function stepOfRun(view: View, run: Defrag): Step {
     type: "Defragment",
     member: next.entry.name,
     run: run.metadata.name,
-    reason: `${run.metadata.name} asks for it`,
+    reason: `requested by EtcdLikeDefrag ${run.metadata.name}`,
   });
 }
 
@@ -98,7 +99,7 @@ function obstacleOf(view: View, member: MemberView): string | undefined {
   const ill = view.members.find((one) => one.health !== "Healthy");
   if (ill !== undefined) return `${ill.name} is not healthy: ${ill.reason}`;
   // While a store is rewritten its disk is busy, and should it fail, the rest has to go on.
-  return mayRestart(view, member) ? undefined : `without ${member.name} there would be no quorum`;
+  return mayRestart(view, member) ? undefined : `the cluster would have no quorum without ${member.name}`;
 }
 
 function plannedStatus(view: View, { spec }: Defrag): DefragStatus {
@@ -150,7 +151,7 @@ function stepToFinish(view: View, run: Defrag, { message: _, ...status }: Defrag
       },
     ],
   };
-  return write(run, finished, "every member has its outcome", disarm);
+  return write(run, finished, "all members have been processed", disarm);
 }
 
 /** Makes a run when a member is above what the cluster's spec allows, no sooner than the interval after the last. */
@@ -174,7 +175,12 @@ function stepOfPolicy(view: View): Step | undefined {
     ttlSecondsAfterFinished: policyTtlSeconds,
   };
   const name = `${cluster.metadata.name}-policy-${Math.floor(nowMs / 1_000).toString(36)}`;
-  return act({ kind: "CreateDefrag", name, spec, why: `${full.name} is above spec.maintenance.defrag` });
+  return act({
+    kind: "CreateDefrag",
+    name,
+    spec,
+    why: `${full.name} exceeds a threshold of spec.maintenance.defrag`,
+  });
 }
 
 /** Says in the run what it waits for, once. Its status has no room for every word of a scheduler. */
@@ -187,7 +193,11 @@ function told(run: Defrag, why: string): Step {
 
 function record(run: Defrag, member: string, change: Partial<DefragOutcome>): Step {
   const { message: _, ...status } = run.status ?? {};
-  return write(run, withOutcome(status, member, change), `${member}: ${change.reason ?? "its turn"}`);
+  return write(
+    run,
+    withOutcome(status, member, change),
+    `${member}: ${change.reason ?? "starting defragmentation"}`,
+  );
 }
 
 function write(run: Defrag, status: DefragStatus, why: string, disarm: readonly string[] = []): Step {

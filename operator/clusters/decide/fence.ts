@@ -11,7 +11,11 @@ export function stepToFence(view: View): Step | undefined {
   const next = view.members.find((one) => isToStop(one) && mayRestart(view, one));
   return (
     next &&
-    begin(view.observation, { type: "Fence", member: next.name, reason: "spec.fencedMembers names it" })
+    begin(view.observation, {
+      type: "Fence",
+      member: next.name,
+      reason: "it is listed in spec.fencedMembers",
+    })
   );
 }
 
@@ -21,7 +25,7 @@ export function stepAtIgnoredFence({ observation, members }: View): Step | undef
     const one = members.find((each) => each.name === name);
     if (one === undefined) return wait(`spec.fencedMembers names ${name}, which is not a member`, "NotSafe");
     if (!one.isFenced || isToStop(one))
-      return wait(`not fencing ${name}: the rest would have no quorum`, "NotSafe");
+      return wait(`not fencing ${name}: the cluster would lose quorum`, "NotSafe");
   }
   return undefined;
 }

@@ -29,20 +29,20 @@ export function stepToForm(
   return (
     stepToLatch(view, seed, clusterId) ??
     stepBeforeServing(view) ??
-    act({ kind: "UpdatePod", name, role: "voter", why: "the cluster is formed and its id recorded" })
+    act({ kind: "UpdatePod", name, role: "voter", why: "the cluster is formed and its ID is recorded" })
   );
 }
 
 function stepToWaitFor(seed: MemberView): Step {
   const error = seed.pod?.restoreError;
   if (error !== undefined)
-    return wait(`${seed.name} cannot begin with the snapshot: ${error}`, "RestoreRefused");
+    return wait(`${seed.name} cannot restore the snapshot: ${error}`, "RestoreRefused");
   return wait(`${nameWithNode(seed)} has not formed the cluster yet: ${seed.reason}`);
 }
 
 /** The cluster's id goes onto the member, its volume and its Pod, so that none of them can form another. */
 function stepToLatch(view: View, seed: MemberView, clusterId: string): Step | undefined {
-  const why = "no second cluster may be formed from here";
+  const why = "recording the cluster ID so that the member cannot bootstrap a second cluster";
   const member = must(seed.member, "the seed has an object");
   if (member.spec.clusterId === undefined) {
     return act({ kind: "UpdateMember", name: seed.name, clusterId, why });

@@ -26,7 +26,7 @@ export function stepToGrow(view: View): Step | undefined {
     // Kubernetes lets a claim ask for less as long as that is more than it has.
     const isTooLarge = requestedBytes > wantedBytes && wantedBytes > capacityBytes;
     if (!(requestedBytes < wantedBytes || isTooLarge) || isRefused(view, volume)) continue;
-    const why = `it asks for ${requestedBytes} bytes, spec.storage.size is ${size}`;
+    const why = `the PVC requests ${requestedBytes} bytes, but spec.storage.size is ${size}`;
     return act({ kind: "ResizeVolume", name: volume.name, size, why });
   }
   return undefined;
@@ -61,7 +61,7 @@ export function storageVerdict(view: View): ClusterVerdictOf<"StorageReady"> {
   const small = (volume: VolumeFact) => (volume.bound?.requestedBytes ?? wantedBytes) < wantedBytes;
   const refused = volumes.find((volume) => small(volume) && volume.resizeRefusal !== undefined);
   if (refused?.resizeRefusal !== undefined) {
-    const message = `${refused.name} cannot become ${size}: ${refused.resizeRefusal.message}`;
+    const message = `PVC ${refused.name} cannot be resized to ${size}: ${refused.resizeRefusal.message}`;
     return { type, holds: false, reason: "ResizeRefused", message };
   }
   const unbound = volumes.find((volume) => volume.bound === undefined);
@@ -70,19 +70,19 @@ export function storageVerdict(view: View): ClusterVerdictOf<"StorageReady"> {
       type,
       holds: false,
       reason: "NotBound",
-      message: `${unbound.name} has no volume yet${unbound.problem === undefined ? "" : `: ${unbound.problem.message}`}`,
+      message: `PVC ${unbound.name} is not bound yet${unbound.problem === undefined ? "" : `: ${unbound.problem.message}`}`,
     };
   }
   const moving = view.members.find((one) => hasOtherClass(view, one));
   if (moving !== undefined) {
-    const message = `${moving.name} is not on the storage class ${view.observation.cluster.spec.storage.storageClassName} yet`;
+    const message = `${moving.name} is not on StorageClass ${view.observation.cluster.spec.storage.storageClassName} yet`;
     return { type, holds: false, reason: "ChangingClass", message };
   }
   const growing = volumes.find((volume) => small(volume) || (volume.bound?.capacityBytes ?? 0) < wantedBytes);
   if (growing?.bound !== undefined) {
     const { capacityBytes, isFileSystemPending } = growing.bound;
-    const rest = isFileSystemPending ? ", its file system waits for the node" : "";
-    const message = `${growing.name} has ${capacityBytes} bytes and grows to ${size}${rest}`;
+    const rest = isFileSystemPending ? "; the file system resize is pending on the node" : "";
+    const message = `PVC ${growing.name} has ${capacityBytes} bytes and is being expanded to ${size}${rest}`;
     return { type, holds: false, reason: "Resizing", message };
   }
   const isComplete = view.members.length > 0 && volumes.length === view.members.length;
@@ -90,10 +90,11 @@ export function storageVerdict(view: View): ClusterVerdictOf<"StorageReady"> {
   const rest =
     asking === undefined
       ? ""
-      : `; ${asking.name} still asks for ${asking.bound?.requestedBytes} bytes: Kubernetes takes no claim back to what it has`;
+      : `; PVC ${asking.name} still requests ${asking.bound?.requestedBytes} bytes, because Kubernetes ` +
+        "cannot lower a request back to the current capacity";
   return isComplete
-    ? { type, holds: true, reason: "Sized", message: `every member has ${size}${rest}` }
-    : { type, holds: false, reason: "Incomplete", message: "members without a volume" };
+    ? { type, holds: true, reason: "Sized", message: `every member has a volume of ${size}${rest}` }
+    : { type, holds: false, reason: "Incomplete", message: "not every member has a PVC" };
 }
 
 function isRefused(view: View, { resizeRefusal: refusal }: VolumeFact): boolean {

@@ -10,9 +10,9 @@ export function reasonToReplace(view: View, one: MemberView): string | undefined
   if (one.member?.metadata.deletionTimestamp !== undefined) return "its EtcdLikeMember was deleted";
   if (one.member === undefined) return "it has no EtcdLikeMember";
   if (one.isFenced) return undefined;
-  if (isBeyondRestart(one)) return `it ended with ${one.exitReason}`;
+  if (isBeyondRestart(one)) return `it exited with ${one.exitReason}`;
   if (hasLostVolume(one)) return "its volume is lost";
-  if (isOutvoted(view, one)) return "its data differ from those that a quorum agrees on";
+  if (isOutvoted(view, one)) return "its KV hash differs from the one that a quorum agrees on";
   if (one.health === "Healthy") return undefined;
   // The alarm alone does not say who is wrong. One that is lost can go where the others agree.
   if (one.isCorrupt && (one.probe !== undefined || !hasAgreement(view))) return undefined;

@@ -42,7 +42,9 @@ export function historyVerdict(view: View): readonly ClusterVerdictOf<"HistoryCo
   }
   const when =
     compactRevision === 0 ? "has never been compacted" : `has not been compacted since ${compaction.since}`;
-  const message = `the history ${when}, and grows until the quota stops all writes: set spec.options.autoCompaction`;
+  const message =
+    `the history ${when}, and will grow until the storage quota blocks all writes: set ` +
+    "spec.options.autoCompaction";
   return [{ type, holds: false, reason: "NotCompacted", message }];
 }
 

@@ -23,7 +23,7 @@ export function stepToLearner(view: View, name: string, slot: number, why: strin
   if (joiner?.member === undefined) {
     return act({ kind: "CreateMember", name, spec: memberSpecOf(observation, name, slot, "Joiner"), why });
   }
-  if (roster === undefined) return wait("adding a member needs a quorum", "QuorumLost");
+  if (roster === undefined) return wait("adding a member requires quorum", "QuorumLost");
   const peerUrl = peerUrlOf(cluster, name);
   if (joiner.entry === undefined) {
     const other = view.learners[needsTwoLearners(view) ? 1 : 0];
@@ -38,11 +38,11 @@ export function stepToLearner(view: View, name: string, slot: number, why: strin
       kind: "UpdateMember",
       name,
       initialCluster,
-      why: "the list of members that it starts with has changed",
+      why: "its initial member list has changed",
     });
   }
   if (!hasStarted && hasOtherSize(joiner)) {
-    const step = stepToClear(joiner, "its claim has no volume yet, and asks for another size than spec");
+    const step = stepToClear(joiner, "its PVC is not bound yet and requests a different size than the spec");
     if (step !== undefined) return step;
   }
   if (joiner.volume === undefined) {
@@ -57,12 +57,12 @@ export function stepToLearner(view: View, name: string, slot: number, why: strin
       kind: "UpdatePod",
       name,
       initialCluster,
-      why: "the list of members that it starts with has changed",
+      why: "its initial member list has changed",
     });
   }
   if (joiner.probe === undefined) {
     const reason = joiner.pod.unschedulable === undefined ? "Waiting" : "NoEligibleNode";
-    return wait(`${name} does not answer yet: ${joiner.reason}`, reason);
+    return wait(`${name} is not responding yet: ${joiner.reason}`, reason);
   }
   return undefined;
 }
@@ -94,7 +94,7 @@ export function stepToClear({ name, pod, volume }: MemberView, why: string): Ste
   if (pod !== undefined) return wait(`the Pod of ${name} is being deleted`);
   if (volume !== undefined && !volume.isTerminating)
     return act({ kind: "DeleteVolume", name: volume.name, why });
-  if (volume !== undefined) return wait(`the volume of ${name} is being deleted`);
+  if (volume !== undefined) return wait(`the PVC of ${name} is being deleted`);
   return undefined;
 }
 
@@ -114,7 +114,7 @@ export function stepToVoter(joiner: MemberView, why: string): Step | undefined {
 /** Steps that take a member that was joining back; undefined when nothing of it is left. */
 export function stepBack(view: View, name: string, why: string): Step | undefined {
   const joiner = view.members.find((one) => one.name === name);
-  if (!view.hasQuorum) return wait("removing a member needs a quorum", "QuorumLost");
+  if (!view.hasQuorum) return wait("removing a member requires quorum", "QuorumLost");
   if (joiner === undefined) return undefined;
   if (joiner.entry !== undefined) {
     return act({ kind: "RemoveMember", member: name, id: joiner.entry.id, why });

@@ -61,7 +61,7 @@ test("whoever changes an object again at once is told about, and not fought", ()
   const condition = conditionOf(observation, "ObjectsReady");
   assert.deepEqual(
     [condition?.reason, condition?.message],
-    ["Changed", `somebody changed spec.selector of ${client}`],
+    ["Changed", `spec.selector of ${client} was changed outside of the operator`],
   );
   assert.equal(conditionOf(observation, "Ready")?.status, "True");
 });

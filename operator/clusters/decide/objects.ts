@@ -72,7 +72,7 @@ export function stepBeforePeerService({ observation: { cluster, objects } }: Vie
 
 function takenText(key: string, { owner }: ObjectFact): string {
   if (owner === "Earlier") return `${key} belongs to a cluster of this name that is being deleted`;
-  return `${key} was there before and is not this cluster's, so it stays as it is`;
+  return `${key} already exists and does not belong to this cluster, so it is left unchanged`;
 }
 
 export function objectsVerdict(view: View): ClusterVerdictOf<"ObjectsReady"> {
@@ -90,7 +90,7 @@ export function objectsVerdict(view: View): ClusterVerdictOf<"ObjectsReady"> {
   const changed = all.filter(({ difference, isChanged }) => isChanged && difference !== undefined);
   if (changed.length > 0) {
     const message = changed
-      .map(({ key, difference }) => `somebody changed ${difference} of ${key}`)
+      .map(({ key, difference }) => `${difference} of ${key} was changed outside of the operator`)
       .join("; ");
     return { type, holds: false, reason: "Changed", message };
   }
@@ -98,7 +98,7 @@ export function objectsVerdict(view: View): ClusterVerdictOf<"ObjectsReady"> {
     type,
     holds: true,
     reason: "InPlace",
-    message: "Services, disruption budget and policy are there",
+    message: "the Services, PodDisruptionBudget and NetworkPolicy exist",
   };
 }
 

@@ -101,7 +101,7 @@ function stepOfBootstrap(view: View, operation: Operation): Step {
 
 /** It has begun with something else than spec says now: it goes with its volume, and is made again. */
 function stepBackFromBootstrap(seed: MemberView): Step {
-  const why = "spec was changed before the cluster was formed";
+  const why = "the spec was changed before the cluster was formed";
   return stepToClear(seed, why) ?? act({ kind: "DeleteMember", name: seed.name, why });
 }
 
@@ -141,7 +141,7 @@ function stepToPair(view: View): Step | undefined {
   const behind = learners.find((one) => !hasCaughtUp(view, one));
   return behind === undefined
     ? undefined
-    : wait(`${behind.name} catches up; both learners are promoted together`);
+    : wait(`waiting for ${behind.name} to catch up; both learners are promoted together`);
 }
 
 function stepOfReplace(view: View, operation: Operation): Step {
@@ -156,7 +156,7 @@ function stepOfReplace(view: View, operation: Operation): Step {
     const isCured = old !== undefined && isHealthyVoter(old) && !isGivenUp(old) && !hasOtherClass(view, old);
     if (operation.isAbandoned === true) {
       return (
-        stepBack(view, newName, "the member is not replaced after all") ??
+        stepBack(view, newName, "the replacement was abandoned") ??
         (isCured ? { kind: "Finish" } : retryLater())
       );
     }
@@ -173,7 +173,7 @@ function stepOfReplace(view: View, operation: Operation): Step {
   if (joining !== undefined) return joining;
   const learner = must(joiner, "a learner that answers is known");
   if (!hasLeft) {
-    if (!hasCaughtUp(view, learner)) return wait(`${newName} catches up`);
+    if (!hasCaughtUp(view, learner)) return wait(`waiting for ${newName} to catch up`);
     // The only voter cannot leave before there is another.
     if (view.voters.length === 1) return stepToVoter(learner, why) ?? { kind: "Finish" };
     return stepToRemove(view, must(old, "a member in the list is known"), why);
@@ -183,7 +183,7 @@ function stepOfReplace(view: View, operation: Operation): Step {
 
 /** The new member votes: the old one leaves the list if it had not, and its Pod, volume and object are put away. */
 function stepAfterReplacing(view: View, joiner: MemberView, old: MemberView | undefined, why: string): Step {
-  if (!view.hasQuorum) return wait("the member list is out of reach", "QuorumLost");
+  if (!view.hasQuorum) return wait("the member list cannot be read without quorum", "QuorumLost");
   if (old?.entry !== undefined) return stepToRemove(view, old, why);
   const settled = stepToVoter(joiner, why);
   if (settled?.kind === "Act") return settled;
@@ -191,7 +191,7 @@ function stepAfterReplacing(view: View, joiner: MemberView, old: MemberView | un
 }
 
 function stepOfRemove(view: View, { member: name, reason: why }: Operation): Step {
-  if (!view.hasQuorum) return wait("removing a member needs a quorum", "QuorumLost");
+  if (!view.hasQuorum) return wait("removing a member requires quorum", "QuorumLost");
   const leaving = find(view, name);
   // Another member has to be healed first.
   if (leaving?.entry !== undefined && !mayRemove(view, leaving)) return { kind: "Finish", isUndone: true };
@@ -205,7 +205,7 @@ function stepOfRemove(view: View, { member: name, reason: why }: Operation): Ste
 function stepToRemove(view: View, leaving: MemberView, why: string): Step {
   const entry = must(leaving.entry, "a member that leaves is in the list");
   if (!mayRemove(view, leaving)) {
-    return wait(`without ${leaving.name} the rest would have no quorum`, "NotSafe");
+    return wait(`removing ${leaving.name} would lose quorum`, "NotSafe");
   }
   return (
     stepToMoveLeader(view, leaving, why) ??
@@ -225,7 +225,7 @@ function stepToMoveLeader(view: View, from: MemberView, why: string): Step | und
     .filter((one) => one.name !== from.name && isHealthyVoter(one) && !isGivenUp(one) && !one.isFenced)
     .filter((one) => mayBeCopied(view, one))
     .toSorted((a, b) => (b.probe?.raftIndex ?? 0) - (a.probe?.raftIndex ?? 0))[0];
-  if (best?.entry === undefined) return wait("no other voter can lead", "NotSafe");
+  if (best?.entry === undefined) return wait("no other voter can take over leadership", "NotSafe");
   return act({ kind: "MoveLeader", from: from.name, to: best.name, toId: best.entry.id, why });
 }
 

@@ -17,7 +17,7 @@ export function* stepsToOwn(view: View): Generator<Step> {
   // Before the volumes: somebody may delete the cluster at any moment.
   yield* stepsToKeepPassword(observation);
   for (const object of orphans) {
-    const why = `${object.kind} ${object.name} was left behind by a cluster of this name`;
+    const why = `${object.kind} ${object.name} was orphaned by a previous cluster with this name`;
     yield act({ kind: "OwnObject", object, why });
   }
   const { uid } = cluster.metadata;
@@ -29,7 +29,7 @@ export function* stepsToOwn(view: View): Generator<Step> {
     if (volume.isTerminating || volume.isQuarantined) continue;
     const { name, clusterId } = volume;
     if (volume.clusterUid !== uid) {
-      yield act({ kind: "ClaimVolume", name, why: "its member is this cluster's" });
+      yield act({ kind: "ClaimVolume", name, why: "the PVC belongs to a member of this cluster" });
     } else if (clusterId !== undefined && volume.ownerUid !== ownerUid) {
       yield act({ kind: "ClaimVolume", name, why: `spec.storage.reclaimPolicy is ${reclaimPolicy}` });
     }
@@ -41,7 +41,7 @@ export function* stepsToOwn(view: View): Generator<Step> {
 function* stepsToLabel({ observation, members }: View): Generator<Step> {
   const { cluster, unlabelledSecrets = [] } = observation;
   const label = (kind: string, name: string, marks: Readonly<Record<string, string>>) =>
-    act({ kind: "LabelObject", object: { kind, name }, labels: marks, why: "somebody took its labels away" });
+    act({ kind: "LabelObject", object: { kind, name }, labels: marks, why: "its labels were removed" });
   for (const { name, member, pod, volume } of members) {
     if (member === undefined) continue;
     if (pod?.isUnlabelled === true) yield label("Pod", name, labelsOfPod(cluster, member));
@@ -63,6 +63,6 @@ function* stepsToKeepPassword({ cluster, passwords, volumes }: Observation): Gen
   if (resourceVersion === undefined || !leavesData(cluster, volumes)) return;
   // Spec may name the very Secret that the operator made.
   if (name !== rootSecretNameOf(cluster)) return;
-  const why = "volumes that outlive the cluster open only with root's password";
+  const why = "the root password is needed to access the data on PVCs that outlive the cluster";
   yield act({ kind: "KeepPassword", name, resourceVersion, why });
 }

@@ -14,13 +14,13 @@ export function withPodPreconditions({ observation }: View, step: Step): Step {
   if (started === undefined) return step;
   const { member, isFirst } = started;
   const obstacle = obstacleToPod(observation, member);
-  if (obstacle !== undefined) return wait(`${member} is not started: ${obstacle.message}`, obstacle.reason);
+  if (obstacle !== undefined) return wait(`not starting ${member}: ${obstacle.message}`, obstacle.reason);
   if (!isFirst) return step;
   const source = observation.members.find(({ metadata }) => metadata.name === member)?.spec.restoreFrom
     ?.source;
   const identity = source === undefined ? undefined : problemOfIdentity(source, observation.settings);
   const problem = identity ?? observation.brokenReference?.message;
-  return problem === undefined ? step : wait(`${member} is not started: ${problem}`, "RestoreRefused");
+  return problem === undefined ? step : wait(`not starting ${member}: ${problem}`, "RestoreRefused");
 }
 
 /** The member that the action starts, or makes room for. `isFirst`: it is to form a cluster. */

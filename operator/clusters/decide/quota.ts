@@ -88,17 +88,20 @@ export function quotaVerdict({ observation: { cluster } }: View): ClusterVerdict
     case "TooLarge":
       return { type, holds: false, reason: "QuotaTooLarge", message: tooLargeText(quotaBytes, size) };
     case "NoRoomForCopy": {
-      const message = `a store of ${quotaBytes} bytes leaves no room in ${size} to defragment it or to take a snapshot`;
+      const message =
+        `a database of ${quotaBytes} bytes leaves too little free space on a volume of ${size} to ` +
+        "defragment it or to take a snapshot";
       return { type, holds: false, reason: fit, message };
     }
     case "Fits":
-      return { type, holds: true, reason: fit, message: `the quota is ${quotaBytes} bytes` };
+      return { type, holds: true, reason: fit, message: `the storage quota is ${quotaBytes} bytes` };
   }
 }
 
 function tooLargeText(quotaBytes: number, size: string | number): string {
   return (
-    `the quota of ${quotaBytes} bytes and the log do not fit into volumes of ${size}, so all disks would be full ` +
-    "at once: lower spec.options.quotaBackendBytes or raise spec.storage.size"
+    `the storage quota of ${quotaBytes} bytes plus the WAL does not fit on volumes of ${size}, so ` +
+    "all disks would fill up at once: lower spec.options.quotaBackendBytes or raise " +
+    "spec.storage.size"
   );
 }

@@ -28,13 +28,18 @@ export function reachVerdict({ observation }: View): ClusterVerdictOf<"AccessLim
       type,
       holds: false,
       reason: from,
-      message: "your own NetworkPolicies alone say who may connect",
+      message: "only your own NetworkPolicies restrict client access",
     };
   }
   if (from !== "Anywhere") {
-    return { type, holds: true, reason: from, message: "where the network enforces policies" };
+    return {
+      type,
+      holds: true,
+      reason: from,
+      message: "client access is restricted if the network plugin enforces NetworkPolicies",
+    };
   }
-  const needs = observation.cluster.spec.tls.client.mode === "Mutual" ? ", with a certificate" : "";
-  const message = `every Pod of every namespace may connect${needs}; spec.access says who may`;
+  const needs = observation.cluster.spec.tls.client.mode === "Mutual" ? ", with a client certificate" : "";
+  const message = `Pods in all namespaces may connect${needs}; set spec.access to restrict access`;
   return { type, holds: false, reason: from, message };
 }

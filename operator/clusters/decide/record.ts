@@ -36,7 +36,7 @@ export function* stepsToRecord({ observation, members }: View): Generator<Step> 
       kind: "RecordOnVolume",
       name: volume.name,
       record,
-      why: "the volume's record is out of date",
+      why: "the cluster state recorded on the PVC is out of date",
     });
   }
 }

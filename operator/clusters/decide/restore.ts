@@ -53,7 +53,7 @@ function stepToEndLeftRestore(view: View): Step | undefined {
   const seed = seedOfLeftRestore(view);
   if (seed === undefined) return undefined;
   const isFormed = seed.member?.spec.clusterId !== undefined || isLatched(view, seed);
-  const reason = "the cluster was declared again in the middle of a restore";
+  const reason = "the EtcdLikeCluster was recreated during a restore";
   const record = { type: "Restore", member: seed.name, reason } as const;
   return begin(view.observation, isFormed ? record : { ...record, isAbandoned: true });
 }
@@ -190,8 +190,8 @@ const seedPatienceMs = 60_000;
 function awaitedPodText({ name, nodeName }: PodFact): string {
   const node = nodeName === undefined ? "its node" : `node ${nodeName}`;
   return (
-    `nothing is restored before the Pod ${name} is gone. If ${node} is lost, make sure that it is powered off, ` +
-    `and run: kubectl delete pod ${name} --force`
+    `the restore is waiting for Pod ${name} to be deleted. If ${node} is lost, make sure that it ` +
+    `is powered off, and run: kubectl delete pod ${name} --force`
   );
 }
 

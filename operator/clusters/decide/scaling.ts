@@ -30,7 +30,7 @@ export function stepToTidy(view: View): Step | undefined {
     entry === undefined && (left.member?.metadata.deletionTimestamp !== undefined || hasServed(left));
   return begin(view.observation, {
     ...(isRemoved
-      ? { type: "Remove", reason: "it is not in the member list any more" }
+      ? { type: "Remove", reason: "it is no longer in the member list" }
       : { type: "Add", reason: "it was about to join" }),
     member,
   });
@@ -45,24 +45,26 @@ export function stepToScale(view: View): Step | undefined {
   const count = view.members.length;
   if (count < replicas) {
     const ill = view.members.find((one) => !isHealthyVoter(one));
-    if (ill !== undefined) return wait(`no member is added while ${ill.name} is not healthy: ${ill.reason}`);
+    if (ill !== undefined) return wait(`not adding a member while ${ill.name} is not healthy: ${ill.reason}`);
     return stepToAdd(view);
   }
   if (count === replicas) return undefined;
   const victim = view.members.toSorted(victimOrder(view))[0];
   if (victim === undefined) return undefined;
   if (!mayRemove(view, victim)) {
-    return wait(`${victim.name} cannot leave while the rest would have no quorum`, "NotSafe");
+    return wait(`removing ${victim.name} would lose quorum`, "NotSafe");
   }
   return begin(view.observation, {
     type: "Remove",
     member: victim.name,
-    reason: `replicas is ${replicas}, members are ${count}`,
+    reason: `spec.replicas is ${replicas} and the member count is ${count}`,
   });
 }
 
 function stepToAdd(view: View): Step {
-  const reason = `replicas is ${view.observation.cluster.spec.replicas}, members are ${view.members.length}`;
+  const reason =
+    `spec.replicas is ${view.observation.cluster.spec.replicas} and the member count is ` +
+    `${view.members.length}`;
   return (
     stepToWaitForRetry(view) ??
     begin(view.observation, { type: "Add", member: newName(view, freeSlot(view)), reason })
@@ -78,7 +80,9 @@ export function stepToChangeClass(view: View): Step | undefined {
   if (next === undefined || updateStrategy.type === "OnDelete") return undefined;
   const ill = view.members.find((one) => !isHealthyVoter(one));
   if (ill !== undefined)
-    return wait(`${next.name} is not moved while ${ill.name} is not healthy: ${ill.reason}`);
+    return wait(
+      `not moving ${next.name} to the new StorageClass while ${ill.name} is not healthy: ${ill.reason}`,
+    );
   return (
     stepToWaitForRetry(view) ??
     begin(view.observation, {
@@ -109,5 +113,5 @@ export function stepToWaitForRetry(view: View): Step | undefined {
   const { cluster, nowMs } = view.observation;
   const at = cluster.status?.retryAfter;
   if (at === undefined || nowMs >= Date.parse(at) || Date.parse(at) - nowMs > retryAfterMs) return undefined;
-  return wait(`a member did not join in time; the next try is after ${at}`);
+  return wait(`a new member did not join in time; retrying after ${at}`);
 }

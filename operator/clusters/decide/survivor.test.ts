@@ -122,6 +122,6 @@ test("the status says exactly how far members are once the quorum is lost, and t
   assert.equal(complete?.reason, "SurvivorRefused");
   assert.match(
     complete?.message ?? "",
-    /c-0 is behind c-1.*c-0: log up to term 2, index 24, c-1: log up to term 2, index 121, c-2: no answer/,
+    /c-0 is behind c-1.*c-0: log up to term 2, index 24, c-1: log up to term 2, index 121, c-2: no response/,
   );
 });

@@ -86,9 +86,9 @@ function memberView(observation: Observation, name: string): MemberView {
   const isWrong = isCorrupt && found[0] === "Healthy";
   const isFenced = fencedNamesOf(observation).includes(name) && entry?.isLearner !== true;
   const [health, reason] = isWrong
-    ? (["Failed", "its data differ from the others'"] as const)
+    ? (["Failed", "its data differs from that of the other members"] as const)
     : isFenced && found[0] === "Stopped"
-      ? (["Fenced", "spec.fencedMembers names it"] as const)
+      ? (["Fenced", "it is listed in spec.fencedMembers"] as const)
       : found;
   const before = cluster.status?.members?.find((one) => one.name === name);
   // The time behind a fence does not count towards a replacement.
@@ -130,7 +130,7 @@ function problemOf(pod: PodFact | undefined, volume: VolumeFact | undefined): Pr
   if (pod === undefined || pod.isTerminating || pod.isIdle === false) return undefined;
   if (volume?.problem !== undefined) {
     const { reason, message } = volume.problem;
-    return { reason, message: `its volume ${volume.name} is not bound: ${message}` };
+    return { reason, message: `its PVC ${volume.name} is not bound: ${message}` };
   }
   if (pod.unschedulable !== undefined) {
     return { reason: "Unschedulable", message: `its Pod cannot be scheduled: ${pod.unschedulable}` };
@@ -149,24 +149,25 @@ function healthOf(of: {
   const { pod, probe, entry, problem } = of;
   if (pod === undefined) return ["Stopped", "it has no Pod"];
   if (pod.isTerminating) return ["Stopped", "its Pod is being deleted"];
-  if (pod.phase === "Failed" || pod.phase === "Succeeded") return ["Failed", `its Pod ended: ${pod.phase}`];
+  if (pod.phase === "Failed" || pod.phase === "Succeeded")
+    return ["Failed", `its Pod terminated with phase ${pod.phase}`];
   if (pod.exit?.reason !== undefined) return ["Failed", pod.exit.reason];
   const expectedId = of.observation.cluster.status?.clusterId;
   if (probe?.isAnswered === true) {
     if (expectedId !== undefined && probe.clusterId !== expectedId) {
-      return ["Failed", `it answers for cluster ${probe.clusterId}`];
+      return ["Failed", `it reports a different cluster ID, ${probe.clusterId}`];
     }
     if (of.observation.roster !== undefined && entry === undefined) {
       return ["Lagging", "it is not in the member list"];
     }
     if (probe.isLearner || probe.isParticipating) return ["Healthy", ""];
-    return ["Lagging", "it answers local reads only"];
+    return ["Lagging", "it serves only serializable reads"];
   }
   if (problem !== undefined) return [pod.exit === undefined ? "Starting" : "Unreachable", problem.message];
-  if (pod.exit !== undefined) return ["Unreachable", `it ended with code ${pod.exit.code}`];
+  if (pod.exit !== undefined) return ["Unreachable", `it exited with code ${pod.exit.code}`];
   if (pod.nodeName === undefined) return ["Starting", "its Pod is not scheduled"];
-  if (pod.address === undefined) return ["Starting", "its Pod has no address yet"];
-  return [pod.isReady ? "Unreachable" : "Starting", probe?.error ?? "it was not asked yet"];
+  if (pod.address === undefined) return ["Starting", "its Pod has no IP address yet"];
+  return [pod.isReady ? "Unreachable" : "Starting", probe?.error ?? "it has not been probed yet"];
 }
 
 export function isHealthyVoter(view: MemberView): boolean {

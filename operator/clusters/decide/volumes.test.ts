@@ -76,7 +76,7 @@ test("a volume that cannot grow is told about, and asked again only after a whil
   assert.equal(actionOf(refused), "Rest");
   const [status, reason, message] = storageOf(refused);
   assert.deepEqual([status, reason], ["False", "ResizeRefused"]);
-  assert.match(message, /data-c-0 cannot become 2Gi: the class does not allow it/);
+  assert.match(message, /data-c-0 cannot be resized to 2Gi: the class does not allow it/);
   for (const change of [refusal("2Gi", 600), refusal("3Gi", 0)]) {
     assert.equal(actionOf(grown(withVolumes({ spec: storage }, change, ...others))), "ResizeVolume data-c-0");
   }
@@ -116,7 +116,7 @@ const adopting = { bootstrap: { adoptFrom: { clusterId: "c9" } } };
 test("volumes of a former cluster block a new one, and the message says how they are taken over", () => {
   const { step, status } = decide(after({}, {}, { isQuarantined: true }));
   assert.ok(step.kind === "Wait" && step.reason === "VolumesExist");
-  assert.match(step.message, /data-c-0-old \(of cluster c9\), data-c-1-old \(of cluster c9, put aside\)/);
+  assert.match(step.message, /data-c-0-old \(of cluster c9\), data-c-1-old \(of cluster c9, quarantined\)/);
   assert.match(step.message, /spec\.bootstrap\.adoptFrom\.clusterId: c9/);
   assert.equal(status.conditions?.find(({ type }) => type === "Progressing")?.reason, "Blocked");
 });
@@ -149,6 +149,6 @@ test("where nothing of the cluster named is there, none is formed in its place",
   for (const observation of [after(adopting), after(adopting, { clusterId: "c8" })]) {
     const { step } = decide(observation);
     assert.ok(step.kind === "Wait" && step.reason === "VolumesExist");
-    assert.match(step.message, /no volume of the cluster c9 can be taken over/);
+    assert.match(step.message, /no PVC of cluster c9 can be adopted/);
   }
 });

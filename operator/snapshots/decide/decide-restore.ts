@@ -60,7 +60,7 @@ export function decideRestore(observation: RestoreObservation): RestoreDecision 
   if (hasEnded) return cleanUp(observation) ?? still(observation);
   const { clusterRef } = restore.spec;
   if (cluster === undefined) {
-    return pending(observation, "ClusterNotFound", `there is no EtcdLikeCluster ${clusterRef.name}`);
+    return pending(observation, "ClusterNotFound", `EtcdLikeCluster ${clusterRef.name} does not exist`);
   }
   const isDone = cluster.status?.restored?.includes(restoreIdOf(restore)) === true;
   if (isCopiedRestore(restore)) return decideCopy(observation, { isDone });
@@ -68,13 +68,13 @@ export function decideRestore(observation: RestoreObservation): RestoreDecision 
     return failed(
       observation,
       "ClusterIsNewer",
-      "the cluster is newer than this restore, so the restore was meant for an earlier cluster of this name",
+      "the cluster is newer than this restore, so the restore was meant for a previous cluster with this name",
     );
   }
   if (cluster.status?.lastRestore?.uid === restore.metadata.uid) {
     const { completedAt, refusal = unrecordedRefusal(restore, cluster) } = cluster.status.lastRestore;
     if (refusal !== undefined) return failed(observation, "SurvivorRefused", refusal);
-    const done = complete("True", "Restored", "the cluster was formed anew from the snapshot");
+    const done = complete("True", "Restored", "the cluster was restored from the snapshot");
     return { ...still(observation, { phase: "Succeeded", completedAt }, done), requeueAfterMs: undefined };
   }
   const { operation } = cluster.status ?? {};
@@ -83,20 +83,20 @@ export function decideRestore(observation: RestoreObservation): RestoreDecision 
     return { ...still(observation, { phase: "Restoring" }, told), requeueAfterMs: waitMs };
   }
   if (isDone) {
-    const message =
-      "a restore with this name and source was carried out before; to restore again, use another name";
+    const message = "a restore with this name and source has already run; to restore again, use another name";
     return failed(observation, "AlreadyRestored", message);
   }
   if (cluster.spec.bootstrap !== undefined && cluster.status?.clusterId === undefined) {
     const message =
-      "the restore was created before spec.bootstrap had given the cluster its data, so it was meant for an earlier cluster of this name";
+      "the restore was created before spec.bootstrap had initialized the cluster, so it was meant " +
+      "for a previous cluster with this name";
     return failed(observation, "ClusterIsNewer", message);
   }
   if (isOvertaken(restore, cluster)) {
     return failed(
       observation,
       "Overtaken",
-      "a restore that was made later has been carried out already, and what was written since would be lost",
+      "a newer restore has already run, and this one would discard everything written since",
     );
   }
   const isProven = restore.status?.conditions?.some(
@@ -115,7 +115,7 @@ function decideCopy(
     const done = complete(
       "True",
       "AlreadyRestored",
-      "the object came back from a backup, and is not carried out again",
+      "this object was recreated from a backup; the restore has already run and is not repeated",
     );
     return still(observation, { phase: "Succeeded", completedAt: secondTime(observation.nowMs) }, done);
   }
@@ -124,11 +124,12 @@ function decideCopy(
     return pending(
       observation,
       "ClusterNotReady",
-      "the object came back from a backup, and will not be carried out",
+      "this object was recreated from a backup, so the restore will not run",
     );
   }
   const message =
-    "the object came back from a backup, and is not carried out; to restore, create one with another name";
+    "this object was recreated from a backup, so the restore does not run; to restore, create one " +
+    "with another name";
   return failed(observation, "CameBack", message);
 }
 
@@ -146,7 +147,7 @@ function cleanUp(observation: RestoreObservation): RestoreDecision | undefined {
 function unrecordedRefusal({ metadata, spec }: Restore, { status }: Cluster): string | undefined {
   const isFormedAnew = status?.clusterToken?.endsWith(`-${metadata.uid}`) === true;
   if (spec.survivor === undefined || isFormedAnew) return undefined;
-  return "the member named may be behind another; the definition of EtcdLikeCluster is too old to keep the reason";
+  return "the selected member may be behind another; the EtcdLikeCluster CRD is too old to record the reason";
 }
 
 function decideProof(observation: RestoreObservation): RestoreDecision {
@@ -159,7 +160,7 @@ function decideProof(observation: RestoreObservation): RestoreDecision {
   }
   const job = jobs.find(({ name }) => name === restoreJobNameOf(restore.metadata.name));
   if (job !== undefined && job.ownerUid !== restore.metadata.uid) {
-    return pending(observation, "NameInUse", "a Job of an earlier restore is still there");
+    return pending(observation, "NameInUse", "a Job of a previous restore still exists");
   }
   const { obstacle } = observation;
   if (job === undefined && obstacle?.mayCome === false) {
@@ -213,7 +214,7 @@ export function sourceOfRestore(observation: RestoreObservation): ArtifactSource
 function verifyingOf(problem: Problem | undefined): Verdict {
   const { reason, message } = problem ?? {
     reason: "Verifying",
-    message: "the snapshot is checked by a trial restore before any member stops",
+    message: "verifying the snapshot with a trial restore before any member is stopped",
   };
   return complete("False", reason, message);
 }
@@ -238,7 +239,7 @@ function decideSurvivor(
   const { members, awaited } = surveyOf({ ...observation, silentVolumes });
   if (awaited.length > 0) {
     const names = awaited.map(({ volume }) => volume.member).join(", ");
-    const message = `reading from the volumes of members that do not answer where their logs end: ${names}`;
+    const message = `reading the last Raft log position from the volumes of members that do not respond: ${names}`;
     const asking = still(
       observation,
       { phase: "Verifying", members },
@@ -248,7 +249,7 @@ function decideSurvivor(
     const action = volume === undefined ? undefined : ({ kind: "InspectVolume", volume } as const);
     return { ...asking, action, requeueAfterMs: waitMs };
   }
-  const message = "the data of the surviving member is read when all members have stopped";
+  const message = "the data of the surviving member will be read after all members have stopped";
   const accepted: Verdict = { type: "Verified", status: "Unknown", reason: "Survivor", message };
   return { ...still(observation, { phase: "Verifying", members }, accepted), requeueAfterMs: waitMs };
 }

@@ -76,7 +76,7 @@ function decideCopy(observation: SnapshotObservation, original: SnapshotStatus):
   if (needsFinalizer(observation.snapshot)) return decision(observation, {}, { kind: "AddFinalizer" });
   const copy = { ...observation, snapshot: { ...observation.snapshot, status: original } };
   if (original.artifact === undefined) return decision(copy, {}, undefined);
-  const message = "the object came back from a backup, and its file is being verified again";
+  const message = "this object was recreated from a backup, and its file is being verified again";
   return {
     ...decision(copy, {}, undefined, verified("Unknown", "Verifying", message)),
     requeueAfterMs: waitMs,
@@ -106,13 +106,13 @@ function decideTaking(observation: SnapshotObservation): SnapshotDecision {
   const { cluster, snapshot, nowMs } = observation;
   const job = jobOf(observation, "Take");
   if (job === "Foreign")
-    return pending(observation, "NameInUse", "a Job of an earlier snapshot is still there");
+    return pending(observation, "NameInUse", "a Job of a previous snapshot still exists");
   if (job === undefined) {
     if (cluster === undefined) {
       return pending(
         observation,
         "ClusterNotFound",
-        `there is no EtcdLikeCluster ${snapshot.spec.clusterRef.name}`,
+        `EtcdLikeCluster ${snapshot.spec.clusterRef.name} does not exist`,
       );
     }
     const endpoints = endpointsOf(cluster);
@@ -197,7 +197,8 @@ function takenConditions({ verification, reused, warning }: AgentResult): readon
   const stored =
     reused === undefined
       ? "the snapshot is stored"
-      : `no snapshot was taken: the object came back with its cluster, and found its file of ${reused.takenAt}`;
+      : "no new snapshot was taken: this object was recreated together with its cluster, and its file " +
+        `from ${reused.takenAt} already exists`;
   return [
     complete("True", "Stored", warning === undefined ? stored : `${stored}, but ${warning}`),
     verifiedOf(verification),
@@ -205,7 +206,8 @@ function takenConditions({ verification, reused, warning }: AgentResult): readon
 }
 
 function verifiedOf(verification: AgentResult["verification"]): Verdict {
-  if (verification === undefined) return verified("Unknown", "NotVerified", "the agent did not verify it");
+  if (verification === undefined)
+    return verified("Unknown", "NotVerified", "the agent did not verify the snapshot");
   if (verification.isSound) {
     return verified("True", "Restored", `a trial restore succeeded, at revision ${verification.revision}`);
   }
@@ -296,7 +298,7 @@ function decideDeletion(observation: SnapshotObservation): SnapshotDecision {
 }
 
 function keptOf({ snapshot }: SnapshotObservation, why: string): Verdict {
-  const message = `the stored file could not be removed: ${why}`;
+  const message = `the snapshot file could not be deleted: ${why}`;
   return complete(snapshot.status?.artifact === undefined ? "False" : "True", "DeletionFailed", message);
 }
 

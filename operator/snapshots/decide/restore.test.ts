@@ -306,11 +306,11 @@ test("a new cluster waits for its snapshot, and says what is wrong with it", () 
     );
     return step.kind === "Wait" ? `${step.reason}: ${step.message}` : step.kind;
   };
-  assert.equal(blocked([]), "RestoreRefused: there is no EtcdLikeSnapshot s");
+  assert.equal(blocked([]), "RestoreRefused: EtcdLikeSnapshot s does not exist");
   assert.equal(blocked([damaged]), "RestoreRefused: EtcdLikeSnapshot s is damaged: other bytes");
   assert.equal(
     blocked([snapshotOf({ phase: "Running" })]),
-    "RestoreRefused: EtcdLikeSnapshot s is not taken yet",
+    "RestoreRefused: EtcdLikeSnapshot s has not completed yet",
   );
   assert.equal(blocked([sound]), "Begin");
 });
