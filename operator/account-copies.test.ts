@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { AccountCopies } from "./account-copies.ts";
 import { ApiError, type KubeClient } from "./kube/client.ts";
-import { silentLogger } from "./lib/log.ts";
+import { silentLogger } from "./lib/testing/silent-logger.ts";
 import { Reflector } from "./runtime/reflector.ts";
 import { ManualClock, settled } from "./runtime/testing/manual-clock.ts";
 

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { memberFinalizer, snapshotFinalizer } from "./api/group.ts";
 import { MemoryApi } from "./clusters/testing/memory-api.ts";
-import { silentLogger } from "./lib/log.ts";
+import { silentLogger } from "./lib/testing/silent-logger.ts";
 import { removeAll } from "./remove-all.ts";
 
 const group = "/apis/etcdlike.io/v1alpha1/namespaces/default";

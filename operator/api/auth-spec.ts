@@ -1,5 +1,5 @@
 // spec.auth of EtcdLikeCluster: whether clients must authenticate, and the user that the operator authenticates as.
-import { boolean, type Infer, integer, object, optional, string } from "./schema.ts";
+import { boolean, integer, object, optional, string } from "./schema.ts";
 
 export const secretRef = (description: string) =>
   object(
@@ -41,5 +41,3 @@ export const authSpec = object(
       "and EtcdLikeRole objects.",
   },
 );
-
-export type AuthSpec = Infer<typeof authSpec>;

@@ -25,7 +25,7 @@ import { tlsSpec } from "./tls-spec.ts";
  */
 export const defaultVersion = "0.2.0";
 
-export const replicasMax = 9;
+const replicasMax = 9;
 
 const image = object(
   {

@@ -56,7 +56,7 @@ function deliveredFromOf({ metadata }: KubeObject): string | undefined {
   return metadata.annotations?.[annotations.deliveredFrom];
 }
 
-export function isReferring(resource: Resource): boolean {
+function isReferring(resource: Resource): boolean {
   return referringKinds.some((one) => one.kind === resource.kind);
 }
 

@@ -1,7 +1,7 @@
 // Assertions are always on: a broken invariant ends the process instead of spreading. The operator shares no
 // code with the member, so it has its own.
 
-export class AssertionFailure extends Error {
+class AssertionFailure extends Error {
   override readonly name = "AssertionFailure";
 }
 

@@ -8,8 +8,6 @@ export interface Logger {
   error(message: string, fields?: LogFields): void;
 }
 
-export const silentLogger: Logger = { info() {}, warn() {}, error() {} };
-
 /** An error and what caused it, in one line. */
 export function describeError(error: unknown): string {
   if (!(error instanceof Error)) return String(error);

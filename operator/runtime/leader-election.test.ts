@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { ApiRequest } from "../kube/client.ts";
-import { silentLogger } from "../lib/log.ts";
+import { silentLogger } from "../lib/testing/silent-logger.ts";
 import { fencedClient } from "./fenced-client.ts";
 import { LeaderElection } from "./leader-election.ts";
 import { LeaseApi } from "./testing/lease-api.ts";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ApiError, type ApiRequest, type KubeClient, type WatchRequest } from "../kube/client.ts";
 import type { KubeObject } from "../kube/objects.ts";
-import { silentLogger } from "../lib/log.ts";
+import { silentLogger } from "../lib/testing/silent-logger.ts";
 import { Reflector } from "./reflector.ts";
 import { ManualClock, settled } from "./testing/manual-clock.ts";
 

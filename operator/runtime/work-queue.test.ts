@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { silentLogger } from "../lib/log.ts";
+import { silentLogger } from "../lib/testing/silent-logger.ts";
 import { runController } from "./controller.ts";
 import { ManualClock } from "./testing/manual-clock.ts";
 import { WorkQueue } from "./work-queue.ts";

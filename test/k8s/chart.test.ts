@@ -13,7 +13,7 @@ import { Run } from "../../operator/clusters/testing/run.ts";
 import type { ApiRequest } from "../../operator/kube/client.ts";
 import { kinds } from "../../operator/kube/objects.ts";
 import { createTransport } from "../../operator/kube/transport.ts";
-import { silentLogger } from "../../operator/lib/log.ts";
+import { silentLogger } from "../../operator/lib/testing/silent-logger.ts";
 import { EventRecorder } from "../../operator/runtime/events.ts";
 import { ManualClock } from "../../operator/runtime/testing/manual-clock.ts";
 import { SnapshotWorld } from "../../operator/snapshots/testing/world.ts";

@@ -117,7 +117,7 @@ function memberView(observation: Observation, name: string): MemberView {
 }
 
 /** Returns the first of spec.fencedMembers, as many as the cluster can do without. */
-export function fencedNamesOf({ cluster: { spec }, members }: Observation): readonly string[] {
+function fencedNamesOf({ cluster: { spec }, members }: Observation): readonly string[] {
   if (spec.fencedMembers === undefined) return [];
   const count = Math.min(spec.replicas, members.length);
   const known = [...new Set(spec.fencedMembers)].filter((name) =>

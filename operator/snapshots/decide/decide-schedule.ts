@@ -105,7 +105,7 @@ function decideRun(
   return { action: { kind: "CreateSnapshot", name }, verdict: usual };
 }
 
-export function snapshotNameOf({ metadata }: Schedule, timeMs: number): string {
+function snapshotNameOf({ metadata }: Schedule, timeMs: number): string {
   return `${metadata.name}-${Math.floor(timeMs / 1000)}`;
 }
 
