@@ -88,12 +88,13 @@ const workloads: readonly ClusterWorkload[] = [
 export async function measureCluster(
   { kind, program }: Contender,
   callsDivisor: number,
+  isChosen = (_workload: string) => true,
 ): Promise<readonly Figure[]> {
   const kinds = Array.from({ length: memberCount }, () => kind);
   const cluster = await Cluster.start({ kinds, program, isVerified: false });
   try {
     const figures: Figure[] = [];
-    for (const workload of workloads) {
+    for (const workload of workloads.filter(({ name }) => isChosen(name))) {
       const members = await rolesOf(cluster);
       const calls = Math.ceil(workload.calls / callsDivisor);
       await workload.run(members, Math.ceil(calls / warmUpDivisor));

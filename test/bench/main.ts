@@ -1,7 +1,9 @@
 // Side by side with etcd: the same loads on both, in turn, on one file system and one machine.
 //
 //   npm run bench -- [--quick] [--rounds N] [--only NAME] [--kinds etcd,etcdlike]
+//   npm run bench -- --write
 //
+// `--write` measures what docs/benchmarks.md shows, on etcd and the bundle, and writes that page and the README's table.
 // `--only` takes a part of the name of a workload (workloads.ts) or of a scenario (below), or "crash";
 // several with "+" between them. `--kinds` takes the names of contenders.ts. Load generator and member share the
 // processors, so figures compare members with each other and not with other machines.
@@ -22,7 +24,10 @@ import { measureIdle, measureSteady } from "./footprint.ts";
 import { measureLarge } from "./large.ts";
 import { timedDivisor, warmUpDivisor } from "./load.ts";
 import { measureLongRange } from "./long-range.ts";
+import { writePages } from "./page.ts";
+import { isOnPage } from "./page-rows.ts";
 import { cpuSecondsOfEnded, usageOf } from "./process.ts";
+import { measureProduction } from "./production.ts";
 import { type Figure, Table } from "./table.ts";
 import { revisionOf, roomyQuota, type Workload, workloads } from "./workloads.ts";
 
@@ -31,12 +36,15 @@ const { values: args } = parseArgs({
     quick: { type: "boolean", default: false },
     rounds: { type: "string" },
     only: { type: "string", default: "" },
-    kinds: { type: "string", default: "etcd,etcdlike" },
+    kinds: { type: "string" },
+    write: { type: "boolean", default: false },
   },
 });
 
 const rounds = Number(args.rounds ?? (args.quick ? 1 : 3));
-const contenders = contendersOf(args.kinds);
+if (args.write && (args.quick || args.only !== ""))
+  throw new Error("--write cannot be combined with --quick or --only");
+const contenders = contendersOf(args.kinds ?? (args.write ? "etcd,built" : "etcd,etcdlike"));
 const divisor = args.quick ? 10 : 1;
 const crashLoadMs = args.quick ? 1_000 : 3_000;
 
@@ -48,7 +56,20 @@ interface Scenario {
   readonly run: (contender: Contender) => Promise<readonly Figure[]>;
 }
 
+/** Every figure of the page has a spread, so each of these runs in every round, and some are smaller for that. */
+const scenariosOfPage: readonly Scenario[] = [
+  { name: "production", run: (one) => measureProduction(one, 1) },
+  { name: "cluster", run: (one) => measureCluster(one, 1, isOnPage) },
+  { name: "failover", run: (one) => measureFailover(one, 5) },
+  { name: "apiserver", run: (one) => measureBehindApiServer(one, 1) },
+  { name: "idle", run: measureIdle },
+  { name: "large", isOnce: true, run: (one) => measureLarge(one, 1_000_000, rounds) },
+  { name: "long", run: (one) => measureLongRange(one, 200 * 1024 ** 2) },
+  { name: "defragment", run: (one) => measureDefragmentation(one, 256 * 1024 ** 2) },
+];
+
 const scenarios: readonly Scenario[] = [
+  { name: "production", run: (one) => measureProduction(one, divisor) },
   { name: "idle", run: measureIdle },
   { name: "large", isOnce: true, run: (one) => measureLarge(one, 1_000, rounds) },
   { name: "large", isOnce: true, run: (one) => measureLarge(one, 1_000_000 / divisor, rounds) },
@@ -120,7 +141,9 @@ async function measure(
   }
 }
 
-const chosen = workloads.filter((workload) => isChosen(workload.name));
+const chosen = workloads.filter(
+  (workload) => isChosen(workload.name) && (!args.write || isOnPage(workload.name)),
+);
 const fileSystem = execFileSync("df", ["--output=source,fstype", tmpdir()], { encoding: "utf8" }).split(
   "\n",
 )[1];
@@ -140,7 +163,7 @@ for (let round = 1; round <= rounds && chosen.length > 0; round++)
     await secure.remove();
   }
 
-for (const scenario of scenarios.filter(({ name }) => isChosen(name)))
+for (const scenario of (args.write ? scenariosOfPage : scenarios).filter(({ name }) => isChosen(name)))
   for (let round = 1; round <= (scenario.isOnce ? 1 : rounds); round++)
     for (const contender of contenders) {
       console.log(`round ${round}, ${scenario.name}, ${contender.name}`);
@@ -152,6 +175,7 @@ for (const scenario of scenarios.filter(({ name }) => isChosen(name)))
     }
 
 table.print();
+if (args.write && failures === 0) writePages(table, rounds);
 
 if (isChosen("crash"))
   for (const contender of contenders) {

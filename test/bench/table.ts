@@ -24,6 +24,10 @@ export class Table {
     entry(byName, name, () => []).push(value);
   }
 
+  valuesOf(workload: string, measure: string, name: string): readonly number[] {
+    return this.#values.get(workload)?.get(measure)?.get(name) ?? [];
+  }
+
   print(): void {
     for (const [workload, measures] of this.#values) {
       console.log(`\n${workload}`);

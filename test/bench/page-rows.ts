@@ -1,0 +1,145 @@
+// Says which results go into docs/benchmarks.md and the README, and under which words.
+
+export interface Row {
+  /** The name under which the benchmark reports the workload. */
+  readonly workload: string;
+  readonly label: string;
+  readonly measures: readonly Measure[];
+}
+
+export const measureLabels = {
+  "calls/s": "requests/s",
+  "mean ms": "mean latency, ms",
+  "p50 ms": "time, ms",
+  "p99 ms": "p99 latency, ms",
+  "CPU us/call": "CPU per request, µs",
+  "CPU us/call, all members": "CPU per request, µs",
+  "CPU ms/s": "CPU, ms/s",
+  "resident MiB": "RSS, MiB",
+  "private MiB": "anonymous memory, MiB",
+  "start ms": "start time, ms",
+  "start ms after kill -9": "start time after SIGKILL, ms",
+  "took ms": "duration, ms",
+  "no put answered, ms": "longest pause in puts, ms",
+  "memory / answer": "memory used / response size",
+} as const;
+
+type Measure = keyof typeof measureLabels;
+
+const row = (workload: string, label: string, ...measures: Measure[]): Row => ({ workload, label, measures });
+const usual = ["calls/s", "CPU us/call"] as const;
+const ofCluster = ["calls/s", "CPU us/call, all members"] as const;
+
+const productionPut = "3 members, mTLS, put of 2 kB, 4 x 4";
+const productionRange = "3 members, mTLS, range, 4 x 4";
+const clusterPut = "3 members, put at the leader, h2load, 10 x 100";
+const failover = "3 members, first write after kill -9 of the leader, 5 kills";
+
+export const sections: readonly { title: string; text: string; rows: readonly Row[] }[] = [
+  {
+    title: "Three members with mTLS",
+    text: `This is how most clusters run: mTLS for clients and peers, and 16 requests in flight, spread over all members. The members are
+new and not warmed up. Memory is that of the largest member after 40,000 puts.`,
+    rows: [
+      row(productionPut, "Put of 2 kB", ...usual, "p99 ms", "resident MiB", "private MiB"),
+      row(productionRange, "Linearizable get", ...usual, "p99 ms"),
+    ],
+  },
+  {
+    title: "Three members under high load",
+    text: "Values have 256 bytes, and there is no TLS. The failover time is the median of five kills in each round.",
+    rows: [
+      row(clusterPut, "Put at the leader, 1,000 in flight", ...ofCluster),
+      row("3 members, put at all, benchmark, 10 x 10", "Put at all members, 100 in flight", ...ofCluster),
+      row(
+        "3 members, linearizable range at a follower, h2load, 10 x 100",
+        "Linearizable get at a follower, 1,000 in flight",
+        ...ofCluster,
+      ),
+      row(failover, "From SIGKILL of the leader to the next successful write", "p50 ms"),
+    ],
+  },
+  {
+    title: "One member",
+    text: "Values have 256 bytes, and there is no TLS.",
+    rows: [
+      row("put, h2load, 10 x 100", "Put, 1,000 in flight", ...usual),
+      row("put, h2load, one client", "Put, 1 in flight", "mean ms", "p99 ms"),
+      row("put, benchmark, new keys, 10 x 10", "Put of new keys, 100 in flight", ...usual),
+      row("range, linearizable, h2load, 10 x 100", "Linearizable get, 1,000 in flight", ...usual),
+      row(
+        "range of 10,000 keys, h2load, 2 x 2, a put every 5 ms",
+        "Range of 10,000 keys under puts",
+        ...usual,
+      ),
+      row("txn, benchmark, 10 puts each, 10 x 10", "Transaction of 10 puts, 100 in flight", ...usual),
+      row(
+        "watch fan-out, events to 1,000 watches",
+        "Events to 1,000 watches (one request is one event)",
+        ...usual,
+      ),
+      row("lease keep-alive, benchmark, 10 x 10", "Lease keep-alive, 100 in flight", ...usual),
+    ],
+  },
+  {
+    title: "One member behind kube-apiserver",
+    text: `kube-apiserver has 40 requests in flight, and a client watches every resource type. The watch cache is off for ConfigMaps, so
+that lists reach the member. The steps run in this order on a new member. kube-apiserver uses most of the CPU, so the member's
+CPU time says more than the throughput.`,
+    rows: [
+      row(
+        "kube-apiserver: create ConfigMaps of 3 kB, from the start",
+        "Create 8,000 ConfigMaps of 3 kB",
+        ...usual,
+        "resident MiB",
+      ),
+      row("kube-apiserver: update them", "Update them", ...usual),
+      row("kube-apiserver: create four times as many more", "Create 32,000 more", ...usual, "resident MiB"),
+      row("kube-apiserver: list a quarter as many in pages of 500", "List 2,000 in pages of 500", ...usual),
+      row(
+        "kube-apiserver: renew the Leases of 5000 nodes within 10 s",
+        "Renew 5,000 node Leases in 10 s",
+        "CPU us/call",
+      ),
+    ],
+  },
+  {
+    title: "Start time, memory and maintenance",
+    text: "These rows are for one member. The start time includes the election, whose timeout is random.",
+    rows: [
+      row(
+        "a new member without calls",
+        "Empty and idle",
+        "start ms",
+        "resident MiB",
+        "private MiB",
+        "CPU ms/s",
+      ),
+      row(
+        "1,000,000 keys of 256 bytes",
+        "Restart with 1,000,000 keys",
+        "start ms",
+        "start ms after kill -9",
+        "resident MiB",
+      ),
+      row("range of 200 MiB under puts", "Range of 200 MiB under puts", "took ms", "memory / answer"),
+      row(
+        "Defragment of 256 MiB under puts, full",
+        "Defragment 256 MiB under puts",
+        "took ms",
+        "no put answered, ms",
+      ),
+    ],
+  },
+];
+
+export const headline: readonly Row[] = [
+  row(productionPut, "Puts of 2 kB, mTLS, 16 in flight", "calls/s", "p99 ms", "resident MiB"),
+  row(productionRange, "Linearizable gets, mTLS, 16 in flight", "calls/s"),
+  row(clusterPut, "Puts of 256 B, no TLS, 1,000 in flight", "calls/s"),
+  row(failover, "Failover after the leader is killed", "p50 ms"),
+];
+
+export function isOnPage(workload: string): boolean {
+  return sections.some(({ rows }) => rows.some((one) => one.workload === workload));
+}

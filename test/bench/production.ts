@@ -1,0 +1,89 @@
+// The shape that most clusters have: three members with mTLS for clients and peers, and few requests in flight. The members
+// are not warmed up, because they restart with every rolling update.
+import { mkdtemp, rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { Authority } from "../../node/network/tls/testing/authority.ts";
+import { loopback, type Member, start } from "../tools/member.ts";
+import { freePorts } from "../tools/ports.ts";
+import type { Contender } from "./contenders.ts";
+import { benchmark } from "./load.ts";
+import { cpuSecondsOf, memoryOf } from "./process.ts";
+import { type Figure, figuresOf } from "./table.ts";
+
+const requestCount = 40_000;
+const concurrency = { connections: 4, streams: 4 };
+
+/** One round on a new cluster. Rejects when a request fails. */
+export async function measureProduction(contender: Contender, divisor: number): Promise<Figure[]> {
+  const folder = await mkdtemp(join(tmpdir(), "production-test-"));
+  const authority = await Authority.create(folder);
+  const { certFile, keyFile } = await authority.issue({ name: "member", hosts: [loopback] });
+  const tlsFlags = ["", "peer-"].flatMap((side) => [
+    ...[`--${side}cert-file=${certFile}`, `--${side}key-file=${keyFile}`],
+    ...[`--${side}trusted-ca-file=${authority.caFile}`, `--${side}client-cert-auth`],
+  ]);
+  const started = await startMembers(contender, tlsFlags);
+  const members = started.flatMap((one) => (one.status === "fulfilled" ? [one.value] : []));
+  try {
+    for (const one of started) if (one.status === "rejected") throw one.reason;
+    const count = Math.ceil(requestCount / divisor);
+    const common = [
+      `--cacert=${authority.caFile}`,
+      `--cert=${certFile}`,
+      `--key=${keyFile}`,
+      `--total=${count}`,
+    ];
+    const put = ["put", "--key-size=16", `--key-space-size=${count}`, "--val-size=2048", ...common];
+    return [
+      ...figuresOf("3 members, mTLS, put of 2 kB, 4 x 4", await measure(members, put, count)),
+      ...figuresOf(
+        "3 members, mTLS, range, 4 x 4",
+        await measure(members, ["range", "one", ...common], count),
+      ),
+    ];
+  } finally {
+    await Promise.all(members.map((member) => member.kill()));
+    await Promise.all(members.map((member) => member.stop()));
+    await rm(folder, { recursive: true, force: true });
+  }
+}
+
+async function startMembers({ kind, program }: Contender, tlsFlags: readonly string[]) {
+  const allPorts = [await freePorts(), await freePorts(), await freePorts()];
+  const initialCluster = allPorts.map(({ peer }, i) => `m${i}=${urlOf(peer)}`).join(",");
+  return Promise.allSettled(
+    allPorts.map((ports, i) => {
+      const flags = [
+        ...[`--name=m${i}`, `--initial-cluster=${initialCluster}`, ...tlsFlags],
+        ...["listen-client", "advertise-client"].map((name) => `--${name}-urls=${urlOf(ports.client)}`),
+        ...["listen-peer", "initial-advertise-peer"].map((name) => `--${name}-urls=${urlOf(ports.peer)}`),
+      ];
+      return start({ kind, program, ports, flags });
+    }),
+  );
+}
+
+function urlOf(port: number): string {
+  return `https://${loopback}:${port}`;
+}
+
+async function measure(members: readonly Member[], args: readonly string[], count: number) {
+  const cpuSeconds = async (): Promise<number> =>
+    (await Promise.all(members.map(({ pid }) => cpuSecondsOf(String(pid))))).reduce(
+      (sum, [own]) => sum + own,
+      0,
+    );
+  const endpoint = members.map(({ ports }) => urlOf(ports.client)).join(",");
+  const before = await cpuSeconds();
+  const { callsPerSecond, p99Ms } = await benchmark({ endpoint }, args, count, concurrency);
+  const spent = (await cpuSeconds()) - before;
+  const memories = await Promise.all(members.map(memoryOf));
+  return {
+    "calls/s": callsPerSecond,
+    "p99 ms": p99Ms,
+    "CPU us/call": (spent * 1e6) / count,
+    "resident MiB": Math.max(...memories.map(({ residentMib }) => residentMib)),
+    "private MiB": Math.max(...memories.map(({ anonymousMib }) => anonymousMib)),
+  };
+}
