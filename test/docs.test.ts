@@ -38,12 +38,12 @@ function anchorsOf(page: string): ReadonlySet<string> {
   );
 }
 
-const withoutCode = (page: string): string => page.replace(/^```[\s\S]*?^```$/gm, "");
+const withoutCode = (page: string): string => page.replace(/^ *```[\s\S]*?^ *```$/gm, "");
 
 /** The commands of a page's shell blocks, one a line. */
 function commandsOf(page: string): readonly string[] {
-  const blocks = [...page.matchAll(/^```sh\n([\s\S]*?)^```$/gm)].map(([, block = ""]) => block);
-  return blocks.flatMap((block) => block.replace(/\\\n\s*/g, "").split("\n"));
+  const blocks = [...page.matchAll(/^ *```sh\n([\s\S]*?)^ *```$/gm)].map(([, block = ""]) => block);
+  return blocks.flatMap((block) => block.replace(/\\\n\s*|^ +/gm, "").split("\n"));
 }
 
 const commands = [...pages].flatMap(([path, page]) => commandsOf(page).map((command) => ({ path, command })));
