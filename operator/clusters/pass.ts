@@ -1,5 +1,14 @@
-// One pass over one cluster: observe, decide, write the status, act. What is in flight is on record before it is
-// done; the record is written with the resource version it was read with, so two operators never both write it.
+// One reconcile of one cluster: observe, decide, write the status, act. An operation is recorded in the status before its
+// first step, with the resource version that was read, so two operators never both start one.
+//
+// - Only objects that the cluster owns are changed. A name is claimed by creating the object, and every change carries the
+//   UID that was observed.
+// - Defaults that a cluster gets at creation (its quota, who may connect) are recorded in its status, so that a newer operator
+//   changes nothing for existing clusters. PVCs carry a copy, because backups of objects drop the status.
+// - Volume expansion stops no member, so it runs beside the one operation.
+// - Users and roles are compared with the members' in every reconcile that has nothing else to do. A name is recorded in the
+//   status before it is created, and no user or role without a record is changed.
+// - The operator authenticates as a user of its own, so that it can change root's password, and as root if that fails.
 
 import type { ClusterStatus } from "../api/cluster-status.ts";
 import { memberFinalizer } from "../api/group.ts";
