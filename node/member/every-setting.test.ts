@@ -14,10 +14,10 @@ import { startMember } from "./start-member.ts";
 
 const root = join(import.meta.dirname, "..");
 
-/** What the folders below node/ hold, but for tests and the shapes of settings. */
+/** The source of the given folders below node/ and their subfolders, without tests and settings types. */
 function sourcesIn(folders: string): string {
-  return globSync(`${folders}/*.ts`, { cwd: root })
-    .filter((file) => !/\.test\.ts$|settings\.ts$/.test(file))
+  return globSync(`${folders}/**/*.ts`, { cwd: root })
+    .filter((file) => !/\.test\.ts$|settings\.ts$|\/testing\//.test(file))
     .map((file) => readFileSync(join(root, file), "utf8"))
     .join("\n");
 }
