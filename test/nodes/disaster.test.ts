@@ -90,7 +90,7 @@ async function moveNamespace(subject: Subject): Promise<void> {
     readonly spec?: Record<string, unknown>;
   }
   const { items } = await subject.read<{ items: Item[] }>(
-    "pvc,secret,pods,svc,pdb,netpol,elc,elm,elr,els,elu",
+    "pvc,secret,pods,svc,pdb,netpol,elc,elm,elr,els,elu,etcdlikeroles",
   );
   const volumes = items.flatMap(({ kind, spec }) =>
     kind === "PersistentVolumeClaim" ? [`pv/${spec?.["volumeName"]}`] : [],
