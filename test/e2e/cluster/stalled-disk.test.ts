@@ -85,7 +85,7 @@ test("no member writes or syncs on its main thread, also for snapshots and defra
   const { client } = await cluster.leader();
   for (let i = 0; i < 40; i++) await put(client, `key/${i % 7}`, String(i));
   await eventually("the leader has compacted its log", async () =>
-    /compacted Raft logs/.test(await (await cluster.leader()).log()),
+    /saved snapshot to disk/.test(await (await cluster.leader()).log()),
   );
   await follower.start();
   await eventually(
