@@ -12,7 +12,7 @@ import { endProcess } from "./lib/end-process.ts";
 import { ignoreSignals } from "./lib/ignore-signals.ts";
 import type { Logger } from "./lib/log.ts";
 import { configureCollector } from "./lib/memory/garbage.ts";
-import { memoryLimit } from "./lib/memory/memory-limit.ts";
+import { memoryLimit } from "./lib/memory-limit.ts";
 import { humanBytes } from "./lib/text/human-bytes.ts";
 import { systemWords } from "./lib/text/system-errors.ts";
 import { openFailpoints } from "./member/failpoints/open-failpoints.ts";

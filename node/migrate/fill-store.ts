@@ -7,7 +7,7 @@ import { RecordImport } from "../core/mvcc/record-import.ts";
 import { type Backend, type Bucket, type Engine, etcdBuckets } from "../lib/backend.ts";
 import { textOf } from "../lib/bytes.ts";
 import { GarbageLimit } from "../lib/memory/garbage.ts";
-import { fitToMemory, mebibyte } from "../lib/memory/memory-limit.ts";
+import { fitToMemory, mebibyte } from "../lib/memory-limit.ts";
 import { isNamedBucket, setNamed } from "../lib/named-records.ts";
 import type { BoltReader, BoltRecord } from "../storage/bbolt/reader.ts";
 

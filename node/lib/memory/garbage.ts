@@ -3,8 +3,8 @@
 
 import { getHeapSpaceStatistics, getHeapStatistics, type HeapSpaceInfo, setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
+import { fitToMemory, mebibyte } from "../memory-limit.ts";
 import { addressSpaceLimitBytes } from "./address-space.ts";
-import { fitToMemory, mebibyte } from "./memory-limit.ts";
 
 interface Collection {
   readonly type: "minor" | "major";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { mebibyte } from "../../lib/memory/memory-limit.ts";
+import { mebibyte } from "../../lib/memory-limit.ts";
 import { scratchFolder } from "../../lib/testing/scratch.ts";
 import { dataFileName, Environment } from "../../storage/lmdb/environment.ts";
 import { MappedPages, residentFileBytes } from "./mapped-pages.ts";

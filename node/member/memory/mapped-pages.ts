@@ -3,7 +3,7 @@
 // the next access to one costs a few microseconds more.
 
 import { readFileSync, realpathSync, statSync } from "node:fs";
-import { mebibyte } from "../../lib/memory/memory-limit.ts";
+import { mebibyte } from "../../lib/memory-limit.ts";
 import { dropPages } from "./allocator.ts";
 
 /**

@@ -5,7 +5,7 @@
 import { getHeapStatistics } from "node:v8";
 import { type BudgetLimits, ResponseBudget, type ResponseBudgets } from "../../api/limits/response-budget.ts";
 import type { ReplicaOptions } from "../../core/replica/options.ts";
-import { fitToMemory, mebibyte, memoryLimitBytes } from "../../lib/memory/memory-limit.ts";
+import { fitToMemory, mebibyte, memoryLimitBytes } from "../../lib/memory-limit.ts";
 
 const partOfMemory = 8;
 const bytesMin = 64 * mebibyte;

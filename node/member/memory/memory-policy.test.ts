@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Clock } from "../../lib/clock.ts";
-import { mebibyte } from "../../lib/memory/memory-limit.ts";
+import { mebibyte } from "../../lib/memory-limit.ts";
 import { MemoryPolicy } from "./memory-policy.ts";
 
 /** Sizes are in MiB, and `dropped`, `kept` and `objects` in MiB a second. */

@@ -15,7 +15,7 @@
 
 import type { Clock, Timer } from "../../lib/clock.ts";
 import { quickHeapBytesMax } from "../../lib/memory/garbage.ts";
-import { mebibyte } from "../../lib/memory/memory-limit.ts";
+import { mebibyte } from "../../lib/memory-limit.ts";
 import type { ProcessMemory } from "./process-memory.ts";
 
 /** Below this limit, V8's own collections may come too late. */

@@ -11,7 +11,7 @@ import {
   spaceFullCollections,
   youngGeneration,
 } from "../../lib/memory/garbage.ts";
-import { memoryLimitBytes } from "../../lib/memory/memory-limit.ts";
+import { memoryLimitBytes } from "../../lib/memory-limit.ts";
 import { returnFreedMemory, returnLargeBuffersAtOnce } from "./allocator.ts";
 import { MappedPages } from "./mapped-pages.ts";
 

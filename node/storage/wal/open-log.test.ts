@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { nodeId } from "../../lib/ids.ts";
-import { mebibyte } from "../../lib/memory/memory-limit.ts";
+import { mebibyte } from "../../lib/memory-limit.ts";
 import { scratchFolder } from "../../lib/testing/scratch.ts";
 import { nodeDisk, withoutSyncs } from "../disk.ts";
 import { createLog, openLog, walOptions } from "./open-log.ts";

@@ -6,7 +6,7 @@ import { assert, must } from "../../lib/assert.ts";
 import { emptyBytes } from "../../lib/bytes.ts";
 import { failpoints } from "../../lib/failpoints.ts";
 import { FatalError } from "../../lib/fatal.ts";
-import { fitToMemory, mebibyte } from "../../lib/memory/memory-limit.ts";
+import { fitToMemory, mebibyte } from "../../lib/memory-limit.ts";
 import type { HardState } from "../../wire/raft.ts";
 import type { WalMetadata } from "../../wire/raft-codec.ts";
 import { type Disk, fatalOfDisk, makeDirectory } from "../disk.ts";

@@ -8,7 +8,7 @@ import { assert, must } from "../../../lib/assert.ts";
 import { failpoints } from "../../../lib/failpoints.ts";
 import { FatalError } from "../../../lib/fatal.ts";
 import { GarbageLimit } from "../../../lib/memory/garbage.ts";
-import { fitToMemory, mebibyte } from "../../../lib/memory/memory-limit.ts";
+import { fitToMemory, mebibyte } from "../../../lib/memory-limit.ts";
 import { nodeDisk } from "../../disk.ts";
 import { dataFileName, Environment } from "../environment.ts";
 import { availableBytesAt } from "../errors.ts";

@@ -2,7 +2,7 @@
 // works in smaller steps instead of being killed.
 
 import { totalmem } from "node:os";
-import { cgroupMemoryLimit } from "./cgroup.ts";
+import { cgroupMemoryLimit } from "./memory/cgroup.ts";
 
 export const mebibyte = 1024 * 1024;
 
