@@ -1,9 +1,9 @@
-// Reads a bbolt file of any page size: the buckets, and their records in order. One page at a time is in memory.
+// Reads a bbolt file of any page size: the buckets, and their records in order. Adjacent pages are read together.
 //
 // The reader trusts nothing in the file: it checks every number before it uses it, keys must ascend, and no page may be
 // read twice in one walk. So a damaged file leads to a BoltError, and never to an endless loop.
 
-import { compareBytes, textOf } from "../../lib/bytes.ts";
+import { compareBytes, emptyBytes, textOf } from "../../lib/bytes.ts";
 import { fileKindOf, headBytes, insteadOf } from "../../lib/file-kind.ts";
 import {
   BoltError,
@@ -26,7 +26,7 @@ export interface ByteSource {
 }
 
 export interface BoltRecord {
-  /** Both arrays have memory of their own, which nothing changes later. */
+  /** Nothing changes these arrays later. They share their memory with other records, so copy what you keep for long. */
   readonly key: Uint8Array;
   readonly value: Uint8Array;
 }
@@ -56,6 +56,9 @@ export class BoltReader {
   readonly #source: ByteSource;
   readonly #meta: Meta;
   readonly #buckets: readonly Bucket[];
+  /** The bytes of the last read, and their position in the file. */
+  #block: Uint8Array = emptyBytes;
+  #blockStart = 0;
 
   /** Reads the list of buckets. Throws BoltError. */
   constructor(source: ByteSource) {
@@ -67,7 +70,7 @@ export class BoltReader {
         `the file has ${source.bytes} bytes, but its ${pages} pages take ${pages * pageBytes}: it is truncated`,
       );
     }
-    this.#buckets = [...this.#readBuckets(new PageSet(pages))];
+    this.#buckets = this.#readBuckets(new PageSet(pages));
   }
 
   /** The size of all pages in bytes. The file may be longer. */
@@ -84,9 +87,13 @@ export class BoltReader {
   *records(name: string): Generator<BoltRecord, void, undefined> {
     const bucket = this.#buckets.find((one) => one.name === name);
     if (bucket === undefined) return;
-    for (const { flags, key, value } of this.#elementsOf(bucket, new PageSet(this.#meta.pages))) {
-      if (flags !== 0) throw new BoltError(`bucket "${name}" contains another bucket`);
-      yield { key, value };
+    let last: Uint8Array | undefined;
+    for (const page of this.#leavesOf(bucket, new PageSet(this.#meta.pages))) {
+      for (const element of leafElements(page, last)) {
+        if (element.flags !== 0) throw new BoltError(`bucket "${name}" contains another bucket`);
+        last = element.key;
+        yield { key: element.key, value: element.value };
+      }
     }
   }
 
@@ -95,62 +102,48 @@ export class BoltReader {
     const bucket = this.#buckets.find((one) => one.name === name);
     if (bucket === undefined) return undefined;
     const seen = new PageSet(this.#meta.pages);
-    if (bucket.root === 0) return [...this.#elementsOf(bucket, seen)].at(-1);
+    if (bucket.root === 0) return leafElements(inlineLeaf(bucket), undefined).at(-1);
     let page = this.#readPage(bucket.root, seen);
     // This loop ends, because no page may be read twice.
     while (!page.isLeaf) {
       if (page.count === 0) throw new BoltError(`page ${page.number} is a branch without children`);
       page = this.#readPage(childOf(page, page.count - 1), seen);
     }
-    return [...leafElements(page, undefined)].at(-1);
+    return leafElements(page, undefined).at(-1);
   }
 
-  *#readBuckets(seen: PageSet): Generator<Bucket, void, undefined> {
-    for (const { flags, key, value } of this.#walk(
-      { number: this.#meta.rootPage, depth: 0 },
-      seen,
-      undefined,
-    )) {
+  #readBuckets(seen: PageSet): Bucket[] {
+    const elements: Element[] = [];
+    for (const page of this.#leavesBelow(this.#meta.rootPage, 0, seen))
+      for (const element of leafElements(page, elements.at(-1)?.key)) elements.push(element);
+    return elements.map(({ flags, key, value }) => {
       const name = textOf(key);
       if ((flags & bucketFlag) === 0 || value.length < bucketHeaderBytes) {
         throw new BoltError(`"${name}" in the list of buckets is not a bucket`);
       }
       const root = pageNumber(new DataView(value.buffer, value.byteOffset, value.length), 0);
-      yield { name, root, inline: value.subarray(bucketHeaderBytes) };
-    }
+      return { name, root, inline: value.subarray(bucketHeaderBytes) };
+    });
   }
 
-  *#elementsOf({ name, root, inline }: Bucket, seen: PageSet): Generator<Element, void, undefined> {
-    if (root !== 0) {
-      yield* this.#walk({ number: root, depth: 0 }, seen, undefined);
+  #leavesOf(bucket: Bucket, seen: PageSet): Iterable<Page> {
+    return bucket.root === 0 ? [inlineLeaf(bucket)] : this.#leavesBelow(bucket.root, 0, seen);
+  }
+
+  *#leavesBelow(number: number, depth: number, seen: PageSet): Generator<Page, void, undefined> {
+    const page = this.#readPage(number, seen);
+    if (page.isLeaf) {
+      yield page;
       return;
     }
-    if (inline.length < pageHeaderBytes) throw new BoltError(`bucket "${name}" has no page`);
-    const page = parsePage(inline, 0);
-    if (!page.isLeaf) throw new BoltError(`bucket "${name}" has an inline page that is not a leaf`);
-    yield* leafElements(page, undefined);
-  }
-
-  /** Returns the records below a page, and at the end the last key. `after` is the last key of the earlier records. */
-  *#walk(
-    { number, depth }: { readonly number: number; readonly depth: number },
-    seen: PageSet,
-    after: Uint8Array | undefined,
-  ): Generator<Element, Uint8Array | undefined, undefined> {
-    const page = this.#readPage(number, seen);
-    if (page.isLeaf) return yield* leafElements(page, after);
     if (depth === depthMax) throw new BoltError(`page ${number} is a branch ${depth} levels below the root`);
-    let last = after;
-    for (let i = 0; i < page.count; i++) {
-      last = yield* this.#walk({ number: childOf(page, i), depth: depth + 1 }, seen, last);
-    }
-    return last;
+    for (let i = 0; i < page.count; i++) yield* this.#leavesBelow(childOf(page, i), depth + 1, seen);
   }
 
   #readPage(number: number, seen: PageSet): Page {
     const { pages, pageBytes } = this.#meta;
     const first = this.#readPages(number, 1);
-    const overflow = new DataView(first.buffer).getUint32(12, true);
+    const overflow = new DataView(first.buffer, first.byteOffset).getUint32(12, true);
     if (number + overflow >= pages || overflow * pageBytes >= runBytesMax) {
       throw new BoltError(
         `page ${number} claims ${overflow} overflow pages, but the file has only ${pages} pages`,
@@ -164,17 +157,26 @@ export class BoltReader {
     return page;
   }
 
-  #readPages(number: number, count: number): Uint8Array<ArrayBuffer> {
+  /** A read that begins where the last one ended, or a little further, is twice as large as that one. */
+  #readPages(number: number, count: number): Uint8Array {
     const { pages, pageBytes } = this.#meta;
     if (number < 2 || number >= pages)
       throw new BoltError(`page ${number} does not exist: the file has ${pages} pages`);
-    const bytes = new Uint8Array(count * pageBytes);
-    const read = this.#source.read(bytes, number * pageBytes);
-    if (read < bytes.length) throw new BoltError(`page ${number} is incomplete`);
-    return bytes;
+    const bytes = count * pageBytes;
+    const offset = number * pageBytes - this.#blockStart;
+    const { length } = this.#block;
+    if (offset >= 0 && offset + bytes <= length) return this.#block.subarray(offset, offset + bytes);
+    const aheadBytes = offset >= 0 && offset <= 2 * length ? Math.min(2 * length, readAheadBytesMax) : 0;
+    const block = new Uint8Array(Buffer.allocUnsafeSlow(Math.max(bytes, aheadBytes)).buffer);
+    const read = this.#source.read(block, number * pageBytes);
+    if (read < bytes) throw new BoltError(`page ${number} is incomplete`);
+    this.#block = block.subarray(0, read);
+    this.#blockStart = number * pageBytes;
+    return block.subarray(0, bytes);
   }
 }
 
+const readAheadBytesMax = 64 * 1024;
 /** This is far above what any file needs, because a branch has dozens of children. */
 const depthMax = 64;
 /** bbolt limits values to this size, and so the length of a page with its continuation. */
@@ -268,10 +270,16 @@ function parsePage(bytes: Uint8Array, number: number): Page {
   return { number, isLeaf: flags === pageFlags.leaf, count, bytes, view };
 }
 
-function* leafElements(
-  page: Page,
-  after: Uint8Array | undefined,
-): Generator<Element, Uint8Array | undefined, undefined> {
+function inlineLeaf({ name, inline }: Bucket): Page {
+  if (inline.length < pageHeaderBytes) throw new BoltError(`bucket "${name}" has no page`);
+  const page = parsePage(inline, 0);
+  if (!page.isLeaf) throw new BoltError(`bucket "${name}" has an inline page that is not a leaf`);
+  return page;
+}
+
+/** Returns the records of a leaf. `after` is the last key of the leaves before it. */
+function leafElements(page: Page, after: Uint8Array | undefined): Element[] {
+  const elements: Element[] = [];
   const { number, count, bytes, view } = page;
   let last = after;
   for (let i = 0; i < count; i++) {
@@ -285,9 +293,9 @@ function* leafElements(
       throw new BoltError(`record ${i} of page ${number} is out of order`);
     }
     last = key;
-    yield { flags: view.getUint32(at, true), key, value: bytes.subarray(keyEnd, end) };
+    elements.push({ flags: view.getUint32(at, true), key, value: bytes.subarray(keyEnd, end) });
   }
-  return last;
+  return elements;
 }
 
 function childOf({ view }: Page, i: number): number {
@@ -296,5 +304,5 @@ function childOf({ view }: Page, i: number): number {
 
 /** Returns a page number. A value above 2^53 loses precision, but it stays too large for any file and is refused. */
 function pageNumber(view: DataView, offset: number): number {
-  return Number(view.getBigUint64(offset, true));
+  return view.getUint32(offset, true) + view.getUint32(offset + 4, true) * 2 ** 32;
 }
