@@ -1,13 +1,14 @@
 // Opens a snapshot file while the member goes on serving. The file is for a client, or for a member that is too far
 // behind.
 
+import type { SnapshotSource } from "../core/replica/snapshot/snapshot-source.ts";
 import type { AppliedState } from "../core/replica/snapshot/snapshotter.ts";
 import { apiError } from "./errors.ts";
 import { type MemberApi, readSlice } from "./member-api.ts";
-import type { SnapshotFile, SnapshotFiles } from "./snapshot-port.ts";
+import type { SnapshotPieces } from "./snapshot-port.ts";
 
-export interface OpenSnapshot {
-  readonly file: SnapshotFile;
+export interface OpenSnapshot<File> {
+  readonly file: File;
   /** The state that the member had applied when the snapshot was opened. */
   readonly state: AppliedState;
   /** Closes the file, and lets compactions remove records again. */
@@ -15,20 +16,20 @@ export interface OpenSnapshot {
 }
 
 /**
- * Opens the file. Resolves with undefined when the caller no longer wants it. Rejects with an ApiError when the store
+ * Flushes the store, and has `openFile` open the file. Resolves with undefined when the caller no longer wants it. Rejects with an ApiError when the store
  * is being replaced.
  */
-export async function openSnapshot(
+export async function openSnapshot<File extends SnapshotPieces>(
   api: MemberApi,
-  files: SnapshotFiles,
+  openFile: (source: SnapshotSource) => Promise<File | undefined>,
   isCancelled: () => boolean,
-): Promise<OpenSnapshot | undefined> {
+): Promise<OpenSnapshot<File> | undefined> {
   const { replica } = api;
   const { clock, metrics } = api.options;
   const startMs = clock.nowMs();
   const checkStore = api.storeCheck();
   const source = replica.openSnapshot();
-  let file: SnapshotFile | undefined;
+  let file: File | undefined;
   try {
     while (!source.step(readSlice)) {
       await api.givingWay();
@@ -40,7 +41,7 @@ export async function openSnapshot(
     checkStore();
     // While a snapshot is being installed, nothing was flushed.
     if (replica.isInstalling) throw apiError("leaderChanged");
-    file = await files.open(source, isCancelled);
+    file = await openFile(source);
   } finally {
     if (file === undefined) source.close();
   }

@@ -14,15 +14,18 @@ export interface SnapshotFiles {
   ): Promise<SnapshotFile | undefined>;
 }
 
-export interface SnapshotFile {
-  readonly bytes: number;
+export interface SnapshotPieces {
   /**
    * Returns the next piece, or undefined after the last one. The caller owns the piece, and makes one call at a time.
    * It sets `isLastFree` when the piece before is no longer used, so that its memory can hold a later piece.
    */
   next(isLastFree?: boolean): Promise<Uint8Array | undefined>;
-  /** The SHA-256 of all pieces. It is known after the last one. */
-  readonly digest: Uint8Array;
   /** Closes the file, possibly before its end. */
   close(): void;
+}
+
+export interface SnapshotFile extends SnapshotPieces {
+  readonly bytes: number;
+  /** The SHA-256 of all pieces. It is known after the last one. */
+  readonly digest: Uint8Array;
 }

@@ -48,7 +48,12 @@ export class SnapshotService {
     await this.#enter();
     try {
       await turnToHold(this.#api, call);
-      const opened = await openSnapshot(this.#api, this.#files, () => call.isCancelled);
+      const isCancelled = (): boolean => call.isCancelled;
+      const opened = await openSnapshot(
+        this.#api,
+        (source) => this.#files.open(source, isCancelled),
+        isCancelled,
+      );
       if (opened === undefined) return;
       try {
         yield* this.#send(opened.file, call);

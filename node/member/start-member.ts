@@ -23,9 +23,9 @@ import { openTls } from "../network/tls/open.ts";
 import { descriptorLimit } from "../observe/descriptors.ts";
 import { realClock } from "../observe/real-clock.ts";
 import { createMetrics, type MemberMetrics } from "../observe/registry.ts";
-import { StoreFiles } from "../storage/bbolt/store-file.ts";
 import { openDataDir } from "../storage/data-dir.ts";
 import { LmdbEngine } from "../storage/lmdb/engine.ts";
+import { StoreFiles } from "../storage/snapshots/store-file.ts";
 import { WorkerLogStore } from "../storage/wal/worker-log-store.ts";
 import type { Entry } from "../wire/raft.ts";
 import { openClientServers } from "./clients/client-servers.ts";
@@ -125,7 +125,6 @@ export async function startMember(options: MemberOptions): Promise<RunningMember
   const snapshotFiles = new StoreFiles(() => engine.pages);
   const snapshots = new PeerSnapshots({
     engine,
-    memberPath: dataDir.member,
     snapPath: dataDir.snap,
     files: snapshotFiles,
     v2Policy: { skipsV2Check: config.skipsV2Check, log },

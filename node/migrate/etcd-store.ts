@@ -69,7 +69,7 @@ export function unreadable(path: string, error: unknown): FatalError {
  * Throws FatalError UNKNOWN_ENTRY when the store has a newer version than this program supports. The data are sound,
  * and another version of this program may be able to serve them.
  */
-export function checkTakeover(store: EtcdStore): void {
+export function checkTakeover(store: Pick<EtcdStore, "path" | "storageVersion" | "clusterVersion">): void {
   const { path } = store;
   const newer = [
     isAbove(store.storageVersion, storageVersion) ? `storage version ${store.storageVersion}` : undefined,

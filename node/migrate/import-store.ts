@@ -18,7 +18,8 @@ import { nodeDisk } from "../storage/disk.ts";
 import { buildGeneration } from "../storage/lmdb/build-generation.ts";
 import type { ConfState } from "../wire/raft.ts";
 import { type EtcdStore, unreadable } from "./etcd-store.ts";
-import { fillStore } from "./fill-store.ts";
+import { boltSource } from "./load/bolt-source.ts";
+import { loadStore } from "./load/load-store.ts";
 import { idsOf, proposedChanges, type ReadLog, termInLog } from "./store-fit.ts";
 
 export interface Takeover {
@@ -60,8 +61,8 @@ export async function takeOver(memberPath: string, takeover: Takeover, log: Logg
   const file = new StoredSnapshot(nodeDisk, store.path);
   try {
     const reader = new BoltReader(file);
-    await buildGeneration(memberPath, (engine) =>
-      fillStore(engine, reader, {
+    await buildGeneration(memberPath, (generation) =>
+      loadStore(generation, boltSource(reader), {
         complete(backend) {
           const members = new Members(backend);
           const confState = takeover.confState ?? confStateOf(members);

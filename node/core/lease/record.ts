@@ -41,6 +41,15 @@ export function attachmentKey(id: LeaseId, revision: Uint8Array): Uint8Array {
   return key;
 }
 
+/** The reverse of `attachmentKey`. The revision is a view of the key. */
+export function partsOfAttachmentKey(key: Uint8Array): {
+  readonly id: LeaseId;
+  readonly revision: Uint8Array;
+} {
+  const id = leaseId(new DataView(key.buffer, key.byteOffset).getBigInt64(0));
+  return { id, revision: key.subarray(leaseKeyBytes) };
+}
+
 /** Returns the range of all attachments of a lease. */
 export function attachmentRange(id: LeaseId): KeyRange {
   const isLast = id === -1n;

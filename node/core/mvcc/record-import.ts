@@ -7,6 +7,7 @@ import { emptyBytes, utf8 } from "../../lib/bytes.ts";
 import { type LeaseId, noLease } from "../../lib/ids.ts";
 import { KeyValueScan } from "../../wire/hot-kv.ts";
 import { headOf, KeyIndex } from "./index/key-index.ts";
+import type { Version } from "./index/version.ts";
 import {
   isTombstoneKey,
   mainOf,
@@ -31,9 +32,11 @@ export class RecordImport {
   readonly #backend: Backend;
   readonly #index: KeyIndex;
   readonly #leases: ImportedLeases;
-  #revision: Revision = 0;
+  #revision: Revision;
 
-  constructor(backend: Backend, leases: ImportedLeases) {
+  /** `revision` is that of the last record that the backend already has. */
+  constructor(backend: Backend, leases: ImportedLeases, revision: Revision = 0) {
+    this.#revision = revision;
     this.#backend = backend;
     this.#index = new KeyIndex(backend);
     this.#leases = leases;
@@ -49,12 +52,26 @@ export class RecordImport {
    * is not a KeyValue.
    */
   add(recordKey: Uint8Array, value: Uint8Array): void {
-    checkRecordKey(recordKey);
-    const main = mainOf(recordKey);
-    const kv = new KeyValueScan(value);
-    this.#revision = main;
+    this.index(recordKey, value);
+    this.#revision = mainOf(recordKey);
     this.#backend.put("key", recordKey, value);
-    this.#makeNewest(kv, { main, sub: subOf(recordKey), isTombstone: isTombstoneKey(recordKey) });
+  }
+
+  /** Makes a record the newest version of its key in the index, without storing the record. Throws like `add`. */
+  index(idKey: Uint8Array, value: Uint8Array): void {
+    checkRecordKey(idKey);
+    const kv = new KeyValueScan(value);
+    const next = versionOfRecord(idKey, kv);
+    const key = kv.key.slice();
+    const place = this.#index.makePlace(key);
+    const head = headOf(this.#backend, place);
+    this.#index.push(place, head, next);
+    if (head !== undefined && head.lease !== noLease) {
+      this.#leases.detach(head.lease, key, recordKey(head.main, head.sub, false));
+    }
+    if (next.lease !== noLease && this.#leases.has(next.lease)) {
+      this.#leases.attach(next.lease, key, recordKey(next.main, next.sub, false));
+    }
   }
 
   /**
@@ -69,29 +86,23 @@ export class RecordImport {
     this.#backend.put("meta", utf8("scheduledCompactRev"), revisionValue(revision));
     return revision;
   }
-
-  #makeNewest(
-    { key: view, createRevision, version, lease }: KeyValueScan,
-    id: { readonly main: Revision; readonly sub: number; readonly isTombstone: boolean },
-  ): void {
-    const key = view.slice();
-    const place = this.#index.makePlace(key);
-    const head = headOf(this.#backend, place);
-    const isAttached = !id.isTombstone && lease !== noLease;
-    const content = id.isTombstone
-      ? { createRevision: 0, version: 0, lease: noLease }
-      : { createRevision, version, lease };
-    this.#index.push(place, head, { ...id, ...content });
-    if (head !== undefined && head.lease !== noLease) {
-      this.#leases.detach(head.lease, key, recordKey(head.main, head.sub, false));
-    }
-    if (isAttached && this.#leases.has(lease)) {
-      this.#leases.attach(lease, key, recordKey(id.main, id.sub, false));
-    }
-  }
 }
 
-function checkRecordKey(key: Uint8Array): void {
+/** Returns what the index stores for a record. The record's key must have been checked. */
+export function versionOfRecord(key: Uint8Array, kv: KeyValueScan): Version {
+  const isTombstone = isTombstoneKey(key);
+  return {
+    main: mainOf(key),
+    sub: subOf(key),
+    isTombstone,
+    createRevision: isTombstone ? 0 : kv.createRevision,
+    version: isTombstone ? 0 : kv.version,
+    lease: isTombstone ? noLease : kv.lease,
+  };
+}
+
+/** Throws an Error unless the key of a record in the bucket `key` is a revision. */
+export function checkRecordKey(key: Uint8Array): void {
   const isSound =
     (key.length === recordKeyBytes || isTombstoneKey(key)) &&
     key[separatorAt] === separator &&

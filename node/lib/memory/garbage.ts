@@ -19,7 +19,7 @@ export const quickHeapBytesMax = 64 * mebibyte;
  * The `resourceLimits` that every thread needs. V8 reserves 512 MiB of address space for a thread's code, and aborts the
  * process when a limit does not allow that.
  */
-export const smallCodeRange = addressSpaceLimitBytes() === undefined ? {} : { codeRangeSizeMb: 32 };
+const smallCodeRange = addressSpaceLimitBytes() === undefined ? {} : { codeRangeSizeMb: 32 };
 
 /**
  * The `resourceLimits` of a thread whose objects die at once. V8 would let its young generation grow to 50 MB and more,

@@ -1,22 +1,32 @@
-// Sends and receives whole stores. This member's store is sent as etcd's bbolt file. A file that arrives is spooled,
-// checked and made into a generation of this member's own before Raft hears of it.
+// Sends and receives whole stores. Between two etcdlike members a store travels as a record stream, which the receiver
+// loads while it arrives. Any other member gets and sends etcd's bbolt file, which is saved first and loaded afterwards.
+// Raft hears of a received store only when it is a complete generation on disk.
 
 import type { MemberApi } from "../../api/member-api.ts";
-import { openSnapshot } from "../../api/open-snapshot.ts";
-import type { SnapshotFile, SnapshotFiles } from "../../api/snapshot-port.ts";
+import { type OpenSnapshot, openSnapshot } from "../../api/open-snapshot.ts";
+import type { SnapshotPieces } from "../../api/snapshot-port.ts";
 import { encodeV2Document } from "../../core/membership/v2-document.ts";
+import type { SnapshotSource } from "../../core/replica/snapshot/snapshot-source.ts";
 import { must } from "../../lib/assert.ts";
 import type { StoreGeneration } from "../../lib/backend.ts";
 import { utf8 } from "../../lib/bytes.ts";
 import { FatalError } from "../../lib/fatal.ts";
 import type { Metrics } from "../../lib/metrics.ts";
-import { buildReceivedStore } from "../../migrate/received-store.ts";
+import { ReceivedStore } from "../../migrate/load/received-store.ts";
 import { checkV2Snapshot, type V2Policy } from "../../migrate/v2-content.ts";
-import type { IncomingSnapshot, OutgoingSnapshot, SnapshotPort } from "../../network/peer/port.ts";
+import type {
+  IncomingSnapshot,
+  OutgoingFile,
+  OutgoingSnapshot,
+  SnapshotFormat,
+  SnapshotPort,
+} from "../../network/peer/port.ts";
 import { realClock } from "../../observe/real-clock.ts";
-import { ReceivedFile } from "../../storage/bbolt/received-file.ts";
+import { checkFreeSpace } from "../../storage/free-space.ts";
 import type { LmdbEngine } from "../../storage/lmdb/engine.ts";
-import type { Message } from "../../wire/raft.ts";
+import { ReceivedFile } from "../../storage/snapshots/received-file.ts";
+import type { StoreFiles } from "../../storage/snapshots/store-file.ts";
+import type { Message, Snapshot } from "../../wire/raft.ts";
 
 /**
  * After a transfer the log is kept for this long, so that the receiver can install the store and ask for the entries
@@ -26,20 +36,29 @@ const pinnedAfterMs = 30_000;
 
 export interface PeerSnapshotsOptions {
   readonly engine: LmdbEngine;
-  readonly memberPath: string;
   /** The folder `member/snap`. */
   readonly snapPath: string;
-  readonly files: SnapshotFiles;
+  readonly files: StoreFiles;
   readonly v2Policy: V2Policy;
   readonly metrics: Pick<Metrics, "snapDbSyncSeconds" | "snapDbSaveTotalSeconds">;
   /** Called when a received store must not be served, nor the log that follows it. */
   readonly onFatal: (error: FatalError) => void;
 }
 
+/** A store that is arriving, in either format. */
+interface Arrival {
+  write(bytes: Uint8Array): Promise<void>;
+  /** Resolves with the folder of the complete generation. When it rejects, it has cleaned up. */
+  finish(): Promise<string>;
+  abort(): Promise<void>;
+}
+
 export class PeerSnapshots implements SnapshotPort {
   readonly #options: PeerSnapshotsOptions;
   #api: MemberApi | undefined;
   #isReceiving = false;
+  /** Resolves when the files of the last aborted transfer are removed. */
+  #cleanedUp: Promise<void> | undefined;
   #count = 0;
   /** The store that belongs to the message which Raft gets next. */
   #ready: { readonly message: Message; readonly generation: StoreGeneration } | undefined;
@@ -53,23 +72,38 @@ export class PeerSnapshots implements SnapshotPort {
     this.#api = api;
   }
 
-  async open(message: Message): Promise<OutgoingSnapshot> {
+  async openFile(message: Message): Promise<OutgoingFile> {
+    const { file, ...outgoing } = await this.#open(message, (source) =>
+      this.#options.files.open(source, () => false),
+    );
+    return { ...outgoing, sizeBytes: file.bytes, digest: () => file.digest };
+  }
+
+  async openRecords(message: Message): Promise<OutgoingSnapshot> {
+    const { engine, files } = this.#options;
+    const outgoing = await this.#open(message, async (source) => files.openRecords(source));
+    return { ...outgoing, sizeBytes: engine.size().sizeInUseBytes };
+  }
+
+  async #open<File extends SnapshotPieces>(
+    message: Message,
+    openFile: (source: SnapshotSource) => Promise<File | undefined>,
+  ): Promise<Omit<OutgoingSnapshot, "sizeBytes"> & Pick<OpenSnapshot<File>, "file">> {
     const api = must(this.#api, "a snapshot was requested before the member had started");
     const { replica } = api;
     const unpin = replica.pinLog(replica.appliedIndex);
     try {
       const opened = must(
-        await openSnapshot(api, this.#options.files, () => false),
+        await openSnapshot(api, openFile, () => false),
         "the snapshot for a peer was canceled",
       );
       const { file, state } = opened;
       const { index, term, confState, members, clusterVersion } = state;
       const data = utf8(encodeV2Document(members, clusterVersion));
       return {
+        file,
         message: { ...message, snapshot: { data, metadata: { index, term, confState } } },
-        fileBytes: file.bytes,
         bytes: piecesOf(file),
-        digest: () => file.digest,
         close() {
           opened.close();
           realClock.after(pinnedAfterMs, unpin);
@@ -81,38 +115,41 @@ export class PeerSnapshots implements SnapshotPort {
     }
   }
 
-  async begin(message: Message, fileBytes: number | undefined): Promise<IncomingSnapshot> {
+  async begin(
+    message: Message,
+    format: SnapshotFormat,
+    sizeBytes: number | undefined,
+  ): Promise<IncomingSnapshot> {
+    await this.#cleanedUp;
     if (this.#isReceiving) throw new Error("another snapshot is being received");
     // This only rejects the snapshot. The member lives, and takes the next one once the leader's data are cleaned up.
-    const { data } = must(message.snapshot, "a snapshot message has no snapshot");
-    checkV2Snapshot(data, "the leader's snapshot", this.#options.v2Policy);
+    const snapshot = must(message.snapshot, "a snapshot message has no snapshot");
+    checkV2Snapshot(snapshot.data, "the leader's snapshot", this.#options.v2Policy);
     this.#isReceiving = true;
-    const { snapPath, metrics } = this.#options;
-    const startMs = realClock.nowMs();
-    // The next start treats files with this ending as leftovers and removes them.
-    const name = `received-${process.pid}-${this.#count++}.snap.tmp`;
-    let file: ReceivedFile;
-    try {
-      file = await ReceivedFile.create(snapPath, name, fileBytes);
-    } catch (error) {
+    const end = (): void => {
       this.#isReceiving = false;
+    };
+    const startMs = realClock.nowMs();
+    const arrival = await (format === "bbolt"
+      ? this.#receiveFile(snapshot, sizeBytes)
+      : this.#receiveRecords(snapshot, sizeBytes ?? 0)
+    ).catch((error: unknown) => {
+      end();
       throw error;
-    }
+    });
     return {
-      write: (bytes) => file.write(bytes),
+      write: (bytes) => arrival.write(bytes),
       finish: async () => {
         try {
-          const folder = await this.#build(message, file).finally(() => file.remove());
-          this.#ready = { message, generation: await this.#announce(message, folder) };
-          metrics.snapDbSaveTotalSeconds.observe((realClock.nowMs() - startMs) / 1000);
+          const folder = await arrival.finish();
+          this.#ready = { message, generation: await this.#announce(snapshot, folder) };
+          this.#options.metrics.snapDbSaveTotalSeconds.observe((realClock.nowMs() - startMs) / 1000);
         } finally {
-          this.#isReceiving = false;
+          end();
         }
       },
       abort: () => {
-        void file.abort().finally(() => {
-          this.#isReceiving = false;
-        });
+        this.#cleanedUp = arrival.abort().then(end, end);
       },
     };
   }
@@ -125,31 +162,60 @@ export class PeerSnapshots implements SnapshotPort {
     return ready.generation;
   }
 
-  /** Builds a generation from the file, and returns its folder. */
-  async #build(message: Message, file: ReceivedFile): Promise<string> {
-    const { engine, memberPath, metrics } = this.#options;
-    const { metadata } = must(message.snapshot, "a snapshot message has no snapshot");
-    await file.finish();
-    const startMs = realClock.nowMs();
+  async #receiveFile(snapshot: Snapshot, sizeBytes: number | undefined): Promise<Arrival> {
+    // The next start treats files with this ending as leftovers and removes them.
+    const name = `received-${process.pid}-${this.#count++}.snap.tmp`;
+    const file = await ReceivedFile.create(this.#options.snapPath, name, sizeBytes);
+    return {
+      write: (bytes) => file.write(bytes),
+      finish: async () => {
+        try {
+          await file.finish();
+          return await (await this.#load(snapshot, file.path)).finish();
+        } finally {
+          await file.remove();
+        }
+      },
+      abort: () => file.abort(),
+    };
+  }
+
+  async #receiveRecords(snapshot: Snapshot, wantedBytes: number): Promise<Arrival> {
+    await checkFreeSpace(this.#options.snapPath, { what: "a snapshot from another member", wantedBytes });
+    return this.#load(snapshot, undefined);
+  }
+
+  /** Starts to build a generation from a bbolt file, or else from the record stream that is written to the result. */
+  async #load({ metadata }: Snapshot, file: string | undefined): Promise<Arrival> {
+    const { engine, metrics, onFatal } = this.#options;
     const generation = await engine.beginGeneration();
-    try {
-      await buildReceivedStore({ file: file.path, memberPath, generation, ...metadata });
-    } catch (error) {
+    const store = new ReceivedStore({ file, generation, state: metadata });
+    const settled = store.built.catch((error: unknown) => {
       engine.discardGeneration(generation);
-      if (error instanceof FatalError) this.#options.onFatal(error);
-      throw error;
-    }
-    metrics.snapDbSyncSeconds.observe((realClock.nowMs() - startMs) / 1000);
-    return generation;
+      if (error instanceof FatalError) onFatal(error);
+    });
+    return {
+      write: (bytes) => store.write(bytes),
+      async finish() {
+        const startMs = realClock.nowMs();
+        store.end("end");
+        await store.built;
+        metrics.snapDbSyncSeconds.observe((realClock.nowMs() - startMs) / 1000);
+        return generation;
+      },
+      abort() {
+        store.end("abort");
+        return settled;
+      },
+    };
   }
 
   /** Raft gets the message right after this, so no other installation can begin in between. */
-  async #announce(message: Message, folder: string): Promise<StoreGeneration> {
+  async #announce({ metadata }: Snapshot, folder: string): Promise<StoreGeneration> {
     const { engine } = this.#options;
-    const { index } = must(message.snapshot, "a snapshot message has no snapshot").metadata;
     try {
       if (this.#api?.replica.isInstalling === true) throw new Error("another snapshot is being installed");
-      return await engine.announceGeneration(folder, index);
+      return await engine.announceGeneration(folder, metadata.index);
     } catch (error) {
       engine.discardGeneration(folder);
       throw error;
@@ -158,6 +224,6 @@ export class PeerSnapshots implements SnapshotPort {
 }
 
 /** Yields the pieces of a file. When the next piece is asked for, the one before was sent, and its memory is reused. */
-async function* piecesOf(file: SnapshotFile): AsyncGenerator<Uint8Array> {
+async function* piecesOf(file: SnapshotPieces): AsyncGenerator<Uint8Array> {
   for (let piece = await file.next(); piece !== undefined; piece = await file.next(true)) yield piece;
 }

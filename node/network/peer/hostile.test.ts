@@ -39,9 +39,11 @@ class SmallDisk implements SnapshotPort {
   abortedCount = 0;
   beganCount = 0;
 
-  open(): never {
+  openFile(): never {
     throw new Error("this member sends no snapshots");
   }
+
+  openRecords = this.openFile;
 
   async begin(): ReturnType<SnapshotPort["begin"]> {
     this.beganCount++;
@@ -90,7 +92,7 @@ test("a body without an end is cut off on every path, whether it is read or not"
   const paths = [
     ...["/raft", "/raft/snapshot", "/raft/probing", "/raft/stream/message/2", "/raft/stream/msgapp/9"],
     ...["/members", "/members/promote/1", "/members/hashkv", "/leases", "/leases/internal"],
-    ...["/downgrade/enabled", "/version", "/nowhere", "/__proto__"],
+    ...["/downgrade/enabled", "/version", "/etcdlike/snapshot/1", "/nowhere", "/__proto__"],
   ];
   for (const path of paths) {
     for (const method of path.endsWith("/message/2") ? ["POST"] : ["GET", "POST"]) {

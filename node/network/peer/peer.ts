@@ -24,7 +24,7 @@ export class Peer {
   readonly #readers: Readonly<Record<StreamKind, StreamReader>>;
   readonly #pipeline: Pipeline;
   readonly #prober: Prober;
-  readonly #snapshots = new Set<SnapshotSend>();
+  #snapshot: { readonly sent: SnapshotSend; readonly term: number } | undefined;
   #isReportDue = false;
   #isDropping = false;
   #isStopped = false;
@@ -112,7 +112,7 @@ export class Peer {
     for (const writer of Object.values(this.#writers)) writer.stop();
     this.#pipeline.stop();
     this.#prober.stop();
-    for (const snapshot of this.#snapshots) snapshot.abort();
+    this.#snapshot?.sent.abort();
     this.#status.forget();
   }
 
@@ -143,7 +143,10 @@ export class Peer {
     });
   }
 
+  /** Sends one store at a time. The receiver drops a transfer for a newer one, so two would keep replacing each other. */
   #sendSnapshot(message: Message): void {
+    if (this.#snapshot?.term === message.term) return;
+    this.#snapshot?.sent.abort();
     const { clock, logger, metrics, raft } = this.#settings;
     const peerId = this.#peerId;
     const to = hexId(peerId);
@@ -151,12 +154,12 @@ export class Peer {
     const startMs = clock.nowMs();
     metrics.snapshotSendStarted(to);
     const sent = sendSnapshot(this.#settings, { message, peerId, url });
-    this.#snapshots.add(sent);
+    this.#snapshot = { sent, term: message.term };
     void sent.outcome.then((outcome) => {
       const failure = outcome instanceof Error ? outcome : undefined;
-      this.#snapshots.delete(sent);
       metrics.snapshotSendEnded(to, failure === undefined ? (clock.nowMs() - startMs) / 1000 : undefined);
-      if (this.#isStopped) return;
+      if (this.#isStopped || this.#snapshot?.sent !== sent) return;
+      this.#snapshot = undefined;
       if (failure === undefined) this.#status.activate();
       else {
         logger.warn("failed to send database snapshot", {

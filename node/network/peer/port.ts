@@ -31,31 +31,37 @@ export interface RaftPort {
    */
   reportGone(id: NodeId): void;
   /**
-   * Called once for each MsgSnap with its outcome, but never from within `send`. `index` is that of the store which the
-   * peer has now.
+   * Called with the outcome of a MsgSnap, but never from within `send`. Several that overlap get one call. `index` is that of
+   * the store which the peer has now.
    */
   reportSnapshot(id: NodeId, ok: boolean, index?: number): void;
   /** Called when a peer says that this member was removed from the cluster. It may be called again. */
   onRemoved(): void;
 }
 
+/** etcd's bbolt file, or the record stream that only etcdlike members exchange. */
+export type SnapshotFormat = "bbolt" | "records";
+
 /** A store that is sent to a member which is too far behind. */
 export interface OutgoingSnapshot {
   /** The MsgSnap. Its index is that of the bytes, and its data is a non-empty membership document. */
   readonly message: Message;
-  /** The size of the whole file. */
-  readonly fileBytes: number;
-  /** The store as etcd's bbolt file. The memory of a piece is reused once the next piece is asked for. */
+  /** The exact size of a bbolt file. For a record stream, the approximate size of the store. */
+  readonly sizeBytes: number;
+  /** The memory of a piece is reused once the next piece is asked for. */
   readonly bytes: AsyncIterable<Uint8Array>;
-  /** Returns the SHA-256 of all bytes. It is known after the last of them. */
-  digest(): Uint8Array;
   /** Called exactly once, however the transfer ended, and perhaps while the next bytes are awaited. */
   close(): void;
 }
 
+export interface OutgoingFile extends OutgoingSnapshot {
+  /** Returns the SHA-256 of all bytes. It is known after the last of them. */
+  digest(): Uint8Array;
+}
+
 /** Takes a store that is being received. Exactly one of `finish` and `abort` is called. */
 export interface IncomingSnapshot {
-  /** Writes bytes to the file. They belong to the callee. */
+  /** Takes the next bytes, which belong to the callee. One call at a time is pending. */
   write(bytes: Uint8Array): Promise<void>;
   /**
    * Called when all bytes have arrived. If the sender gave a digest, the bytes match it. Resolves when the store can be
@@ -66,12 +72,13 @@ export interface IncomingSnapshot {
 }
 
 export interface SnapshotPort {
-  open(message: Message): Promise<OutgoingSnapshot>;
+  openFile(message: Message): Promise<OutgoingFile>;
+  openRecords(message: Message): Promise<OutgoingSnapshot>;
   /**
-   * Begins to receive a store. `fileBytes` is the size that the sender announced; a real etcd member announces none.
-   * Rejects when there is no room for the file.
+   * Begins to receive a store. `sizeBytes` is the size that the sender announced; a real etcd member announces none.
+   * Rejects when there is no room for the store.
    */
-  begin(message: Message, fileBytes: number | undefined): Promise<IncomingSnapshot>;
+  begin(message: Message, format: SnapshotFormat, sizeBytes: number | undefined): Promise<IncomingSnapshot>;
 }
 
 export type PromoteAnswer =

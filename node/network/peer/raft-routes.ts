@@ -33,7 +33,7 @@ export async function serveMessage(
     answerTooLarge(response);
     return;
   }
-  const message = decoded(body);
+  const message = decodedMessage(body);
   if (message instanceof WireError) {
     metrics.receivedFailure(remoteAddress);
     logger.warn("failed to unmarshal Raft message", {
@@ -179,7 +179,7 @@ function refusalOf(fault: MessageFault): { readonly status: number; readonly tex
   }
 }
 
-function decoded(body: Uint8Array): Message | WireError {
+export function decodedMessage(body: Uint8Array): Message | WireError {
   try {
     return raftCodecs.Message.decode(body);
   } catch (error) {

@@ -7,6 +7,8 @@ import type { ListenAddress } from "../../lib/net/ip-address.ts";
 import { createServer } from "../../lib/net/node-http.ts";
 import { answerNotFound } from "./answers.ts";
 import { memberRoutes, promotePrefix, servePromote } from "./member-routes.ts";
+import { nativePath } from "./native-protocol.ts";
+import { NativeReceiver } from "./native-receiver.ts";
 import type { MemberPort } from "./port.ts";
 import { serveMessage, serveProbe, serveStream } from "./raft-routes.ts";
 import { serveSnapshot } from "./snapshot-receiver.ts";
@@ -29,12 +31,14 @@ const streamPrefix = "/raft/stream/";
 
 export class PeerServer {
   readonly #options: PeerServerOptions;
+  readonly #native: NativeReceiver;
   readonly #servers: Server[] = [];
   /** Serves the connections that other listeners accepted. It does not listen, so it accepts none of its own. */
   #adopting: Server | undefined;
 
   constructor(options: PeerServerOptions) {
     this.#options = options;
+    this.#native = new NativeReceiver(options.transport);
   }
 
   /** Resolves with the port, or with zero for a path. Rejects when the address cannot be bound. */
@@ -75,6 +79,7 @@ export class PeerServer {
           server.closeAllConnections();
         }),
     );
+    this.#native.stop();
     await Promise.all(closed);
   }
 
@@ -127,7 +132,9 @@ export class PeerServer {
     const path = (request.url ?? "").split("?", 1)[0] as string;
     if (path === "/raft") return serveMessage(transport, request, response);
     if (path.startsWith(streamPrefix)) return serveStream(transport, request, response, path);
-    if (path === "/raft/snapshot") return serveSnapshot(transport, request, response);
+    if (path === "/raft/snapshot")
+      return serveSnapshot(transport, request, response, (message) => this.#native.giveWayTo(message));
+    if (path === nativePath) return this.#native.serve(request, response);
     if (path === "/raft/probing") return serveProbe(response);
     const context = { settings: transport.settings, member };
     if (path.startsWith(promotePrefix)) {

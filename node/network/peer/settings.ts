@@ -2,6 +2,7 @@
 
 import type { Clock } from "../../lib/clock.ts";
 import type { Logger } from "../../lib/log.ts";
+import { fitToMemory, mebibyte } from "../../lib/memory-limit.ts";
 import type { Dialer } from "./dialer.ts";
 import type { LocalMember, PeerMetrics, RaftPort, SnapshotPort } from "./port.ts";
 
@@ -31,6 +32,12 @@ export interface PeerLimits {
   readonly snapshotIdleMs: number;
   /** How long the receiver may take to make a store of the file that it received. */
   readonly snapshotAnswerMs: number;
+  /** The largest piece of a native transfer that this member accepts. */
+  readonly snapshotPieceBytesMax: number;
+  /** The sender of a native transfer repeats a piece for this long after its first failure. */
+  readonly snapshotResumeMs: number;
+  /** The receiver of a native transfer waits this long for each piece. */
+  readonly snapshotPieceMs: number;
   /** How many senders are remembered that are not known as peers, but are answered at the URLs that they name. */
   readonly remotesMax: number;
   /** The largest body of a request that is not for Raft. */
@@ -65,6 +72,11 @@ export const defaultLimits: PeerLimits = {
   snapshotMessageBytesMax: 64 * 1024 * 1024,
   snapshotIdleMs: 30_000,
   snapshotAnswerMs: 600_000,
+  // Each piece waits for one round trip, so larger pieces are faster between distant members.
+  snapshotPieceBytesMax: Math.min(4 * mebibyte, fitToMemory(16 * mebibyte)),
+  snapshotResumeMs: 60_000,
+  // This covers the time that a sender needs to notice a dead connection and to resume.
+  snapshotPieceMs: 180_000,
   // No cluster has more members.
   remotesMax: 16,
   requestBytesMax: 64 * 1024,

@@ -1,4 +1,4 @@
-// Serves POST /raft/snapshot, by which a leader sends its store. The file is written through a port, compared with the
+// Serves POST /raft/snapshot, by which a leader sends its store as a bbolt file. The file is written through a port, compared with the
 // sender's digest if there is one, and made ready to be installed. Only then does Raft get the message, and the sender
 // its answer.
 
@@ -13,10 +13,12 @@ import { raftCodecs } from "../../wire/raft-codec.ts";
 import { answerError, refusesMethod } from "./answers.ts";
 import { ByteQueue } from "./byte-queue.ts";
 import { headerOf } from "./compatibility.ts";
+import { sizeHeader } from "./native-protocol.ts";
 import { errorText } from "./peer-status.ts";
+import type { IncomingSnapshot, SnapshotFormat } from "./port.ts";
 import { noteSender, refusesMessage, refusesStranger } from "./raft-routes.ts";
 import type { PeerSettings } from "./settings.ts";
-import { digestTrailer, sizeHeader } from "./snapshot-sender.ts";
+import { digestTrailer } from "./snapshot-sender.ts";
 import type { Transport } from "./transport.ts";
 
 const unknownSender = "UNKNOWN_SNAPSHOT_SENDER";
@@ -27,10 +29,12 @@ const lengthBytes = 8;
  */
 const movedBytes = 64 * 1024;
 
+/** `onAccepted` is called before the file is read. */
 export async function serveSnapshot(
   transport: Transport,
   request: IncomingMessage,
   response: ServerResponse,
+  onAccepted: (message: Message) => void,
 ): Promise<void> {
   const { settings } = transport;
   const { clock, limits, metrics, raft } = settings;
@@ -48,21 +52,22 @@ export async function serveSnapshot(
   if (message instanceof Error) {
     metrics.receivedFailure(remoteAddressOf(request.socket) ?? "unknown");
     metrics.snapshotReceiveRefused(unknownSender);
-    refuse(settings, response, 400, `failed to decode raft message (${message.message})`);
+    refuseSnapshot(settings, response, 400, `failed to decode raft message (${message.message})`);
     return;
   }
   const from = hexId(message.from);
   if (message.type !== "MsgSnap") {
     metrics.snapshotReceiveRefused(from);
-    refuse(settings, response, 400, "wrong raft message type");
+    refuseSnapshot(settings, response, 400, "wrong raft message type");
     return;
   }
   if (refusesMessage(transport, message, response)) return;
+  onAccepted(message);
   metrics.snapshotReceiveStarted(from);
   const failure = await receive(settings, { request, message, body, queue }).catch((error: Error) => error);
   if (failure !== undefined) {
     metrics.snapshotReceiveEnded(from, undefined);
-    refuse(settings, response, 500, `failed to save KV snapshot (${errorText(failure)})`);
+    refuseSnapshot(settings, response, 500, `failed to save KV snapshot (${errorText(failure)})`);
     return;
   }
   raft.receiveUnproven(message);
@@ -139,14 +144,8 @@ async function receive(
     readonly queue: ByteQueue;
   },
 ): Promise<undefined> {
-  const { logger, metrics, snapshots } = settings;
-  if (snapshots === undefined) throw new Error("this member takes no snapshots");
-  const fields = {
-    "remote-snapshot-sender-id": hexId(message.from),
-    "incoming-snapshot-index": message.snapshot?.metadata.index,
-  };
-  logger.info("receiving database snapshot", fields);
-  const incoming = await snapshots.begin(message, announcedBytes(request));
+  const { metrics } = settings;
+  const incoming = await beginReceiving(settings, message, "bbolt", announcedBytes(request));
   let bytes = 0;
   try {
     const hash = createHash("sha256");
@@ -164,18 +163,38 @@ async function receive(
     throw error;
   }
   await incoming.finish();
+  logReceived(settings, message, bytes);
+  return undefined;
+}
+
+/** Logs the start of a transfer, and has the port prepare for the store. */
+export async function beginReceiving(
+  { logger, snapshots }: PeerSettings,
+  message: Message,
+  format: SnapshotFormat,
+  sizeBytes: number | undefined,
+): Promise<IncomingSnapshot> {
+  if (snapshots === undefined) throw new Error("this member takes no snapshots");
+  logger.info("receiving database snapshot", fieldsOf(message));
+  return snapshots.begin(message, format, sizeBytes);
+}
+
+export function logReceived({ logger }: PeerSettings, message: Message, bytes: number): void {
   logger.info("received and saved database snapshot", {
-    ...fields,
+    ...fieldsOf(message),
     "incoming-snapshot-size-bytes": bytes,
     "incoming-snapshot-size": humanBytes(bytes),
   });
-  return undefined;
+}
+
+function fieldsOf({ from, snapshot }: Message): Record<string, unknown> {
+  return { "remote-snapshot-sender-id": hexId(from), "incoming-snapshot-index": snapshot?.metadata.index };
 }
 
 /**
  * Returns the size that the sender announced. It is undefined when the sender is a real etcd, or when it is not a size.
  */
-function announcedBytes(request: IncomingMessage): number | undefined {
+export function announcedBytes(request: IncomingMessage): number | undefined {
   const bytes = Number(headerOf(request.headers, sizeHeader.toLowerCase()) ?? Number.NaN);
   return Number.isSafeInteger(bytes) && bytes >= 0 ? bytes : undefined;
 }
@@ -190,7 +209,12 @@ function checkDigest(request: IncomingMessage, digest: string): void {
   );
 }
 
-function refuse({ logger }: PeerSettings, response: ServerResponse, status: number, text: string): void {
+export function refuseSnapshot(
+  { logger }: PeerSettings,
+  response: ServerResponse,
+  status: number,
+  text: string,
+): void {
   logger.warn("refused a database snapshot", { error: text });
   response.setHeader("Connection", "close");
   answerError(response, { status, text });

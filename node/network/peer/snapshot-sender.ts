@@ -1,5 +1,6 @@
-// Sends a store to a peer: POST /raft/snapshot with the frame of the message and the bytes of the file, chunked. A
-// trailer has the SHA-256 of the file. etcd ignores it; a member of our kind installs only a file that matches.
+// Sends a store to a peer. A peer that has the native protocol (native-protocol.ts) gets it that way. Any other peer gets
+// etcd's: POST /raft/snapshot with the frame of the message and the bytes of a bbolt file, chunked. A trailer has the
+// SHA-256 of the file. etcd ignores it; an etcdlike member installs only a file that matches.
 
 import type { ClientRequest } from "node:http";
 import { hexId, type NodeId } from "../../lib/ids.ts";
@@ -8,13 +9,13 @@ import type { Message } from "../../wire/raft.ts";
 import { answerOf } from "./call.ts";
 import { introduction } from "./compatibility.ts";
 import { messageFrame } from "./frames.ts";
-import type { OutgoingSnapshot, SnapshotPort } from "./port.ts";
+import { sizeHeader } from "./native-protocol.ts";
+import { NativeSender } from "./native-sender.ts";
+import type { OutgoingFile, OutgoingSnapshot } from "./port.ts";
 import { refusalOfPost } from "./response.ts";
 import type { PeerSettings } from "./settings.ts";
 
 export const digestTrailer = "X-Etcdlike-Snapshot-Sha256";
-/** This header has the size of the file, so that a peer without room for it can refuse before it has received it. */
-export const sizeHeader = "X-Etcdlike-Snapshot-Bytes";
 
 /** A snapshot that is being sent. */
 export interface SnapshotSend {
@@ -27,36 +28,36 @@ export function sendSnapshot(
   settings: PeerSettings,
   options: { readonly message: Message; readonly peerId: NodeId; readonly url: URL },
 ): SnapshotSend {
+  const { message, peerId, url } = options;
+  const { snapshots, logger, limits, metrics, raft } = settings;
+  const to = hexId(peerId);
+  const native = new NativeSender(settings, url);
   let request: ClientRequest | undefined;
   let isAborted = false;
-  let idleTimeoutMs = settings.limits.snapshotIdleMs;
-  const send = async (): Promise<number | Error> => {
-    const { snapshots, logger, raft } = settings;
-    if (snapshots === undefined) throw new Error("this member has no snapshots to send");
-    const snapshot = await openedSnapshot(snapshots, options.message);
+  const sendFile = async (file: OutgoingFile): Promise<void> => {
+    let idleTimeoutMs = limits.snapshotIdleMs;
+    request = openRequest(settings, url, { fileBytes: file.sizeBytes, idleTimeoutMs: () => idleTimeoutMs });
+    const answer = answerOf(request);
+    const written = writeBody(request, file, (bytes) => metrics.sentBytes(to, bytes));
+    // A peer that answers before it has received everything refuses the snapshot. What is still written then fails.
+    await Promise.race([written, answer]);
+    idleTimeoutMs = limits.snapshotAnswerMs;
+    const failure = refusalOfPost(await answer, () => raft.onRemoved());
+    if (failure !== undefined) throw failure;
+  };
+  const transfer = async <S extends OutgoingSnapshot>(
+    snapshot: S,
+    send: (opened: S) => Promise<void>,
+  ): Promise<number> => {
     try {
       if (isAborted) throw new Error("stopped");
-      const index = snapshot.message.snapshot?.metadata.index ?? 0;
-      const fields = {
-        "snapshot-index": index,
-        "remote-peer-id": hexId(options.peerId),
-        bytes: snapshot.fileBytes,
-        size: humanBytes(snapshot.fileBytes),
-      };
+      const index = snapshot.message.snapshot?.metadata.index;
+      if (snapshot.message.type !== "MsgSnap" || index === undefined)
+        throw new Error("a snapshot without a snapshot message");
+      const { sizeBytes: bytes } = snapshot;
+      const fields = { "snapshot-index": index, "remote-peer-id": to, bytes, size: humanBytes(bytes) };
       logger.info("sending database snapshot", fields);
-      request = openRequest(settings, options.url, {
-        fileBytes: snapshot.fileBytes,
-        idleTimeoutMs: () => idleTimeoutMs,
-      });
-      const answer = answerOf(request);
-      const written = writeBody(request, snapshot, (bytes) =>
-        settings.metrics.sentBytes(hexId(options.peerId), bytes),
-      );
-      // A peer that answers before it has received everything refuses the snapshot. What is still written then fails.
-      await Promise.race([written, answer]);
-      idleTimeoutMs = settings.limits.snapshotAnswerMs;
-      const failure = refusalOfPost(await answer, () => raft.onRemoved());
-      if (failure !== undefined) return failure;
+      await send(snapshot);
       logger.info("sent database snapshot", fields);
       return index;
     } finally {
@@ -64,20 +65,20 @@ export function sendSnapshot(
       request?.destroy();
     }
   };
+  const run = async (): Promise<number> => {
+    if (snapshots === undefined) throw new Error("this member has no snapshots to send");
+    return (await native.isAccepted())
+      ? transfer(await snapshots.openRecords(message), (records) => native.send(records))
+      : transfer(await snapshots.openFile(message), sendFile);
+  };
   return {
-    outcome: send().catch((error: Error) => error),
+    outcome: run().catch((error: Error) => error),
     abort() {
       isAborted = true;
+      native.abort();
       request?.destroy();
     },
   };
-}
-
-async function openedSnapshot(snapshots: SnapshotPort, message: Message): Promise<OutgoingSnapshot> {
-  const snapshot = await snapshots.open(message);
-  if (snapshot.message.type === "MsgSnap" && snapshot.message.snapshot !== undefined) return snapshot;
-  snapshot.close();
-  throw new Error("a snapshot without a snapshot message");
 }
 
 function openRequest(
@@ -104,7 +105,7 @@ function openRequest(
 
 async function writeBody(
   request: ClientRequest,
-  snapshot: OutgoingSnapshot,
+  snapshot: OutgoingFile,
   onSent: (bytes: number) => void,
 ): Promise<void> {
   await write(request, messageFrame(snapshot.message));

@@ -1,94 +1,36 @@
+// Snapshots in etcd's protocol. native.test.ts covers transfers between two etcdlike members.
+
 import assert from "node:assert/strict";
-import { createHash } from "node:crypto";
-import { connect, createServer as createProxy } from "node:net";
+import { connect } from "node:net";
 import { type TestContext, test } from "node:test";
 import { concatBytes, utf8 } from "../../lib/bytes.ts";
 import { nodeId } from "../../lib/ids.ts";
 import { eventually } from "../../lib/testing/eventually.ts";
-import type { Message } from "../../wire/raft.ts";
 import { writeUint64 } from "./byte-queue.ts";
 import { messageFrame } from "./frames.ts";
-import type { SnapshotPort } from "./port.ts";
-import { ask, headersOf, startMember, type TestMember } from "./testing/members.ts";
+import { nativePath } from "./native-protocol.ts";
+import { ask, headersOf, startMember } from "./testing/members.ts";
 import { message } from "./testing/messages.ts";
+import {
+  one,
+  type Pair,
+  Snapshots,
+  snapshotMessage,
+  startSnapshotPair,
+  store,
+  type Tap,
+  two,
+} from "./testing/snapshots.ts";
 
-const one = nodeId(1);
-const two = nodeId(2);
-
-const snapshotMessage: Message = message("MsgSnap", {
-  from: one,
-  to: two,
-  term: 3,
-  snapshot: {
-    data: utf8("{}"),
-    metadata: {
-      confState: { voters: [one, two], learners: [], votersOutgoing: [], learnersNext: [], autoLeave: false },
-      index: 70,
-      term: 3,
+/** The receiver behaves like etcd, which has no native protocol. */
+function startPair(t: TestContext, tap: Tap = () => true): Promise<Pair> {
+  return startSnapshotPair(t, {
+    tap(chunk, direction) {
+      const at = chunk.indexOf(nativePath);
+      if (at >= 0) chunk.write("/unknown", at);
+      return tap(chunk, direction);
     },
-  },
-});
-
-/** A store of some MiB whose bytes differ from place to place. */
-const store = new Uint8Array(3 * 1024 * 1024).map((_, at) => (at * 31) >>> 3);
-
-/** What a member did with snapshots. */
-class Snapshots implements SnapshotPort {
-  openedCount = 0;
-  closedCount = 0;
-  abortedCount = 0;
-  readonly finished: Uint8Array[] = [];
-  /** Sizes that were announced. */
-  readonly announced: (number | undefined)[] = [];
-  bytes: readonly Uint8Array[] = [store];
-  failure: Error | undefined;
-
-  async open(): ReturnType<SnapshotPort["open"]> {
-    this.openedCount++;
-    const { bytes, failure } = this;
-    async function* read(): AsyncGenerator<Uint8Array> {
-      yield* bytes;
-      if (failure !== undefined) throw failure;
-    }
-    const file = concatBytes(bytes);
-    return {
-      message: snapshotMessage,
-      fileBytes: file.length,
-      bytes: read(),
-      digest: () => createHash("sha256").update(file).digest(),
-      close: () => void this.closedCount++,
-    };
-  }
-
-  async begin(...[, fileBytes]: Parameters<SnapshotPort["begin"]>): ReturnType<SnapshotPort["begin"]> {
-    this.announced.push(fileBytes);
-    const chunks: Uint8Array[] = [];
-    return {
-      write: async (bytes) => void chunks.push(bytes),
-      finish: async () => {
-        if (this.failure !== undefined) throw this.failure;
-        this.finished.push(concatBytes(chunks));
-      },
-      abort: () => void this.abortedCount++,
-    };
-  }
-}
-
-interface Pair {
-  readonly sender: TestMember;
-  readonly receiver: TestMember;
-  readonly sent: Snapshots;
-  readonly got: Snapshots;
-}
-
-async function startPair(t: TestContext, viaPort?: (port: number) => Promise<number>): Promise<Pair> {
-  const sent = new Snapshots();
-  const got = new Snapshots();
-  const sender = await startMember(t, 1, { snapshots: sent });
-  const receiver = await startMember(t, 2, { snapshots: got });
-  const port = viaPort === undefined ? receiver.port : await viaPort(receiver.port);
-  sender.transport.addPeer(two, [`http://127.0.0.1:${port}`]);
-  return { sender, receiver, sent, got };
+  });
 }
 
 test("a store arrives whole, Raft hears of it after, and the sender of its success", async (t) => {
@@ -98,7 +40,10 @@ test("a store arrives whole, Raft hears of it after, and the sender of its succe
   assert.deepEqual(sender.snapshotReports, [[two, true, 70]]);
   assert.deepEqual([got.finished, got.announced], [[store], [store.length]]);
   assert.deepEqual(receiver.received, [snapshotMessage]);
-  assert.deepEqual([sent.openedCount, sent.closedCount, got.abortedCount], [1, 1, 0]);
+  assert.deepEqual(
+    [sent.opened, got.begun, sent.closedCount, got.abortedCount],
+    [["bbolt"], ["bbolt"], 1, 0],
+  );
 });
 
 test("a store of a real member, which sends no digest, is taken", async (t) => {
@@ -111,30 +56,14 @@ test("a store of a real member, which sends no digest, is taken", async (t) => {
 });
 
 test("a byte that changes on the way keeps the store from being installed", async (t) => {
-  const { sender, receiver, got } = await startPair(t, async (port) => {
-    const proxy = createProxy((inbound) => {
-      const outbound = connect(port, "127.0.0.1");
-      let isDamaged = false;
-      inbound.on("data", (chunk) => {
-        // Deep inside a chunk of the store, where HTTP does not look.
-        if (!isDamaged && chunk.length > 32 * 1024) {
-          isDamaged = true;
-          chunk[20_000] = (chunk[20_000] as number) ^ 1;
-        }
-        outbound.write(chunk);
-      });
-      outbound.pipe(inbound);
-      for (const socket of [inbound, outbound]) {
-        socket.on("error", () => {});
-        socket.on("close", () => {
-          inbound.destroy();
-          outbound.destroy();
-        });
-      }
-    });
-    await new Promise<void>((resolve) => proxy.listen(0, "127.0.0.1", resolve));
-    t.after(() => proxy.close());
-    return (proxy.address() as { readonly port: number }).port;
+  let isDamaged = false;
+  const { sender, receiver, got } = await startPair(t, (chunk) => {
+    // Deep inside a chunk of the store, where HTTP does not look.
+    if (!isDamaged && chunk.length > 32 * 1024) {
+      isDamaged = true;
+      chunk[20_000] = (chunk[20_000] as number) ^ 1;
+    }
+    return true;
   });
   sender.transport.send([snapshotMessage]);
   await eventually(() => sender.snapshotReports.length === 1);
@@ -207,7 +136,7 @@ test("a snapshot to a peer that is not there, or of a member without stores, fai
   sender.transport.addPeer(two, ["http://127.0.0.1:1"]);
   sender.transport.send([snapshotMessage]);
   await eventually(() => sender.snapshotReports.length === 1);
-  assert.equal(snapshots.closedCount, 1);
+  assert.deepEqual([sender.snapshotReports, snapshots.opened], [[[two, false]], []]);
   const bare = await startMember(t, 1);
   bare.transport.addPeer(two, ["http://127.0.0.1:1"]);
   bare.transport.send([snapshotMessage]);

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import type { Engine } from "../../lib/backend.ts";
 import { textOf, utf8 } from "../../lib/bytes.ts";
 import { flushed, put } from "../testing/engine-contract.ts";
-import { buildGeneration } from "./build-generation.ts";
+import { buildGeneration, withGeneration } from "./build-generation.ts";
 import { nodeStoreDisk, StoreFolder } from "./store-folder.ts";
 import { Crash, crashingDisk } from "./testing/crashing-disk.ts";
 import { closed, newMemberPath, openEngine } from "./testing/test-store.ts";
@@ -12,11 +12,12 @@ import { walkStore } from "./walk.ts";
 
 const key = utf8("key");
 
-function filling(text: string): (engine: Engine) => Promise<void> {
-  return async (engine) => {
+function filling(text: string, disk = nodeStoreDisk): (generation: string) => Promise<void> {
+  const fill = async (engine: Engine): Promise<void> => {
     await flushed(engine, [put("meta", "key", text)]);
     await flushed(engine, [put("lease", "other", text)]);
   };
+  return (generation) => withGeneration(generation, fill, disk);
 }
 
 async function contentOf(memberPath: string): Promise<string | undefined> {
@@ -42,7 +43,8 @@ for (const before of [undefined, "before"])
       if (before !== undefined) await buildGeneration(memberPath, filling(before));
       let isWhole = false;
       try {
-        await buildGeneration(memberPath, filling("built"), crashingDisk(changesMax));
+        const disk = crashingDisk(changesMax);
+        await buildGeneration(memberPath, filling("built", disk), disk);
         isWhole = true;
       } catch (error) {
         assert.ok(error instanceof Crash, String(error));
@@ -68,7 +70,10 @@ test("a store that cannot be filled leaves the live one and nothing else", async
     await flushed(engine, [put("meta", "key", "half")]);
     throw new Error("the source is damaged");
   };
-  await assert.rejects(buildGeneration(memberPath, failing, nodeStoreDisk), /the source is damaged/);
+  await assert.rejects(
+    buildGeneration(memberPath, (generation) => withGeneration(generation, failing)),
+    /the source is damaged/,
+  );
   assert.equal(await contentOf(memberPath), "before");
   assert.equal(readdirSync(memberPath).filter((name) => name.startsWith("store-")).length, 1);
   await finish(memberPath);

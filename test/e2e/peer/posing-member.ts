@@ -17,7 +17,7 @@ import {
   type IncomingSnapshot,
   type LeaseRefusal,
   type MemberPort,
-  type OutgoingSnapshot,
+  type OutgoingFile,
   type PeerMetrics,
   silentPeerMetrics,
 } from "../../../node/network/peer/port.ts";
@@ -139,7 +139,11 @@ export class PosingMember {
           this.wasRemoved = true;
         },
       },
-      snapshots: { begin: () => this.#beginStore(), open: (message) => this.#openStore(message) },
+      snapshots: {
+        begin: () => this.#beginStore(),
+        openFile: (message) => this.#openStore(message),
+        openRecords: () => Promise.reject(new Error("a real etcd was offered a record stream")),
+      },
       clock: realClock,
       logger: silentLogger,
       metrics,
@@ -255,13 +259,13 @@ export class PosingMember {
     }
   }
 
-  async #openStore(message: Message): Promise<OutgoingSnapshot> {
+  async #openStore(message: Message): Promise<OutgoingFile> {
     const store = must(this.#offered, "a store was offered");
     async function* slices(): AsyncGenerator<Uint8Array> {
       for (let at = 0; at < store.length; at += 4096) yield store.subarray(at, at + 4096);
     }
     const digest = (): Uint8Array => createHash("sha256").update(store).digest();
-    return { message, fileBytes: store.length, bytes: slices(), digest, close() {} };
+    return { message, sizeBytes: store.length, bytes: slices(), digest, close() {} };
   }
 
   async #beginStore(): Promise<IncomingSnapshot> {

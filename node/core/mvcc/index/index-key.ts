@@ -125,6 +125,11 @@ function writeHistoryKey(
   return key;
 }
 
+/** Returns the head's key within the key of an older version, as a view. */
+export function headKeyOf(historyKey: Uint8Array): Uint8Array {
+  return historyKey.subarray(1, historyKey.length - historySuffixBytes);
+}
+
 /** Returns the key after all older versions of a user key. */
 export function historyEnd({ bucket, headKey }: KeyPlace): Uint8Array {
   const key = new Uint8Array(1 + headKey.length);

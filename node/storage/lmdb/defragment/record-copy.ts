@@ -1,21 +1,19 @@
 // Copies all records of a store into an empty one, page by page and without the `lmdb` package. Each record is
-// checked once and keeps its trailer. LMDB has made the empty store, so its meta pages and the names of its databases are its
-// own; the copy adds the trees, and enters their roots. It is tested with the defragmentation.
+// checked once and keeps its trailer. It is tested with the defragmentation.
 //
 // Each batch may read a newer state of the source, so that no state has to be held for long. A record that changes meanwhile
 // is then copied in any of its versions, or not at all. The caller replays all flushes since the start, which corrects that.
 
-import { assert } from "../../../lib/assert.ts";
 import { type Bucket, buckets } from "../../../lib/backend.ts";
 import { compareBytes, emptyBytes, successor } from "../../../lib/bytes.ts";
-import type { Disk, DiskFile } from "../../disk.ts";
+import type { Disk } from "../../disk.ts";
+import { BulkFile } from "../bulk/bulk-file.ts";
+import type { TreeWriter } from "../bulk/tree-writer.ts";
 import { faultOf, faultOfRecord, seedOf } from "../envelope.ts";
 import { fatalOfPage, fatalOfRecord } from "../errors.ts";
-import { type Meta, readDataFile, writeLastPage } from "../pages/data-file.ts";
+import { type Meta, readDataFile } from "../pages/data-file.ts";
 import { type Page, PageFault } from "../pages/page.ts";
-import { pageBytes } from "../pages/page-size.ts";
-import { BucketTree, databaseBytes, TreeFile } from "../pages/tree.ts";
-import { PageAppender, TreeWriter } from "./tree-writer.ts";
+import { BucketTree, TreeFile } from "../pages/tree.ts";
 
 export interface CopyOptions {
   readonly disk: Disk;
@@ -44,26 +42,23 @@ export type Copy = Generator<CopiedBatch, void, Meta>;
 export function* copyRecords(options: CopyOptions): Copy {
   const { disk, source, meta, target } = options;
   const old = new TreeFile(disk, disk.open(source, "readOnly"), meta);
-  let file: DiskFile | undefined;
+  let file: BulkFile | undefined;
   try {
-    file = disk.open(target, "readWrite");
+    file = new BulkFile(disk, target);
     yield* copyBuckets(old, file, options);
   } catch (error) {
     throw error instanceof PageFault ? fatalOfPage(error, source) : error;
   } finally {
     old.close();
-    if (file !== undefined) disk.close(file);
+    file?.close();
   }
 }
 
-function* copyBuckets(old: TreeFile, file: DiskFile, options: CopyOptions): Copy {
-  const { disk, source, target, batchBytes } = options;
-  const empty = new TreeFile(disk, file, readDataFile(disk, target).newest);
-  const pages = new PageAppender(disk, file, empty.meta);
-  let syncedPage = pages.lastPage;
+function* copyBuckets(old: TreeFile, file: BulkFile, { disk, source, batchBytes }: CopyOptions): Copy {
+  const sync = (): void => disk.fdatasync(file.descriptor);
+  let syncedBytes = file.bytes;
   for (const bucket of buckets) {
-    assert(empty.root(bucket) === undefined, "the target of a copy is not empty", { bucket });
-    const copy = { old, source, bucket, seed: seedOf(bucket), tree: new TreeWriter(pages) };
+    const copy = { old, source, bucket, seed: seedOf(bucket), tree: file.tree(bucket) };
     let walk = new BucketTree(old, bucket).walk(emptyBytes, undefined);
     let leaf: Page | undefined;
     let lastKey: Uint8Array = emptyBytes;
@@ -73,21 +68,15 @@ function* copyBuckets(old: TreeFile, file: DiskFile, options: CopyOptions): Copy
         throw new PageFault(walk.page.number, "has a key that was already copied");
       leaf = walk.page;
       copyRecord(copy, leaf, walk.node);
-      if ((pages.lastPage - syncedPage) * pageBytes < batchBytes) continue;
-      syncedPage = pages.lastPage;
+      if (file.bytes - syncedBytes < batchBytes) continue;
+      syncedBytes = file.bytes;
       lastKey = Uint8Array.from(leaf.key(walk.node));
-      old.renew(yield { copiedBytes: syncedPage * pageBytes, sync: () => disk.fdatasync(file) });
+      old.renew(yield { copiedBytes: syncedBytes, sync });
       walk = new BucketTree(old, bucket).walk(successor(lastKey), undefined);
       leaf = undefined;
     }
-    const { page, start } = empty.findDatabase(bucket);
-    const database = Buffer.from(page.view(start, start + databaseBytes));
-    copy.tree.finish(database);
-    disk.pwrite(file, database, page.number * pageBytes + start);
   }
-  pages.flush();
-  writeLastPage(disk, file, empty.meta, pages.lastPage);
-  disk.fdatasync(file);
+  file.finish();
 }
 
 /**

@@ -6,13 +6,9 @@
 // store. Free pages are assumed to have had the same share of empty space.
 
 import { type Environment, lastKeyOf, type PageUse } from "../environment.ts";
+import { headerBytes, nodeBytesMax, nodeHeadBytes } from "./page.ts";
 import { pageBytes } from "./page-size.ts";
 
-/** These sizes are those with which the package builds LMDB. */
-const pageHeadBytes = 24;
-const nodeHeadBytes = 8;
-/** If a node with its key is larger than this, its value is stored in pages of its own. */
-const nodeBytesMax = 4082;
 const samplesMax = 64;
 
 export interface OverflowPages {
@@ -24,8 +20,8 @@ export interface OverflowPages {
 /** Returns the pages that a value gets for itself. */
 export function overflowPagesOf(keyLength: number, valueLength: number): OverflowPages {
   if (nodeHeadBytes + keyLength + valueLength <= nodeBytesMax) return { count: 0, roomBytes: 0 };
-  const count = Math.ceil((pageHeadBytes + valueLength) / pageBytes);
-  return { count, roomBytes: count * pageBytes - pageHeadBytes - valueLength };
+  const count = Math.ceil((headerBytes + valueLength) / pageBytes);
+  return { count, roomBytes: count * pageBytes - headerBytes - valueLength };
 }
 
 export class OverflowWaste {

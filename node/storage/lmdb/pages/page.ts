@@ -13,6 +13,8 @@ import { pageBytes } from "./page-size.ts";
 
 export const headerBytes = 24;
 export const nodeHeadBytes = 8;
+/** If a node with its key and value is larger than this, LMDB stores the value in pages of its own. */
+export const nodeBytesMax = 4082;
 export const branchFlag = 0x01;
 export const leafFlag = 0x02;
 export const bigFlag = 0x04;

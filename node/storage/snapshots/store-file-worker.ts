@@ -1,16 +1,20 @@
-// The thread that converts the live store into etcd's file format while the file is being sent. It reads the pages of
-// the store itself. The main thread keeps the state that it reads (a view) in place until the next answer only, so this
-// never delays writes for long. A first pass counts the pages, because the file begins with their number; it reads only
-// the sizes of records.
+// The thread that writes the live store as a bbolt file or a record stream, while that is being sent. It reads the pages
+// of the store itself. The main thread keeps the state that it reads (a view) in place until the next answer only, so this
+// never delays writes for long. A bbolt file begins with the number of its pages, so a first pass counts them; it reads
+// only the sizes of records.
 
 import { createHash } from "node:crypto";
 import { parentPort, workerData } from "node:worker_threads";
 import { assert, must } from "../../lib/assert.ts";
-import { type Bucket, etcdBucketsByName } from "../../lib/backend.ts";
-import { compareBytes, emptyBytes, successor } from "../../lib/bytes.ts";
+import { type Bucket, etcdBucketsByName, smallBucketsByName } from "../../lib/backend.ts";
+import { compareBytes, emptyBytes } from "../../lib/bytes.ts";
 import { packedRecords } from "../../lib/collections/arena.ts";
 import type { FatalDetails, FatalReason } from "../../lib/fatal.ts";
 import { GarbageLimit } from "../../lib/memory/garbage.ts";
+import { fitToMemory, mebibyte } from "../../lib/memory-limit.ts";
+import { defaultPageBytes } from "../bbolt/format.ts";
+import { PageCounter } from "../bbolt/page-counter.ts";
+import { BoltWriter, firstPages } from "../bbolt/writer.ts";
 import { type DiskFile, nodeDisk } from "../disk.ts";
 import { trailerBytes } from "../lmdb/envelope.ts";
 import { fatalOfPage, fatalOfStoreError } from "../lmdb/errors.ts";
@@ -18,11 +22,10 @@ import type { Meta } from "../lmdb/pages/data-file.ts";
 import { valueOfNode } from "../lmdb/pages/node-value.ts";
 import { PageFault } from "../lmdb/pages/page.ts";
 import { BucketTree, TreeFile, type TreeWalk } from "../lmdb/pages/tree.ts";
-import { defaultPageBytes } from "./format.ts";
-import { PageCounter } from "./page-counter.ts";
-import { BoltWriter, firstPages } from "./writer.ts";
+import { streamBytesOf, writeRecord } from "./record-stream.ts";
 
 export interface StoreFileWorkerData {
+  readonly format: "bbolt" | "records";
   /** The open file of the store. The code that started the thread closes it. */
   readonly file: DiskFile;
   /** The path of the file, for error messages. */
@@ -45,7 +48,7 @@ export type FromStoreFileWorker =
   | { readonly kind: "counting" }
   | { readonly kind: "counted"; readonly fileBytes: number }
   | { readonly kind: "piece"; readonly bytes: Uint8Array<ArrayBuffer> }
-  | { readonly kind: "ended"; readonly digest: Uint8Array }
+  | { readonly kind: "ended"; readonly digest?: Uint8Array }
   /** The store cannot be read, or is damaged. */
   | {
       readonly kind: "failed";
@@ -54,12 +57,14 @@ export type FromStoreFileWorker =
       readonly details: FatalDetails;
     };
 
-const pieceBytes = 1024 * 1024;
+const pieceBytes = mebibyte;
+/** The same size as the largest piece that a member with this much memory accepts. */
+const streamPieceBytes = Math.min(4 * mebibyte, fitToMemory(16 * mebibyte));
 /** The number of records that are counted in one go, which takes a few milliseconds. */
 const countedAtOnce = 50_000;
 
 const port = must(parentPort ?? undefined, "this file must run as a worker thread");
-const { file, path, keyEnd, small } = workerData as StoreFileWorkerData;
+const { format, file, path, keyEnd, small } = workerData as StoreFileWorkerData;
 
 /** A walk over the bucket `key`. It can stop in one view and go on in the next. */
 class KeyWalk {
@@ -72,12 +77,15 @@ class KeyWalk {
     this.#tree = new BucketTree(file, "key");
   }
 
-  /** Calls `visit` for each record until that returns false. Returns false at the end of the snapshot. */
+  /**
+   * Calls `visit` for each record until that returns false; the next run begins with that record again. Returns false at
+   * the end of the snapshot.
+   */
   run(visit: (walk: TreeWalk) => boolean): boolean {
     const walk = this.#tree.walk(this.#start, keyEnd);
     while (walk.next()) {
       if (visit(walk)) continue;
-      this.#start = successor(keyOf(walk));
+      this.#start = keyOf(walk).slice();
       return true;
     }
     return false;
@@ -95,7 +103,35 @@ function keyOf({ page, node }: TreeWalk): Uint8Array {
 }
 
 /** Yields all answers. After each one the main thread sends a request with the next view. */
-function* answers(walkOf: () => KeyWalk): Generator<FromStoreFileWorker, void> {
+type Answers = Generator<FromStoreFileWorker, void>;
+
+function* recordStream(walkOf: () => KeyWalk): Answers {
+  let piece = Buffer.alloc(0);
+  let used = 0;
+  /** Returns false when the record belongs in the next piece. */
+  const add = (bucket: Bucket, key: Uint8Array, value: Uint8Array): boolean => {
+    const bytes = streamBytesOf(key, value);
+    if (used === 0) piece = Buffer.from(bufferOf(Math.max(streamPieceBytes, bytes)));
+    else if (used + bytes > streamPieceBytes) return false;
+    used = writeRecord(piece, used, { bucket, key, value });
+    return true;
+  };
+  const take = (): FromStoreFileWorker => {
+    const bytes = new Uint8Array(piece.buffer, 0, used);
+    used = 0;
+    return { kind: "piece", bytes };
+  };
+  const walk = walkOf();
+  while (walk.run((at) => add("key", keyOf(at), walk.valueOf(at)))) yield take();
+  for (const bucket of smallBucketsByName) {
+    for (const [key, value] of packedRecords(small.get(bucket) ?? emptyBytes))
+      while (!add(bucket, key, value)) yield take();
+  }
+  if (used > 0) yield take();
+  yield { kind: "ended" };
+}
+
+function* boltFile(walkOf: () => KeyWalk): Answers {
   const counter = new PageCounter();
   for (const name of etcdBucketsByName) {
     counter.beginBucket();
@@ -126,8 +162,9 @@ function* answers(walkOf: () => KeyWalk): Generator<FromStoreFileWorker, void> {
     if (name !== "key") continue;
     const walk = walkOf();
     const add = (at: TreeWalk): boolean => {
+      if (bytes >= pieceBytes) return false;
       writer.add(keyOf(at), walk.valueOf(at));
-      return bytes < pieceBytes;
+      return true;
     };
     while (walk.run(add)) yield piece();
   }
@@ -140,14 +177,15 @@ function* answers(walkOf: () => KeyWalk): Generator<FromStoreFileWorker, void> {
   yield { kind: "ended", digest: digest.digest() };
 }
 
-function joined(parts: readonly Uint8Array[], length: number): Uint8Array<ArrayBuffer> {
-  const isFit = spare !== undefined && spare.byteLength >= length;
-  const whole = new Uint8Array(
-    isFit ? must(spare, "there is no spare buffer") : new ArrayBuffer(length + (length >>> 3)),
-    0,
-    length,
-  );
+/** Returns at least so many bytes of memory for the next piece. */
+function bufferOf(length: number): ArrayBuffer {
+  const given = spare;
   spare = undefined;
+  return given !== undefined && given.byteLength >= length ? given : new ArrayBuffer(length + (length >>> 3));
+}
+
+function joined(parts: readonly Uint8Array[], length: number): Uint8Array<ArrayBuffer> {
+  const whole = new Uint8Array(bufferOf(length), 0, length);
   let at = 0;
   for (const part of parts) {
     whole.set(part, at);
@@ -156,11 +194,12 @@ function joined(parts: readonly Uint8Array[], length: number): Uint8Array<ArrayB
   return whole;
 }
 
-function* countKeys(walk: KeyWalk, counter: PageCounter): Generator<FromStoreFileWorker, void> {
+function* countKeys(walk: KeyWalk, counter: PageCounter): Answers {
   let left = countedAtOnce;
   const count = ({ page, node }: TreeWalk): boolean => {
+    if (left-- === 0) return false;
     counter.add(page.keyEnd(node) - page.keyStart(node), page.valueBytes(node) - trailerBytes);
-    return --left > 0;
+    return true;
   };
   while (walk.run(count)) {
     left = countedAtOnce;
@@ -171,7 +210,9 @@ function* countKeys(walk: KeyWalk, counter: PageCounter): Generator<FromStoreFil
 const garbage = new GarbageLimit();
 let tree: TreeFile | undefined;
 let spare: ArrayBuffer | undefined;
-const work = answers(() => new KeyWalk(must(tree, "work began before the store was opened")));
+const work = (format === "bbolt" ? boltFile : recordStream)(
+  () => new KeyWalk(must(tree, "work began before the store was opened")),
+);
 
 port.on("message", ({ meta, spare: given }: ToStoreFileWorker) => {
   spare = given ?? spare;

@@ -3,7 +3,16 @@
 // in memory. It is tested by letting LMDB read and change what was written.
 
 import type { Disk, DiskFile } from "../../disk.ts";
-import { bigFlag, bigValue, branchFlag, headerBytes, leafFlag, nodeHeadBytes } from "../pages/page.ts";
+import { seal, trailerBytes } from "../envelope.ts";
+import {
+  bigFlag,
+  bigValue,
+  branchFlag,
+  headerBytes,
+  leafFlag,
+  nodeBytesMax,
+  nodeHeadBytes,
+} from "../pages/page.ts";
 import { pageBytes } from "../pages/page-size.ts";
 
 /** The offset of a node takes this much after the header. */
@@ -87,7 +96,26 @@ export class TreeWriter {
     this.#leaf.bytes.set(node, this.#reserve(node.length));
   }
 
-  /** Adds a record whose value gets pages of its own. */
+  /** Adds a record and gives it a trailer. `seed` is that of the bucket (envelope.ts). Keys must ascend. */
+  addRecord(key: Uint8Array, value: Uint8Array, seed: number): void {
+    const storedBytes = value.length + trailerBytes;
+    if (nodeHeadBytes + key.length + storedBytes > nodeBytesMax) {
+      const record = Buffer.allocUnsafe(key.length + storedBytes);
+      record.set(key);
+      record.set(value, key.length);
+      seal(record, 0, key.length + value.length, seed);
+      this.addBig(key, record.subarray(key.length));
+      return;
+    }
+    const at = this.#reserve(nodeHeadBytes + key.length + storedBytes);
+    const { bytes } = this.#leaf;
+    bytes.writeUInt32LE(storedBytes, at);
+    const valueStart = writeKey(bytes, at, key);
+    bytes.set(value, valueStart);
+    seal(bytes, at + nodeHeadBytes, valueStart + value.length, seed);
+  }
+
+  /** Adds a record whose value gets pages of its own. The value already has its trailer. */
   addBig(key: Uint8Array, value: Uint8Array): void {
     const count = Math.ceil((headerBytes + value.length) / pageBytes);
     const pages = Buffer.alloc(count * pageBytes);
@@ -205,7 +233,8 @@ function writeKey(page: Buffer, at: number, key: Uint8Array): number {
   return at + nodeHeadBytes + key.length;
 }
 
-/** Writes integers of 8 bytes. */
+/** Writes integers below 2^48 as 8 bytes each. */
 function writeNumbers(target: Buffer, at: number, numbers: readonly number[]): void {
-  for (const [i, number] of numbers.entries()) target.writeBigUInt64LE(BigInt(number), at + 8 * i);
+  let offset = at;
+  for (const number of numbers) offset = target.writeUInt16LE(0, target.writeUIntLE(number, offset, 6));
 }

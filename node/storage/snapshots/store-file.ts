@@ -1,10 +1,10 @@
-// Provides the live store in etcd's file format, piece by piece, for clients and for members that are too far behind. A
-// separate thread makes the file while it is being sent. The main thread passes the pieces on, and keeps the pages that
+// Provides the live store piece by piece, as etcd's bbolt file or as a record stream, for clients and for members that are
+// too far behind. A separate thread makes the file while it is being sent. The main thread passes the pieces on, and keeps the pages that
 // the thread reads in place for the time of one piece.
 
 import { close } from "node:fs";
 import { Worker } from "node:worker_threads";
-import type { SnapshotFile, SnapshotFiles } from "../../api/snapshot-port.ts";
+import type { SnapshotFile, SnapshotFiles, SnapshotPieces } from "../../api/snapshot-port.ts";
 import { must } from "../../lib/assert.ts";
 import { FatalError } from "../../lib/fatal.ts";
 import { smallYoungGeneration } from "../../lib/memory/garbage.ts";
@@ -24,7 +24,7 @@ export class StoreFiles implements SnapshotFiles {
   }
 
   async open(source: Source, isCancelled: () => boolean): Promise<SnapshotFile | undefined> {
-    const thread = new StoreFileThread(this.#pages(), source);
+    const thread = new StoreFileThread(this.#pages(), source, "bbolt");
     try {
       while (!isCancelled()) {
         const answer = await thread.ask();
@@ -36,6 +36,11 @@ export class StoreFiles implements SnapshotFiles {
     }
     thread.end();
     return undefined;
+  }
+
+  /** Starts the record stream for the content of the source, which was flushed and stays open. */
+  openRecords(source: Source): SnapshotPieces {
+    return new StoreFile(new StoreFileThread(this.#pages(), source, "records"), 0);
   }
 }
 
@@ -86,10 +91,10 @@ class StoreFileThread {
   #release: () => void = () => {};
   #hasEnded = false;
 
-  constructor(pages: StorePages, { keyEnd, small }: Source) {
+  constructor(pages: StorePages, { keyEnd, small }: Source, format: StoreFileWorkerData["format"]) {
     this.#pages = pages;
     const file = nodeDisk.open(pages.path, "readOnly");
-    this.#worker = startWorker({ file, path: pages.path, keyEnd, small });
+    this.#worker = startWorker({ file, path: pages.path, keyEnd, small, format });
     this.#worker.on("message", (answer: FromStoreFileWorker) => this.#onAnswer(answer));
     // Only a bug leads here, since the thread reports all other errors as answers.
     this.#worker.on("error", (error) => {

@@ -6,11 +6,11 @@ import { concatBytes, textOf, utf8 } from "../../lib/bytes.ts";
 import { packArena } from "../../lib/collections/arena.ts";
 import type { FatalError } from "../../lib/fatal.ts";
 import { SeededRandom } from "../../lib/random.ts";
+import { BoltReader } from "../bbolt/reader.ts";
 import { nodeDisk } from "../disk.ts";
 import type { LmdbEngine } from "../lmdb/engine.ts";
 import { closed, newMemberPath, openEngine, walkAndRemove } from "../lmdb/testing/test-store.ts";
 import { defragmented, flushed, put } from "../testing/engine-contract.ts";
-import { BoltReader } from "./reader.ts";
 import { StoreFiles } from "./store-file.ts";
 
 const never = (): boolean => false;

@@ -1,0 +1,205 @@
+// Bulk loads the bucket `key` and the key index of a new store. The records arrive in revision order, which is the order of
+// their bucket, so their pages are written at once. Their index entries are sorted by user key, on disk if necessary, and
+// become the two index trees at the end. It is tested against a store that applied the same history.
+
+import { fdatasync } from "node:fs";
+import { promisify } from "node:util";
+import { attachmentKey, partsOfAttachmentKey } from "../../core/lease/record.ts";
+import {
+  chunkBytesMax,
+  endings,
+  headKeyOf,
+  rootTable,
+  scratchHistoryKey,
+  textEnd,
+  textOf,
+  wholeKey,
+} from "../../core/mvcc/index/index-key.ts";
+import { decodeVersion, scratchVersion } from "../../core/mvcc/index/version.ts";
+import { checkRecordKey, versionOfRecord } from "../../core/mvcc/record-import.ts";
+import { type Revision, recordKey } from "../../core/mvcc/revision.ts";
+import { emptyBytes, equalBytes } from "../../lib/bytes.ts";
+import { type LeaseId, noLease } from "../../lib/ids.ts";
+import { GarbageLimit } from "../../lib/memory/garbage.ts";
+import { fitToMemory, mebibyte } from "../../lib/memory-limit.ts";
+import { nodeDisk } from "../../storage/disk.ts";
+import { ExternalSort } from "../../storage/external-sort.ts";
+import { BulkFile } from "../../storage/lmdb/bulk/bulk-file.ts";
+import type { TreeWriter } from "../../storage/lmdb/bulk/tree-writer.ts";
+import { seedOf } from "../../storage/lmdb/envelope.ts";
+import { dataFileName, Environment } from "../../storage/lmdb/environment.ts";
+import { fatalOfStoreError } from "../../storage/lmdb/errors.ts";
+import { KeyValueScan } from "../../wire/hot-kv.ts";
+
+/** The file is synced after every so many bytes, so that a sync of the WAL never waits for much of it. */
+const syncBytes = fitToMemory(16 * mebibyte);
+const sortBytes = fitToMemory(8 * mebibyte);
+const seeds = { key: seedOf("key"), index: seedOf("index"), history: seedOf("index_history") };
+const sync = promisify(fdatasync);
+
+/** A record for which the caller still has to write something. */
+export interface RemainingRecord {
+  readonly recordKey: Uint8Array;
+  /** The key has to be attached to its lease. Without this, the key is very long and is not in the index yet. */
+  readonly attachment?: { readonly lease: LeaseId; readonly key: Uint8Array };
+}
+
+/** All methods throw a FatalError when the disk fails. */
+export class RevisionLoad {
+  readonly #path: string;
+  readonly #onProgress: (() => Promise<void>) | undefined;
+  readonly #file: BulkFile;
+  readonly #records: TreeWriter;
+  /** Every version under the key that it would have in `index_history`: by user key, and the newest first. */
+  readonly #versions: ExternalSort;
+  readonly #longKeys: ExternalSort;
+  readonly #attachments: ExternalSort;
+  readonly #garbage = new GarbageLimit();
+  #last = { main: 0, sub: -1 };
+  #syncedBytes = 0;
+  /** The sync that runs while more pages are written. It resolves with its error, if any. */
+  #syncing: Promise<unknown> | undefined;
+
+  private constructor(folder: string, onProgress: (() => Promise<void>) | undefined) {
+    this.#path = `${folder}/${dataFileName}`;
+    this.#onProgress = onProgress;
+    this.#file = new BulkFile(nodeDisk, this.#path);
+    this.#records = this.#file.tree("key");
+    this.#versions = new ExternalSort(nodeDisk, `${folder}/versions.tmp`, sortBytes);
+    this.#longKeys = new ExternalSort(nodeDisk, `${folder}/long-keys.tmp`, sortBytes / 8);
+    this.#attachments = new ExternalSort(nodeDisk, `${folder}/attachments.tmp`, sortBytes / 2);
+  }
+
+  /** Creates an empty store in the empty folder. */
+  static async begin(folder: string, onProgress?: () => Promise<void>): Promise<RevisionLoad> {
+    try {
+      const environment = new Environment(folder);
+      await new Promise<void>((done) => environment.close(done));
+      return new RevisionLoad(folder, onProgress);
+    } catch (error) {
+      throw fatalOfStoreError(error, folder);
+    }
+  }
+
+  /** The main revision of the last record. */
+  get revision(): Revision {
+    return this.#last.main;
+  }
+
+  /** True when the caller must await `pause` before it adds more. */
+  get needsPause(): boolean {
+    return this.#file.bytes - this.#syncedBytes >= syncBytes;
+  }
+
+  /** Copies the next record. Throws an Error when it is malformed or out of order. */
+  add(key: Uint8Array, value: Uint8Array): void {
+    const kv = this.#scan(key, value);
+    const version = versionOfRecord(key, kv);
+    const { main, sub } = this.#last;
+    if (version.main < main || (version.main === main && version.sub <= sub))
+      throw this.#unreadable(`its revision ${version.main}.${version.sub} is not above ${main}.${sub}`);
+    this.#last = version;
+    try {
+      this.#records.addRecord(key, value, seeds.key);
+      if (kv.keyEnd - kv.keyStart > chunkBytesMax) {
+        this.#longKeys.add(key, emptyBytes);
+        return;
+      }
+      const place = { bucket: "index", headKey: wholeKey(rootTable, kv.key, endings.head) } as const;
+      this.#versions.add(scratchHistoryKey(place, version.main, version.sub), scratchVersion(version));
+    } catch (error) {
+      throw fatalOfStoreError(error, this.#path);
+    }
+  }
+
+  /** Waits for the previous sync, and starts the next one. */
+  async pause(): Promise<void> {
+    await this.#synced();
+    this.#syncedBytes = this.#file.bytes;
+    this.#syncing = sync(this.#file.descriptor).catch((error: unknown) => error);
+    this.#garbage.check();
+    await this.#onProgress?.();
+  }
+
+  /** Writes the key index after the last record. LMDB can open the store afterwards. */
+  async finish(): Promise<void> {
+    const steps = this.#writeIndex();
+    while (!this.#onDisk(() => steps.next().done)) await this.pause();
+    await this.#synced();
+    this.#onDisk(() => this.#file.finish());
+  }
+
+  /** After `finish`, yields the long keys in revision order, and then the attachments in the order of their bucket. */
+  *remaining(): Generator<RemainingRecord> {
+    const longKeys = this.#onDisk(() => this.#longKeys.sorted());
+    while (longKeys.next()) yield { recordKey: longKeys.key.slice() };
+    const attachments = this.#onDisk(() => this.#attachments.sorted());
+    while (attachments.next()) {
+      const { id, revision } = partsOfAttachmentKey(attachments.key);
+      yield { recordKey: revision, attachment: { lease: id, key: attachments.value } };
+    }
+  }
+
+  /** Closes the files, and removes the temporary ones. */
+  async close(): Promise<void> {
+    await this.#syncing;
+    this.#file.close();
+    for (const sort of [this.#versions, this.#longKeys, this.#attachments]) sort.close();
+  }
+
+  /** Yields whenever a pause is due. */
+  *#writeIndex(): Generator<void> {
+    const heads = this.#file.tree("index");
+    const history = this.#file.tree("index_history");
+    const versions = this.#versions.sorted();
+    const lastKey = new Uint8Array(2 * chunkBytesMax + 2);
+    let lastBytes = 0;
+    while (versions.next()) {
+      const headKey = headKeyOf(versions.key);
+      if (headKey.length === lastBytes && equalBytes(headKey, lastKey.subarray(0, lastBytes))) {
+        history.addRecord(versions.key, versions.value, seeds.history);
+      } else {
+        heads.addRecord(headKey, versions.value, seeds.index);
+        this.#noteAttachment(headKey, versions.value);
+        lastKey.set(headKey);
+        lastBytes = headKey.length;
+      }
+      if (this.needsPause) yield;
+    }
+    this.#versions.close();
+  }
+
+  #noteAttachment(headKey: Uint8Array, head: Uint8Array): void {
+    const { lease, main, sub } = decodeVersion(head);
+    if (lease === noLease) return;
+    const key = textOf(rootTable, headKey, textEnd(rootTable, headKey));
+    this.#attachments.add(attachmentKey(lease, recordKey(main, sub, false)), key);
+  }
+
+  async #synced(): Promise<void> {
+    const error = await this.#syncing;
+    if (error !== undefined) throw fatalOfStoreError(error, this.#path);
+  }
+
+  #onDisk<T>(work: () => T): T {
+    try {
+      return work();
+    } catch (error) {
+      throw fatalOfStoreError(error, this.#path);
+    }
+  }
+
+  #scan(key: Uint8Array, value: Uint8Array): KeyValueScan {
+    try {
+      checkRecordKey(key);
+      return new KeyValueScan(value);
+    } catch (cause) {
+      throw this.#unreadable(cause instanceof Error ? cause.message : String(cause), cause);
+    }
+  }
+
+  #unreadable(reason: string, cause?: unknown): Error {
+    const text = `cannot read the record after revision ${this.revision} in the bucket "key": ${reason}`;
+    return new Error(text, { cause });
+  }
+}

@@ -1,0 +1,212 @@
+// Receives a store from another etcdlike member, in the protocol of native-protocol.ts. There is one transfer at a time. It
+// outlives its connections, and ends when it is complete, fails, waits too long for its sender, or is replaced by a newer
+// snapshot.
+
+import type { IncomingMessage, ServerResponse } from "node:http";
+import { crc32 } from "node:zlib";
+import type { Timer } from "../../lib/clock.ts";
+import { hexId } from "../../lib/ids.ts";
+import { WireError } from "../../wire/error.ts";
+import type { Message } from "../../wire/raft.ts";
+import {
+  answerBytes,
+  answerError,
+  answerNotFound,
+  answerTooLarge,
+  readBody,
+  refusesMethod,
+} from "./answers.ts";
+import { headerOf } from "./compatibility.ts";
+import { checksumHeader, damagedStatus, pieceHeader, transferHeader } from "./native-protocol.ts";
+import { errorText } from "./peer-status.ts";
+import type { IncomingSnapshot } from "./port.ts";
+import { decodedMessage, noteSender, refusesMessage, refusesStranger } from "./raft-routes.ts";
+import type { PeerSettings } from "./settings.ts";
+import { announcedBytes, beginReceiving, logReceived, refuseSnapshot } from "./snapshot-receiver.ts";
+import type { Transport } from "./transport.ts";
+
+export class NativeReceiver {
+  readonly #transport: Transport;
+  #transfer: Transfer | undefined;
+
+  constructor(transport: Transport) {
+    this.#transport = transport;
+  }
+
+  async serve(request: IncomingMessage, response: ServerResponse): Promise<void> {
+    const { limits, snapshots } = this.#transport.settings;
+    if (snapshots === undefined) return answerNotFound(response);
+    if (request.method === "GET")
+      return answerBytes(response, "text/plain", String(limits.snapshotPieceBytesMax));
+    if (refusesMethod(request, response, "POST") || refusesStranger(this.#transport, request, response))
+      return;
+    const id = headerOf(request.headers, transferHeader) ?? "";
+    const piece = Number(headerOf(request.headers, pieceHeader) ?? Number.NaN);
+    if (piece !== 0 && this.#refusesPiece(id, piece, response)) return;
+    // The body has a deadline of its own, and the answer waits for the disk.
+    request.setTimeout(0);
+    const body = await readBody(request, {
+      bytesMax: piece === 0 ? limits.snapshotMessageBytesMax : limits.snapshotPieceBytesMax,
+      timeoutMs: limits.snapshotPieceMs,
+    });
+    if (body === undefined) return answerTooLarge(response);
+    const [found, expected] = [String(crc32(body)), headerOf(request.headers, checksumHeader)];
+    if (found !== expected) {
+      const text = `piece ${piece} was damaged on its way: its CRC-32 is ${found}, the sender's ${expected ?? "missing"}`;
+      return answerError(response, { status: damagedStatus, text });
+    }
+    if (piece === 0 && this.#transfer?.id !== id) this.#begin(id, body, { request, response });
+    // Other requests may have been handled while the body arrived.
+    if (response.headersSent || this.#refusesPiece(id, piece, response)) return;
+    const failure = await this.#transfer?.take(piece, body);
+    if (failure === undefined) response.writeHead(204).end();
+    else
+      refuseSnapshot(
+        this.#transport.settings,
+        response,
+        500,
+        `failed to save KV snapshot (${errorText(failure)})`,
+      );
+  }
+
+  /** Ends a transfer that would keep this snapshot out. Its sender has given up, or is no longer the leader. */
+  giveWayTo({ term }: Message): void {
+    if (this.#transfer !== undefined && this.#transfer.message.term <= term)
+      this.#transfer.abort(new Error("a newer snapshot has replaced this one"));
+  }
+
+  stop(): void {
+    this.#transfer?.abort(new Error("the member is stopping"));
+  }
+
+  /** Starts a transfer, or answers why not. */
+  #begin(
+    id: string,
+    body: Uint8Array,
+    { request, response }: { request: IncomingMessage; response: ServerResponse },
+  ): void {
+    const { settings } = this.#transport;
+    const message = decodedMessage(body);
+    if (message instanceof WireError) {
+      refuseSnapshot(settings, response, 400, `failed to decode raft message (${message.message})`);
+    } else if (message.type !== "MsgSnap") refuseSnapshot(settings, response, 400, "wrong raft message type");
+    else if (!refusesMessage(this.#transport, message, response)) {
+      noteSender(this.#transport, request);
+      this.giveWayTo(message);
+      if (this.#transfer?.hasEnded === false)
+        refuseSnapshot(
+          settings,
+          response,
+          500,
+          "failed to save KV snapshot (another snapshot is being received)",
+        );
+      else this.#transfer = new Transfer(settings, { id, message, sizeBytes: announcedBytes(request) });
+    }
+  }
+
+  /** Rejects every piece but the last one and the next one of the current transfer. Returns true when it did. */
+  #refusesPiece(id: string, piece: number, response: ServerResponse): boolean {
+    const transfer = this.#transfer;
+    if (transfer?.id === id && transfer.expects(piece)) return false;
+    const expected = transfer?.id === id ? `piece ${transfer.piece + 1}` : "piece 0 of a new transfer";
+    answerError(response, { status: 409, text: `got piece ${piece} of a snapshot, expected ${expected}` });
+    return true;
+  }
+}
+
+class Transfer {
+  readonly id: string;
+  readonly message: Message;
+  /** The number of the last piece that was taken. */
+  piece = 0;
+  /** True after the store was passed to Raft, and after a failure. */
+  hasEnded = false;
+  readonly #settings: PeerSettings;
+  readonly #startMs: number;
+  readonly #incoming: Promise<IncomingSnapshot>;
+  #begun: IncomingSnapshot | undefined;
+  /** Resolves when the last piece is processed, with the error if there was one. */
+  #outcome: Promise<Error | undefined>;
+  #isBusy = false;
+  #isFinishing = false;
+  #failure: Error | undefined;
+  #bytes = 0;
+  #timer: Timer | undefined;
+
+  constructor(
+    settings: PeerSettings,
+    { id, message, sizeBytes }: { id: string; message: Message; sizeBytes: number | undefined },
+  ) {
+    this.id = id;
+    this.message = message;
+    this.#settings = settings;
+    this.#startMs = settings.clock.nowMs();
+    settings.metrics.snapshotReceiveStarted(hexId(message.from));
+    this.#incoming = beginReceiving(settings, message, "records", sizeBytes);
+    this.#outcome = this.#process(async (incoming) => {
+      this.#begun = incoming;
+      if (this.hasEnded) incoming.abort();
+    });
+  }
+
+  expects(piece: number): boolean {
+    return piece === this.piece || (piece === this.piece + 1 && !this.#isBusy && !this.#isFinishing);
+  }
+
+  /** Takes a piece that it expects. Resolves with the error that has ended the transfer, if any. */
+  take(piece: number, body: Uint8Array): Promise<Error | undefined> {
+    if (this.#failure !== undefined) return Promise.resolve(this.#failure);
+    if (piece === this.piece) return this.#outcome;
+    this.piece = piece;
+    this.#isFinishing = body.length === 0;
+    this.#bytes += body.length;
+    this.#settings.metrics.receivedBytes(hexId(this.message.from), body.length);
+    this.#outcome = this.#process((incoming) =>
+      this.#isFinishing ? this.#finish(incoming) : incoming.write(body),
+    );
+    return this.#outcome;
+  }
+
+  /** Discards what has arrived. A store that has arrived completely is not interrupted. */
+  abort(reason: Error): void {
+    if (this.hasEnded || this.#isFinishing) return;
+    this.#end(reason);
+    this.#begun?.abort();
+  }
+
+  async #process(work: (incoming: IncomingSnapshot) => Promise<void>): Promise<Error | undefined> {
+    this.#timer?.cancel();
+    this.#isBusy = true;
+    const failure = await this.#incoming.then(work).catch((error: Error) => error);
+    this.#isBusy = false;
+    if (this.#isFinishing) {
+      this.#end(failure ?? undefined);
+      if (failure === undefined) this.#settings.raft.receiveUnproven(this.message);
+    } else if (failure !== undefined) this.abort(failure);
+    else if (!this.hasEnded) this.#awaitSender();
+    return this.#failure;
+  }
+
+  async #finish(incoming: IncomingSnapshot): Promise<void> {
+    await incoming.finish();
+    logReceived(this.#settings, this.message, this.#bytes);
+  }
+
+  #awaitSender(): void {
+    const { clock, limits, logger } = this.#settings;
+    this.#timer = clock.after(limits.snapshotPieceMs, () => {
+      const reason = new Error(`the next piece did not arrive within ${limits.snapshotPieceMs} ms`);
+      logger.warn("refused a database snapshot", { error: reason.message });
+      this.abort(reason);
+    });
+  }
+
+  #end(failure: Error | undefined): void {
+    const { clock, metrics } = this.#settings;
+    this.hasEnded = true;
+    this.#failure = failure;
+    this.#timer?.cancel();
+    const seconds = failure === undefined ? (clock.nowMs() - this.#startMs) / 1000 : undefined;
+    metrics.snapshotReceiveEnded(hexId(this.message.from), seconds);
+  }
+}

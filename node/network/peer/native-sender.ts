@@ -1,0 +1,126 @@
+// Sends a store to another etcdlike member, in the protocol of native-protocol.ts.
+
+import { randomUUID } from "node:crypto";
+import { crc32 } from "node:zlib";
+import { emptyBytes, textOf } from "../../lib/bytes.ts";
+import { hexId } from "../../lib/ids.ts";
+import { raftCodecs } from "../../wire/raft-codec.ts";
+import { type Answer, type Call, call } from "./call.ts";
+import { introduction } from "./compatibility.ts";
+import type { PeerRequest } from "./dialer.ts";
+import {
+  checksumHeader,
+  damagedStatus,
+  nativePath,
+  pieceHeader,
+  sizeHeader,
+  transferHeader,
+} from "./native-protocol.ts";
+import { errorText } from "./peer-status.ts";
+import type { OutgoingSnapshot } from "./port.ts";
+import { refusalOfPost } from "./response.ts";
+import type { PeerSettings } from "./settings.ts";
+
+/** A receiver that asks for smaller pieces is not an etcdlike member. */
+const pieceBytesMin = 1024;
+
+export class NativeSender {
+  readonly #settings: PeerSettings;
+  readonly #url: URL;
+  readonly #id = randomUUID();
+  #pieceBytes = 0;
+  #pieceCount = 0;
+  #call: Call | undefined;
+  #isAborted = false;
+
+  constructor(settings: PeerSettings, url: URL) {
+    this.#settings = settings;
+    this.#url = url;
+  }
+
+  /** Asks whether the peer has this protocol. Rejects when the peer cannot be reached. */
+  async isAccepted(): Promise<boolean> {
+    const { status, body } = await this.#request({ method: "GET", headers: {} });
+    this.#pieceBytes = Number(textOf(body));
+    return status === 200 && Number.isSafeInteger(this.#pieceBytes) && this.#pieceBytes >= pieceBytesMin;
+  }
+
+  /** Resolves when the peer has the store. Rejects when the peer rejects it, or stays unreachable. */
+  async send({ message, sizeBytes, bytes }: OutgoingSnapshot): Promise<void> {
+    const { limits, metrics } = this.#settings;
+    const to = hexId(message.to);
+    await this.#deliver(to, raftCodecs.Message.encode(message), { [sizeHeader]: sizeBytes });
+    for await (const chunk of bytes) {
+      for (let at = 0; at < chunk.length; at += this.#pieceBytes) {
+        const piece = chunk.subarray(at, at + this.#pieceBytes);
+        await this.#deliver(to, piece);
+        metrics.sentBytes(to, piece.length);
+      }
+    }
+    await this.#deliver(to, emptyBytes, {}, limits.snapshotAnswerMs);
+  }
+
+  abort(): void {
+    this.#isAborted = true;
+    this.#call?.abort();
+  }
+
+  /** Posts the next piece until the peer has it. */
+  async #deliver(
+    to: string,
+    body: Uint8Array,
+    more: PeerRequest["headers"] = {},
+    idleTimeoutMs?: number,
+  ): Promise<void> {
+    const { clock, limits, logger, raft } = this.#settings;
+    const piece = this.#pieceCount++;
+    const headers = {
+      ...more,
+      [transferHeader]: this.#id,
+      [pieceHeader]: piece,
+      [checksumHeader]: crc32(body),
+    };
+    let deadlineMs: number | undefined;
+    for (let pauseMs = limits.retryMs; ; pauseMs = Math.min(2 * pauseMs, limits.retryMsMax)) {
+      const answer = await this.#request({ method: "POST", headers, idleTimeoutMs }, body).catch(
+        (error: Error) => error,
+      );
+      const failure = answer instanceof Error ? answer : refusalOfPost(answer, () => raft.onRemoved());
+      if (failure === undefined) return;
+      const isFirst = deadlineMs === undefined;
+      deadlineMs ??= clock.nowMs() + limits.snapshotResumeMs;
+      if (this.#isAborted || !isWorthRepeating(answer) || clock.nowMs() >= deadlineMs) throw failure;
+      if (isFirst)
+        logger.warn("resuming an interrupted database snapshot", {
+          "remote-peer-id": to,
+          piece,
+          error: errorText(failure),
+        });
+      await new Promise<void>((resolve) => clock.after(pauseMs, resolve));
+    }
+  }
+
+  #request(
+    wanted: Pick<PeerRequest, "method" | "headers"> & { readonly idleTimeoutMs?: number | undefined },
+    body?: Uint8Array,
+  ): Promise<Answer> {
+    if (this.#isAborted) return Promise.reject(new Error("stopped"));
+    const { dialer, limits, local } = this.#settings;
+    const request: PeerRequest = {
+      url: this.#url,
+      path: nativePath,
+      method: wanted.method,
+      headers: { ...wanted.headers, ...introduction(local) },
+      lane: "request",
+      dialTimeoutMs: limits.dialTimeoutMs,
+      idleTimeoutMs: wanted.idleTimeoutMs ?? limits.snapshotIdleMs,
+    };
+    this.#call = call(dialer, request, body);
+    return this.#call.answer;
+  }
+}
+
+/** A refused connection means that the receiver's process has ended, and its part of the store with it. */
+function isWorthRepeating(answer: Answer | NodeJS.ErrnoException): boolean {
+  return answer instanceof Error ? answer.code !== "ECONNREFUSED" : answer.status === damagedStatus;
+}

@@ -1,0 +1,175 @@
+// The native snapshot transfer, over connections that break and damage bytes.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { crc32 } from "node:zlib";
+import { concatBytes, emptyBytes, utf8 } from "../../lib/bytes.ts";
+import { nodeId } from "../../lib/ids.ts";
+import { SeededRandom } from "../../lib/random.ts";
+import { eventually } from "../../lib/testing/eventually.ts";
+import type { Message } from "../../wire/raft.ts";
+import { raftCodecs } from "../../wire/raft-codec.ts";
+import { messageFrame } from "./frames.ts";
+import { checksumHeader, nativePath, pieceHeader, transferHeader } from "./native-protocol.ts";
+import { ask, headersOf, type TestMember } from "./testing/members.ts";
+import { message } from "./testing/messages.ts";
+import { one, type Pair, snapshotMessage, startSnapshotPair, store, two } from "./testing/snapshots.ts";
+
+const smallPieces = { snapshotPieceBytesMax: 128 * 1024 };
+
+async function send({ sender }: Pair): Promise<unknown> {
+  const count = sender.snapshotReports.length;
+  sender.transport.send([snapshotMessage]);
+  await eventually(() => sender.snapshotReports.length > count);
+  return sender.snapshotReports.at(-1);
+}
+
+/** Posts a piece by hand, and returns the status and the text of the answer. */
+async function post(
+  receiver: TestMember,
+  id: string,
+  piece: number | string,
+  content: Message | Uint8Array,
+): Promise<string> {
+  const body = content instanceof Uint8Array ? content : raftCodecs.Message.encode(content);
+  const headers = headersOf(1, {
+    [transferHeader]: id,
+    [pieceHeader]: `${piece}`,
+    [checksumHeader]: `${crc32(body)}`,
+  });
+  const { status, text } = await ask(receiver, nativePath, { method: "POST", headers, body });
+  return `${status} ${text}`.trim();
+}
+
+test("two etcdlike members exchange a record stream, in pieces of the receiver's size", async (t) => {
+  const pair = await startSnapshotPair(t, { limits: smallPieces });
+  const { receiver, sent, got } = pair;
+  assert.deepEqual(await send(pair), [two, true, 70]);
+  assert.deepEqual([sent.opened, got.begun, got.announced], [["records"], ["records"], [store.length]]);
+  assert.deepEqual([got.finished, receiver.received], [[store], [snapshotMessage]]);
+  assert.deepEqual([sent.closedCount, got.abortedCount], [1, 0]);
+});
+
+test("a transfer resumes after broken connections, lost answers and damaged bytes", async (t) => {
+  const random = new SeededRandom(1);
+  const faults = { broken: 0, lost: 0, damaged: 0 };
+  let isLastAnswerLost = false;
+  let bytes = 0;
+  const pair: Pair = await startSnapshotPair(t, {
+    limits: smallPieces,
+    tap(chunk, direction) {
+      if (direction === "toSender") {
+        if (!chunk.includes("HTTP/1.1 204")) return true;
+        const isLast = pair.got.finished.length > 0 && !isLastAnswerLost;
+        isLastAnswerLost ||= isLast;
+        if (!isLast && random.below(6) > 0) return true;
+        faults.lost++;
+        return false;
+      }
+      // A fault follows every 400 kB. It hits only large chunks, whose ends are inside a piece.
+      const isDue = Math.floor((bytes + chunk.length) / 400_000) > faults.broken + faults.damaged;
+      bytes += chunk.length;
+      if (!isDue || chunk.length < 2000) return true;
+      if (faults.broken <= faults.damaged) {
+        faults.broken++;
+        return false;
+      }
+      faults.damaged++;
+      chunk[chunk.length - 1] = (chunk.at(-1) as number) ^ 1;
+      return true;
+    },
+  });
+  assert.deepEqual(await send(pair), [two, true, 70]);
+  assert.ok(isLastAnswerLost && Object.values(faults).every((count) => count > 1), JSON.stringify(faults));
+  assert.deepEqual([pair.sent.opened, pair.got.begun], [["records"], ["records"]]);
+  assert.deepEqual([pair.got.finished, pair.receiver.received], [[store], [snapshotMessage]]);
+  assert.ok(pair.sender.warnings.some((text) => text.includes("was damaged on its way")));
+});
+
+test("both sides give up when the link stays broken, and the next transfer works", async (t) => {
+  let isBroken = true;
+  const pair = await startSnapshotPair(t, {
+    limits: { ...smallPieces, snapshotResumeMs: 100, snapshotPieceMs: 1500 },
+    tap: (chunk) => !(isBroken && chunk.includes(`${pieceHeader}: 3\r`)),
+  });
+  assert.deepEqual(await send(pair), [two, false]);
+  await eventually(() => pair.got.abortedCount === 1);
+  assert.deepEqual([pair.sent.closedCount, pair.receiver.received], [1, []]);
+  isBroken = false;
+  assert.deepEqual(await send(pair), [two, true, 70]);
+  assert.deepEqual(pair.got.finished, [store]);
+});
+
+test("a store that fails on either side is not installed", async (t) => {
+  const pair = await startSnapshotPair(t);
+  const { sender, receiver, sent, got } = pair;
+  sent.failure = new Error("the disk went away");
+  assert.deepEqual(await send(pair), [two, false]);
+  sent.failure = undefined;
+  got.failure = new Error("no space left");
+  assert.deepEqual(await send(pair), [two, false]);
+  assert.ok(sender.warnings.some((text) => text.includes("failed to save KV snapshot (no space left)")));
+  assert.deepEqual([sent.closedCount, got.abortedCount, got.finished, receiver.received], [2, 1, [], []]);
+});
+
+test("a snapshot of the same or a later term replaces a waiting transfer, in either format", async (t) => {
+  const { receiver, got } = await startSnapshotPair(t);
+  const later = { ...snapshotMessage, term: 4 };
+  assert.equal(await post(receiver, "a", 0, later), "204");
+  assert.match(await post(receiver, "stale", 0, snapshotMessage), /^500 .*another snapshot/);
+  assert.equal(await post(receiver, "a", 1, utf8("first")), "204");
+  assert.equal(await post(receiver, "b", 0, later), "204");
+  assert.match(await post(receiver, "a", 2, emptyBytes), /^409 /);
+  const body = concatBytes([messageFrame(later), utf8("file")]);
+  assert.equal(
+    (await ask(receiver, "/raft/snapshot", { method: "POST", headers: headersOf(1), body })).status,
+    204,
+  );
+  assert.match(await post(receiver, "b", 1, emptyBytes), /^500 .*a newer snapshot has replaced this one/);
+  assert.deepEqual([got.abortedCount, got.finished, receiver.received], [2, [utf8("file")], [later]]);
+});
+
+test("a leader has one transfer to a peer at a time, so that two cannot keep replacing each other", async (t) => {
+  const { sender, sent, got } = await startSnapshotPair(t, { limits: smallPieces });
+  sender.transport.send([snapshotMessage, snapshotMessage]);
+  await eventually(() => sender.snapshotReports.length > 0);
+  assert.deepEqual([sender.snapshotReports, sent.opened.length], [[[two, true, 70]], 1]);
+  // The transfer of an earlier term is useless, and its failure says nothing about the later one.
+  sender.transport.send([snapshotMessage, { ...snapshotMessage, term: 4 }]);
+  await eventually(() => sender.snapshotReports.length > 1);
+  assert.deepEqual([sender.snapshotReports.slice(1), got.finished.length], [[[two, true, 70]], 2]);
+});
+
+test("a member that stops discards a waiting transfer", async (t) => {
+  const { receiver, got } = await startSnapshotPair(t);
+  assert.equal(await post(receiver, "a", 0, snapshotMessage), "204");
+  await receiver.stop();
+  assert.equal(got.abortedCount, 1);
+});
+
+test("malformed, misplaced and oversized pieces are rejected and change nothing", async (t) => {
+  const { receiver, got } = await startSnapshotPair(t, { limits: { snapshotPieceBytesMax: 2000 } });
+  assert.equal(await post(receiver, "a", 0, snapshotMessage), "204");
+  for (const [id, piece, content, expected] of [
+    ["b", 0, utf8("no message"), /^400 failed to decode raft message/],
+    ["b", 0, message("MsgHeartbeat", { from: one, to: two }), /^400 wrong raft message type/],
+    ["b", 0, { ...snapshotMessage, to: nodeId(9) }, /^412 to field mismatch/],
+    ["b", 0, { ...snapshotMessage, snapshot: undefined }, /^400 malformed raft message/],
+    ["b", 1, utf8("x"), /^409 got piece 1 of a snapshot, expected piece 0 of a new transfer/],
+    ["a", 2, utf8("x"), /^409 got piece 2 of a snapshot, expected piece 1/],
+    ["a", "one", utf8("x"), /^409 got piece NaN/],
+    ["a", 1, new Uint8Array(2001), /^413 /],
+  ] as const)
+    assert.match(await post(receiver, id, piece, content), expected);
+  for (const [piece, body] of [
+    [1, "ab"],
+    [1, "ab"],
+    [2, ""],
+    [2, ""],
+  ] as const)
+    assert.equal(await post(receiver, "a", piece, utf8(body)), "204");
+  assert.match(await post(receiver, "a", 3, emptyBytes), /^409 /);
+  assert.deepEqual([got.begun.length, got.finished, receiver.received], [1, [utf8("ab")], [snapshotMessage]]);
+  receiver.removed.add(one);
+  assert.match(await post(receiver, "c", 0, snapshotMessage), /^403 /);
+});

@@ -1,0 +1,128 @@
+// Two members that exchange a snapshot, with a recorder in place of their stores.
+
+import { createHash } from "node:crypto";
+import { type AddressInfo, connect, createServer, type Socket } from "node:net";
+import type { TestContext } from "node:test";
+import { concatBytes, utf8 } from "../../../lib/bytes.ts";
+import { nodeId } from "../../../lib/ids.ts";
+import type { Message } from "../../../wire/raft.ts";
+import type { IncomingSnapshot, OutgoingFile, SnapshotFormat, SnapshotPort } from "../port.ts";
+import type { PeerLimits } from "../settings.ts";
+import { startMember, type TestMember } from "./members.ts";
+import { message } from "./messages.ts";
+
+export const one = nodeId(1);
+export const two = nodeId(2);
+
+export const snapshotMessage: Message = message("MsgSnap", {
+  from: one,
+  to: two,
+  term: 3,
+  snapshot: {
+    data: utf8("{}"),
+    metadata: {
+      confState: { voters: [one, two], learners: [], votersOutgoing: [], learnersNext: [], autoLeave: false },
+      index: 70,
+      term: 3,
+    },
+  },
+});
+
+/** A store of some MiB whose bytes differ from place to place. */
+export const store = new Uint8Array(3 * 1024 * 1024).map((_, at) => (at * 31) % 251);
+
+/** Records what a member did with snapshots. */
+export class Snapshots implements SnapshotPort {
+  readonly opened: SnapshotFormat[] = [];
+  readonly begun: SnapshotFormat[] = [];
+  closedCount = 0;
+  abortedCount = 0;
+  readonly finished: Uint8Array[] = [];
+  /** Sizes that were announced. */
+  readonly announced: (number | undefined)[] = [];
+  /** Ends a store that is sent after its bytes, and a store that is received when it is finished. */
+  failure: Error | undefined;
+  #isReceiving = false;
+
+  async openFile(): Promise<OutgoingFile> {
+    return this.#open("bbolt");
+  }
+
+  async openRecords(): Promise<OutgoingFile> {
+    return this.#open("records");
+  }
+
+  #open(format: SnapshotFormat): OutgoingFile {
+    this.opened.push(format);
+    const { failure } = this;
+    async function* read(): AsyncGenerator<Uint8Array> {
+      yield store;
+      if (failure !== undefined) throw failure;
+    }
+    return {
+      message: snapshotMessage,
+      sizeBytes: store.length,
+      bytes: read(),
+      digest: () => createHash("sha256").update(store).digest(),
+      close: () => void this.closedCount++,
+    };
+  }
+
+  async begin(
+    _message: Message,
+    format: SnapshotFormat,
+    sizeBytes: number | undefined,
+  ): Promise<IncomingSnapshot> {
+    if (this.#isReceiving) throw new Error("another snapshot is being received");
+    this.#isReceiving = true;
+    this.begun.push(format);
+    this.announced.push(sizeBytes);
+    const chunks: Uint8Array[] = [];
+    return {
+      write: async (bytes) => void chunks.push(bytes),
+      finish: async () => {
+        this.#isReceiving = false;
+        if (this.failure !== undefined) throw this.failure;
+        this.finished.push(concatBytes(chunks));
+      },
+      abort: () => {
+        this.#isReceiving = false;
+        this.abortedCount++;
+      },
+    };
+  }
+}
+
+export interface Pair {
+  readonly sender: TestMember;
+  readonly receiver: TestMember;
+  readonly sent: Snapshots;
+  readonly got: Snapshots;
+}
+
+/** Sees every chunk on the way between the members, and may change it. When it returns false, the connection breaks. */
+export type Tap = (chunk: Buffer, direction: "toReceiver" | "toSender") => boolean;
+
+export async function startSnapshotPair(
+  t: TestContext,
+  { tap = () => true, limits = {} }: { readonly tap?: Tap; readonly limits?: Partial<PeerLimits> } = {},
+): Promise<Pair> {
+  const sent = new Snapshots();
+  const got = new Snapshots();
+  const sender = await startMember(t, 1, { snapshots: sent, limits });
+  const receiver = await startMember(t, 2, { snapshots: got, limits });
+  const forward = (from: Socket, to: Socket, direction: Parameters<Tap>[1]): void => {
+    from.on("data", (chunk) => (tap(chunk, direction) ? to.write(chunk) : from.destroy()));
+    from.on("error", () => {});
+    from.on("close", () => to.end());
+  };
+  const proxy = createServer((inbound) => {
+    const outbound = connect(receiver.port, "127.0.0.1");
+    forward(inbound, outbound, "toReceiver");
+    forward(outbound, inbound, "toSender");
+  });
+  await new Promise<void>((resolve) => proxy.listen(0, "127.0.0.1", resolve));
+  t.after(() => proxy.close());
+  sender.transport.addPeer(two, [`http://127.0.0.1:${(proxy.address() as AddressInfo).port}`]);
+  return { sender, receiver, sent, got };
+}

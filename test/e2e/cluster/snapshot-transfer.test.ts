@@ -1,0 +1,124 @@
+// A follower receives a store of many pieces while clients write, and the transfer is interrupted in its middle.
+import assert from "node:assert/strict";
+import { readdirSync } from "node:fs";
+import { connect, createServer, type Socket } from "node:net";
+import { type TestContext, test } from "node:test";
+import { eventually } from "../../../node/lib/testing/eventually.ts";
+import { loopback } from "../../tools/member.ts";
+import { freePorts } from "../../tools/ports.ts";
+import { ClusterLoad } from "../support/cluster-load.ts";
+import { expectAgreement, type Place, TestCluster } from "../support/clusters.ts";
+import { put, succeed } from "../support/kv.ts";
+
+const timeout = 300_000;
+const flags = ["--snapshot-count=50", "--snapshot-catchup-entries=10"];
+const valueCount = 120;
+const valueBytes = 250_000;
+const storeBytes = valueCount * valueBytes;
+
+/**
+ * Starts a member behind a proxy at its peer URL. When half of the store has passed, the proxy breaks all connections, and
+ * accepts none until `onHalf` has ended. Resolves after that.
+ */
+async function startInterrupted(t: TestContext, place: Place, onHalf: () => Promise<unknown>) {
+  const { peer } = await freePorts();
+  const sockets = new Set<Socket>();
+  const half = Promise.withResolvers<void>();
+  let isDown = false;
+  const proxy = { flags: [`--listen-peer-urls=http://${loopback}:${peer}`], bytes: 0 };
+  const server = createServer((inbound) => {
+    if (isDown) return void inbound.destroy();
+    const outbound = connect(peer, loopback);
+    inbound.pipe(outbound).pipe(inbound);
+    for (const socket of [inbound, outbound]) {
+      sockets.add(socket);
+      socket.on("error", () => {});
+      socket.on("close", () => [inbound, outbound].map((one) => one.destroy()));
+    }
+    inbound.on("data", ({ length }) => {
+      proxy.bytes += length;
+      if (proxy.bytes < storeBytes / 2 || proxy.bytes - length >= storeBytes / 2) return;
+      isDown = true;
+      for (const socket of sockets) socket.destroy();
+      half.resolve();
+    });
+  });
+  await new Promise<void>((resolve) => server.listen(Number(new URL(place.peerUrl).port), loopback, resolve));
+  t.after(() => server.close());
+  await place.start("new", { flags: proxy.flags });
+  await half.promise;
+  await onHalf();
+  isDown = false;
+  return proxy;
+}
+
+function hasApplied(follower: Place): Promise<unknown> {
+  return eventually(
+    "the snapshot is applied",
+    async () => (await follower.log()).includes('"applied snapshot"'),
+    120_000,
+  );
+}
+
+/** Has a follower miss a store's worth of writes. */
+async function withLaggingFollower(t: TestContext) {
+  const cluster = await TestCluster.start(t, { kinds: ["etcdlike", "etcdlike", "etcdlike"], flags });
+  const [leader, follower] = [cluster.place(0), cluster.place(1)];
+  await cluster.moveLeader(leader);
+  await follower.kill();
+  await succeed(leader.client, "LeaseGrant", { ID: 77, TTL: 10_000 });
+  await succeed(leader.client, "Put", { key: "leased", value: "1", lease: 77 });
+  for (let i = 0; i < valueCount; i++)
+    await put(leader.client, `large ${i % 50}`, `${i}`.padEnd(valueBytes, "v"));
+  return { cluster, leader, follower };
+}
+
+async function expectCaughtUp(cluster: TestCluster, follower: Place): Promise<void> {
+  await expectAgreement(cluster);
+  await cluster.moveLeader(follower);
+  const lease = await succeed(follower.client, "LeaseTimeToLive", { ID: 77, keys: true });
+  assert.equal((lease["keys"] as readonly unknown[]).length, 1);
+  const stores = (): string[] =>
+    readdirSync(`${follower.dataDir}/member`).filter((name) => name.startsWith("store-"));
+  await eventually("no partial store is left", () => stores().length === 1);
+}
+
+test("a transfer resumes where the connection broke, while clients write", { timeout }, async (t) => {
+  const { cluster, leader, follower } = await withLaggingFollower(t);
+  const load = new ClusterLoad(cluster);
+  load.start();
+  const proxy = await startInterrupted(t, follower, () =>
+    eventually("the leader resumes", async () => (await leader.log()).includes("resuming an interrupted")),
+  );
+  await hasApplied(follower);
+  await load.goesOn();
+  await load.stop();
+  await load.expectKept();
+  assert.equal((await follower.log()).match(/receiving database snapshot/g)?.length, 1);
+  assert.ok(proxy.bytes < 1.3 * storeBytes, `${proxy.bytes} bytes were sent`);
+  await expectCaughtUp(cluster, follower);
+});
+
+test("the transfer of a new leader replaces that of a leader that was killed", { timeout }, async (t) => {
+  const { cluster, leader, follower } = await withLaggingFollower(t);
+  await startInterrupted(t, follower, () => leader.kill());
+  await hasApplied(follower);
+  const log = await follower.log();
+  assert.equal(log.match(/receiving database snapshot/g)?.length, 2);
+  assert.doesNotMatch(log, /refused a database snapshot/);
+  await expectCaughtUp(cluster, follower);
+});
+
+for (const signal of ["SIGKILL", "SIGTERM"] as const)
+  test(`a follower that gets ${signal} during a transfer receives the store again`, {
+    timeout,
+  }, async (t) => {
+    const { cluster, follower } = await withLaggingFollower(t);
+    const proxy = await startInterrupted(t, follower, async () => {
+      process.kill(follower.process.pid, signal);
+      assert.equal((await follower.ended()).code, signal === "SIGKILL" ? null : 0);
+    });
+    await follower.start("new", { flags: proxy.flags });
+    await hasApplied(follower);
+    await expectCaughtUp(cluster, follower);
+  });

@@ -1,0 +1,32 @@
+// Released members have no native snapshot transfer, so they exchange bbolt files with this version, in both directions.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { releases } from "../../release/version.ts";
+import { releasedProgram } from "../../tools/released.ts";
+import { expectAgreement, TestCluster } from "../support/clusters.ts";
+import { put } from "../support/kv.ts";
+
+for (const { commit } of releases) {
+  test(`a member of ${commit} and one of this version each catch up from the other's store`, {
+    timeout: 600_000,
+  }, async (t) => {
+    const cluster = await TestCluster.start(t, {
+      kinds: ["etcdlike", "etcdlike", "etcdlike"],
+      program: await releasedProgram(commit),
+      flags: ["--snapshot-count=50", "--snapshot-catchup-entries=10"],
+    });
+    const [released, current] = [cluster.place(0), cluster.place(1)];
+    current.program = undefined;
+    for (const [leader, follower] of [
+      [released, current],
+      [current, released],
+    ] as const) {
+      await cluster.moveLeader(leader);
+      await follower.stop();
+      for (let i = 0; i < 200; i++) await put(leader.client, `missed ${i % 50}`, String(i));
+      await follower.start();
+      await expectAgreement(cluster);
+      assert.match(await follower.log(), /received and saved database snapshot/);
+    }
+  });
+}
