@@ -28,6 +28,7 @@ import { writePages } from "./page.ts";
 import { isOnPage } from "./page-rows.ts";
 import { cpuSecondsOfEnded, usageOf } from "./process.ts";
 import { measureProduction } from "./production.ts";
+import { measureRecovery } from "./recovery.ts";
 import { type Figure, Table } from "./table.ts";
 import { revisionOf, roomyQuota, type Workload, workloads } from "./workloads.ts";
 
@@ -70,6 +71,7 @@ const scenariosOfPage: readonly Scenario[] = [
 
 const scenarios: readonly Scenario[] = [
   { name: "production", run: (one) => measureProduction(one, divisor) },
+  { name: "recovery", run: (one) => measureRecovery(one, 300_000 / divisor) },
   { name: "idle", run: measureIdle },
   { name: "large", isOnce: true, run: (one) => measureLarge(one, 1_000, rounds) },
   { name: "large", isOnce: true, run: (one) => measureLarge(one, 1_000_000 / divisor, rounds) },

@@ -27,6 +27,17 @@ export class Puts {
     this.#lanes = this.#clients.map((client, lane) => this.#write(client, lane));
   }
 
+  /** The number of puts that were acknowledged. */
+  get count(): number {
+    return this.#tookMs.length;
+  }
+
+  /** Forgets the puts so far, which were a warm-up. */
+  restart(): void {
+    this.#tookMs.length = 0;
+    this.#stallMs = 0;
+  }
+
   async #write(client: TestClient, lane: number): Promise<void> {
     while (!this.#isStopped) {
       const startedMs = performance.now();

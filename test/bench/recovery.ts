@@ -1,0 +1,152 @@
+// The steps that an operator waits for, on a member with 300,000 keys of 1 kB: hash, back up, restore, and add a member.
+import { execFile } from "node:child_process";
+import { mkdtemp, rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { setTimeout as delay } from "node:timers/promises";
+import { promisify } from "node:util";
+import { must } from "../../node/lib/assert.ts";
+import { TestClient } from "../conformance/client.ts";
+import type { Message } from "../conformance/messages.ts";
+import { Cluster } from "../tools/cluster.ts";
+import { commandOf, loopback, type Member, start } from "../tools/member.ts";
+import { freePorts } from "../tools/ports.ts";
+import { toolPath } from "../tools/toolchain.ts";
+import type { Contender } from "./contenders.ts";
+import { benchmark } from "./load.ts";
+import { Puts } from "./puts.ts";
+import { type Figure, figuresOf } from "./table.ts";
+import { revisionOf, roomyQuota } from "./workloads.ts";
+
+const patienceMs = 600_000;
+const settleMs = 2_000;
+const run = promisify(execFile);
+
+/** One round on a new member. Rejects when a restored or added member has another hash. */
+export async function measureRecovery(contender: Contender, keys: number): Promise<Figure[]> {
+  const { kind, program } = contender;
+  // A member may be added right after another one was removed.
+  const flags = [...roomyQuota, "--strict-reconfig-check=false"];
+  const cluster = await Cluster.start({ kinds: [kind], program, flags, isVerified: false });
+  const leader = must(cluster.member(0).process, "the member runs");
+  const client = new TestClient(leader.endpoint, patienceMs);
+  const folder = await mkdtemp(join(tmpdir(), "recovery-test-"));
+  try {
+    // The keys are random, so the key index is not in the order of the revisions.
+    const put = ["put", `--total=${keys}`, "--key-size=16", "--key-space-size=2000000000", "--val-size=1024"];
+    await benchmark(leader, put, keys, { connections: 10, streams: 50 });
+    const revision = await revisionOf(client);
+    const hashOf = async (member: Member): Promise<unknown> =>
+      (await ask(member, "HashKV", { revision }))["hash"];
+    const [hash, hashMs] = await timed(() => hashOf(leader));
+    const expectHash = async (member: Member): Promise<void> => {
+      if ((await hashOf(member)) !== hash) throw new Error("the new member has another hash");
+    };
+    const file = join(folder, "snapshot.db");
+    const etcdctl = await toolPath("etcdctl");
+    const [, saveMs] = await timed(() =>
+      run(etcdctl, ["--endpoints", leader.endpoint, "snapshot", "save", file]),
+    );
+    const [restored, restoreMs] = await timed(() => restore(contender, file, join(folder, "restored")));
+    await expectHash(restored).finally(() => restored.stop());
+    const name = `${keys.toLocaleString("en")} keys of 1 kB`;
+    return [
+      ...figuresOf(`${name}: HashKV`, { "took ms": hashMs }),
+      ...figuresOf(`${name}: snapshot save`, { "took ms": saveMs }),
+      ...figuresOf(`${name}: restore until it serves`, { "took ms": restoreMs }),
+      ...figuresOf(`${name}: new member`, await addLearner(cluster, expectHash, false)),
+      ...figuresOf(`${name}: new member under puts`, await addLearner(cluster, expectHash, true)),
+    ];
+  } finally {
+    client.close();
+    await cluster.stop();
+    await rm(folder, { recursive: true, force: true });
+  }
+}
+
+async function restore(contender: Contender, file: string, dataDir: string): Promise<Member> {
+  const ports = await freePorts();
+  const peerUrl = `http://${loopback}:${ports.peer}`;
+  const [command, ...args] =
+    contender.kind === "etcd" ? [await toolPath("etcdutl")] : await commandOf(contender);
+  await run(command, [
+    ...[...args, "snapshot", "restore", file, "--data-dir", dataDir],
+    ...["--initial-cluster", `default=${peerUrl}`, "--initial-advertise-peer-urls", peerUrl],
+  ]);
+  return start({ ...contender, ports, dataDir, flags: roomyQuota });
+}
+
+/** Times a learner from its start until it is promoted, and removes it again. */
+async function addLearner(
+  cluster: Cluster,
+  check: (member: Member) => Promise<void>,
+  isUnderPuts: boolean,
+): Promise<Record<string, number>> {
+  const leader = must(cluster.member(0).process, "the member runs");
+  await delay(settleMs);
+  const before = isUnderPuts ? await putsPerSecond(leader, () => delay(settleMs)) : undefined;
+  const place = await cluster.reserve(leader.kind);
+  const added = await ask(leader, "MemberAdd", { peerURLs: [place.peerUrl], isLearner: true });
+  const { ID } = added["member"] as Message;
+  let tookMs = 0;
+  const join = async (): Promise<void> => {
+    const startedMs = performance.now();
+    await cluster.run(place, "existing");
+    await promote(leader, ID);
+    tookMs = performance.now() - startedMs;
+  };
+  const during = isUnderPuts ? await putsPerSecond(leader, join) : await join();
+  await check(must(place.process, "the member runs"));
+  await ask(leader, "MemberRemove", { ID });
+  await cluster.kill(place);
+  cluster.forget(place);
+  if (before === undefined || during === undefined) return { "took ms": tookMs };
+  return { "took ms": tookMs, "puts during / before": during.rate / before.rate, "put p99 ms": during.p99Ms };
+}
+
+/** The leader rejects a promotion until the learner has caught up. */
+async function promote(leader: Member, ID: unknown): Promise<void> {
+  const client = new TestClient(leader.endpoint);
+  const deadlineMs = performance.now() + patienceMs;
+  try {
+    while (!(await client.call("MemberPromote", { ID } as never)).ok) {
+      if (performance.now() > deadlineMs) throw new Error("the learner did not catch up");
+      await delay(20);
+    }
+  } finally {
+    client.close();
+  }
+}
+
+async function putsPerSecond(
+  member: Member,
+  during: () => Promise<void>,
+): Promise<{ rate: number; p99Ms: number }> {
+  const puts = new Puts(member);
+  await delay(settleMs);
+  puts.restart();
+  const startedMs = performance.now();
+  try {
+    await during();
+    const rate = (puts.count * 1000) / (performance.now() - startedMs);
+    return { rate, p99Ms: (await puts.stop())["put p99 ms"] };
+  } finally {
+    await puts.stop();
+  }
+}
+
+/** Lets the disk finish what the last step wrote, and then times this one. */
+async function timed<T>(step: () => Promise<T>): Promise<readonly [T, number]> {
+  await delay(settleMs);
+  const startedMs = performance.now();
+  const result = await step();
+  return [result, performance.now() - startedMs];
+}
+
+async function ask({ endpoint }: Member, method: string, request: object): Promise<Message> {
+  const client = new TestClient(endpoint, patienceMs);
+  const outcome = await client.call(method, request as never);
+  client.close();
+  if (!outcome.ok) throw new Error(`${method}: ${outcome.text}`);
+  return outcome.response;
+}
