@@ -5,10 +5,10 @@ import type { SnapshotSource } from "../core/replica/snapshot/snapshot-source.ts
 import type { AppliedState } from "../core/replica/snapshot/snapshotter.ts";
 import { apiError } from "./errors.ts";
 import { type MemberApi, readSlice } from "./member-api.ts";
-import type { SnapshotPieces } from "./snapshot-port.ts";
+import type { SnapshotFile } from "./snapshot-port.ts";
 
-export interface OpenSnapshot<File> {
-  readonly file: File;
+export interface OpenSnapshot {
+  readonly file: SnapshotFile;
   /** The state that the member had applied when the snapshot was opened. */
   readonly state: AppliedState;
   /** Closes the file, and lets compactions remove records again. */
@@ -19,17 +19,17 @@ export interface OpenSnapshot<File> {
  * Flushes the store, and has `openFile` open the file. Resolves with undefined when the caller no longer wants it. Rejects with an ApiError when the store
  * is being replaced.
  */
-export async function openSnapshot<File extends SnapshotPieces>(
+export async function openSnapshot(
   api: MemberApi,
-  openFile: (source: SnapshotSource) => Promise<File | undefined>,
+  openFile: (source: SnapshotSource) => Promise<SnapshotFile | undefined>,
   isCancelled: () => boolean,
-): Promise<OpenSnapshot<File> | undefined> {
+): Promise<OpenSnapshot | undefined> {
   const { replica } = api;
   const { clock, metrics } = api.options;
   const startMs = clock.nowMs();
   const checkStore = api.storeCheck();
   const source = replica.openSnapshot();
-  let file: File | undefined;
+  let file: SnapshotFile | undefined;
   try {
     while (!source.step(readSlice)) {
       await api.givingWay();

@@ -14,18 +14,15 @@ export interface SnapshotFiles {
   ): Promise<SnapshotFile | undefined>;
 }
 
-export interface SnapshotPieces {
+export interface SnapshotFile {
+  readonly bytes: number;
   /**
    * Returns the next piece, or undefined after the last one. The caller owns the piece, and makes one call at a time.
    * It sets `isLastFree` when the piece before is no longer used, so that its memory can hold a later piece.
    */
   next(isLastFree?: boolean): Promise<Uint8Array | undefined>;
-  /** Closes the file, possibly before its end. */
-  close(): void;
-}
-
-export interface SnapshotFile extends SnapshotPieces {
-  readonly bytes: number;
   /** The SHA-256 of all pieces. It is known after the last one. */
   readonly digest: Uint8Array;
+  /** Closes the file, possibly before its end. */
+  close(): void;
 }

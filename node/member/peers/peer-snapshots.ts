@@ -3,8 +3,8 @@
 // Raft hears of a received store only when it is a complete generation on disk.
 
 import type { MemberApi } from "../../api/member-api.ts";
-import { type OpenSnapshot, openSnapshot } from "../../api/open-snapshot.ts";
-import type { SnapshotPieces } from "../../api/snapshot-port.ts";
+import { openSnapshot } from "../../api/open-snapshot.ts";
+import type { SnapshotFile } from "../../api/snapshot-port.ts";
 import { encodeV2Document } from "../../core/membership/v2-document.ts";
 import type { SnapshotSource } from "../../core/replica/snapshot/snapshot-source.ts";
 import { must } from "../../lib/assert.ts";
@@ -16,7 +16,6 @@ import { ReceivedStore } from "../../migrate/load/received-store.ts";
 import { checkV2Snapshot, type V2Policy } from "../../migrate/v2-content.ts";
 import type {
   IncomingSnapshot,
-  OutgoingFile,
   OutgoingSnapshot,
   SnapshotFormat,
   SnapshotPort,
@@ -72,24 +71,17 @@ export class PeerSnapshots implements SnapshotPort {
     this.#api = api;
   }
 
-  async openFile(message: Message): Promise<OutgoingFile> {
-    const { file, ...outgoing } = await this.#open(message, (source) =>
-      this.#options.files.open(source, () => false),
-    );
-    return { ...outgoing, sizeBytes: file.bytes, digest: () => file.digest };
-  }
-
-  async openRecords(message: Message): Promise<OutgoingSnapshot> {
+  async open(message: Message, format: Promise<SnapshotFormat>): Promise<OutgoingSnapshot> {
     const { engine, files } = this.#options;
-    const outgoing = await this.#open(message, async (source) => files.openRecords(source));
-    return { ...outgoing, sizeBytes: engine.size().sizeInUseBytes };
-  }
-
-  async #open<File extends SnapshotPieces>(
-    message: Message,
-    openFile: (source: SnapshotSource) => Promise<File | undefined>,
-  ): Promise<Omit<OutgoingSnapshot, "sizeBytes"> & Pick<OpenSnapshot<File>, "file">> {
     const api = must(this.#api, "a snapshot was requested before the member had started");
+    const checkStore = api.storeCheck();
+    const openFile = async (source: SnapshotSource): Promise<SnapshotFile | undefined> => {
+      const isBolt = (await format) === "bbolt";
+      checkStore();
+      return isBolt
+        ? files.open(source, () => false)
+        : files.openRecords(source, engine.size().sizeInUseBytes);
+    };
     const { replica } = api;
     const unpin = replica.pinLog(replica.appliedIndex);
     try {
@@ -101,9 +93,10 @@ export class PeerSnapshots implements SnapshotPort {
       const { index, term, confState, members, clusterVersion } = state;
       const data = utf8(encodeV2Document(members, clusterVersion));
       return {
-        file,
         message: { ...message, snapshot: { data, metadata: { index, term, confState } } },
+        sizeBytes: file.bytes,
         bytes: piecesOf(file),
+        digest: () => file.digest,
         close() {
           opened.close();
           realClock.after(pinnedAfterMs, unpin);
@@ -224,6 +217,6 @@ export class PeerSnapshots implements SnapshotPort {
 }
 
 /** Yields the pieces of a file. When the next piece is asked for, the one before was sent, and its memory is reused. */
-async function* piecesOf(file: SnapshotPieces): AsyncGenerator<Uint8Array> {
+async function* piecesOf(file: SnapshotFile): AsyncGenerator<Uint8Array> {
   for (let piece = await file.next(); piece !== undefined; piece = await file.next(true)) yield piece;
 }

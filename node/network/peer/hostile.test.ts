@@ -39,11 +39,9 @@ class SmallDisk implements SnapshotPort {
   abortedCount = 0;
   beganCount = 0;
 
-  openFile(): never {
+  open(): never {
     throw new Error("this member sends no snapshots");
   }
-
-  openRecords = this.openFile;
 
   async begin(): ReturnType<SnapshotPort["begin"]> {
     this.beganCount++;

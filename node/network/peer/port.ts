@@ -50,13 +50,10 @@ export interface OutgoingSnapshot {
   readonly sizeBytes: number;
   /** The memory of a piece is reused once the next piece is asked for. */
   readonly bytes: AsyncIterable<Uint8Array>;
+  /** Returns the SHA-256 of a bbolt file. It is known after the last of its bytes. */
+  digest(): Uint8Array;
   /** Called exactly once, however the transfer ended, and perhaps while the next bytes are awaited. */
   close(): void;
-}
-
-export interface OutgoingFile extends OutgoingSnapshot {
-  /** Returns the SHA-256 of all bytes. It is known after the last of them. */
-  digest(): Uint8Array;
 }
 
 /** Takes a store that is being received. Exactly one of `finish` and `abort` is called. */
@@ -72,8 +69,11 @@ export interface IncomingSnapshot {
 }
 
 export interface SnapshotPort {
-  openFile(message: Message): Promise<OutgoingFile>;
-  openRecords(message: Message): Promise<OutgoingSnapshot>;
+  /**
+   * Opens the store as it is at the call, without waiting for `format`. A joining etcd member stays stuck in an idle cluster
+   * if the snapshot already includes its first proposal, which it sends as soon as it knows the leader.
+   */
+  open(message: Message, format: Promise<SnapshotFormat>): Promise<OutgoingSnapshot>;
   /**
    * Begins to receive a store. `sizeBytes` is the size that the sender announced; a real etcd member announces none.
    * Rejects when there is no room for the store.

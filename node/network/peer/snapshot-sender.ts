@@ -11,7 +11,7 @@ import { introduction } from "./compatibility.ts";
 import { messageFrame } from "./frames.ts";
 import { sizeHeader } from "./native-protocol.ts";
 import { NativeSender } from "./native-sender.ts";
-import type { OutgoingFile, OutgoingSnapshot } from "./port.ts";
+import type { OutgoingSnapshot } from "./port.ts";
 import { refusalOfPost } from "./response.ts";
 import type { PeerSettings } from "./settings.ts";
 
@@ -34,7 +34,7 @@ export function sendSnapshot(
   const native = new NativeSender(settings, url);
   let request: ClientRequest | undefined;
   let isAborted = false;
-  const sendFile = async (file: OutgoingFile): Promise<void> => {
+  const sendFile = async (file: OutgoingSnapshot): Promise<void> => {
     let idleTimeoutMs = limits.snapshotIdleMs;
     request = openRequest(settings, url, { fileBytes: file.sizeBytes, idleTimeoutMs: () => idleTimeoutMs });
     const answer = answerOf(request);
@@ -45,10 +45,12 @@ export function sendSnapshot(
     const failure = refusalOfPost(await answer, () => raft.onRemoved());
     if (failure !== undefined) throw failure;
   };
-  const transfer = async <S extends OutgoingSnapshot>(
-    snapshot: S,
-    send: (opened: S) => Promise<void>,
-  ): Promise<number> => {
+  const run = async (): Promise<number> => {
+    if (snapshots === undefined) throw new Error("this member has no snapshots to send");
+    const format = native.isAccepted().then((isNative) => (isNative ? "records" : "bbolt"));
+    // The port reports this error, unless it fails before it needs the format.
+    format.catch(() => {});
+    const snapshot = await snapshots.open(message, format);
     try {
       if (isAborted) throw new Error("stopped");
       const index = snapshot.message.snapshot?.metadata.index;
@@ -57,19 +59,13 @@ export function sendSnapshot(
       const { sizeBytes: bytes } = snapshot;
       const fields = { "snapshot-index": index, "remote-peer-id": to, bytes, size: humanBytes(bytes) };
       logger.info("sending database snapshot", fields);
-      await send(snapshot);
+      await ((await format) === "records" ? native.send(snapshot) : sendFile(snapshot));
       logger.info("sent database snapshot", fields);
       return index;
     } finally {
       snapshot.close();
       request?.destroy();
     }
-  };
-  const run = async (): Promise<number> => {
-    if (snapshots === undefined) throw new Error("this member has no snapshots to send");
-    return (await native.isAccepted())
-      ? transfer(await snapshots.openRecords(message), (records) => native.send(records))
-      : transfer(await snapshots.openFile(message), sendFile);
   };
   return {
     outcome: run().catch((error: Error) => error),
@@ -105,7 +101,7 @@ function openRequest(
 
 async function writeBody(
   request: ClientRequest,
-  snapshot: OutgoingFile,
+  snapshot: OutgoingSnapshot,
   onSent: (bytes: number) => void,
 ): Promise<void> {
   await write(request, messageFrame(snapshot.message));

@@ -46,6 +46,13 @@ test("a store arrives whole, Raft hears of it after, and the sender of its succe
   );
 });
 
+test("the store is opened before the peer has said which format it takes", async (t) => {
+  const { sender, sent } = await startPair(t);
+  sender.transport.send([snapshotMessage]);
+  assert.deepEqual([sent.openCount, sent.opened], [1, []]);
+  await eventually(() => sender.snapshotReports.length === 1);
+});
+
 test("a store of a real member, which sends no digest, is taken", async (t) => {
   const { receiver, got } = await startPair(t);
   const body = concatBytes([messageFrame(snapshotMessage), store]);

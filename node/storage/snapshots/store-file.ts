@@ -4,7 +4,7 @@
 
 import { close } from "node:fs";
 import { Worker } from "node:worker_threads";
-import type { SnapshotFile, SnapshotFiles, SnapshotPieces } from "../../api/snapshot-port.ts";
+import type { SnapshotFile, SnapshotFiles } from "../../api/snapshot-port.ts";
 import { must } from "../../lib/assert.ts";
 import { FatalError } from "../../lib/fatal.ts";
 import { smallYoungGeneration } from "../../lib/memory/garbage.ts";
@@ -38,9 +38,9 @@ export class StoreFiles implements SnapshotFiles {
     return undefined;
   }
 
-  /** Starts the record stream for the content of the source, which was flushed and stays open. */
-  openRecords(source: Source): SnapshotPieces {
-    return new StoreFile(new StoreFileThread(this.#pages(), source, "records"), 0);
+  /** Starts the record stream for the content of the source, which was flushed and stays open. It has no digest. */
+  openRecords(source: Source, estimatedBytes: number): SnapshotFile {
+    return new StoreFile(new StoreFileThread(this.#pages(), source, "records"), estimatedBytes);
   }
 }
 

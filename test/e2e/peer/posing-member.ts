@@ -17,7 +17,7 @@ import {
   type IncomingSnapshot,
   type LeaseRefusal,
   type MemberPort,
-  type OutgoingFile,
+  type OutgoingSnapshot,
   type PeerMetrics,
   silentPeerMetrics,
 } from "../../../node/network/peer/port.ts";
@@ -139,11 +139,7 @@ export class PosingMember {
           this.wasRemoved = true;
         },
       },
-      snapshots: {
-        begin: () => this.#beginStore(),
-        openFile: (message) => this.#openStore(message),
-        openRecords: () => Promise.reject(new Error("a real etcd was offered a record stream")),
-      },
+      snapshots: { begin: () => this.#beginStore(), open: (message) => this.#openStore(message) },
       clock: realClock,
       logger: silentLogger,
       metrics,
@@ -259,7 +255,7 @@ export class PosingMember {
     }
   }
 
-  async #openStore(message: Message): Promise<OutgoingFile> {
+  async #openStore(message: Message): Promise<OutgoingSnapshot> {
     const store = must(this.#offered, "a store was offered");
     async function* slices(): AsyncGenerator<Uint8Array> {
       for (let at = 0; at < store.length; at += 4096) yield store.subarray(at, at + 4096);

@@ -6,7 +6,7 @@ import type { TestContext } from "node:test";
 import { concatBytes, utf8 } from "../../../lib/bytes.ts";
 import { nodeId } from "../../../lib/ids.ts";
 import type { Message } from "../../../wire/raft.ts";
-import type { IncomingSnapshot, OutgoingFile, SnapshotFormat, SnapshotPort } from "../port.ts";
+import type { IncomingSnapshot, OutgoingSnapshot, SnapshotFormat, SnapshotPort } from "../port.ts";
 import type { PeerLimits } from "../settings.ts";
 import { startMember, type TestMember } from "./members.ts";
 import { message } from "./messages.ts";
@@ -35,6 +35,7 @@ export const store = new Uint8Array(3 * 1024 * 1024).map((_, at) => (at * 31) % 
 export class Snapshots implements SnapshotPort {
   readonly opened: SnapshotFormat[] = [];
   readonly begun: SnapshotFormat[] = [];
+  openCount = 0;
   closedCount = 0;
   abortedCount = 0;
   readonly finished: Uint8Array[] = [];
@@ -44,16 +45,9 @@ export class Snapshots implements SnapshotPort {
   failure: Error | undefined;
   #isReceiving = false;
 
-  async openFile(): Promise<OutgoingFile> {
-    return this.#open("bbolt");
-  }
-
-  async openRecords(): Promise<OutgoingFile> {
-    return this.#open("records");
-  }
-
-  #open(format: SnapshotFormat): OutgoingFile {
-    this.opened.push(format);
+  async open(_message: Message, format: Promise<SnapshotFormat>): Promise<OutgoingSnapshot> {
+    this.openCount++;
+    this.opened.push(await format);
     const { failure } = this;
     async function* read(): AsyncGenerator<Uint8Array> {
       yield store;
