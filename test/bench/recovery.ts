@@ -89,14 +89,17 @@ async function addLearner(
   const added = await ask(leader, "MemberAdd", { peerURLs: [place.peerUrl], isLearner: true });
   const { ID } = added["member"] as Message;
   let tookMs = 0;
+  let started: Promise<Member> | undefined;
   const join = async (): Promise<void> => {
     const startedMs = performance.now();
-    await cluster.run(place, "existing");
+    // An etcd learner in an idle cluster may not serve clients before the promotion, which is the next entry.
+    started = cluster.run(place, "existing");
+    started.catch(() => {});
     await promote(leader, ID);
     tookMs = performance.now() - startedMs;
   };
   const during = isUnderPuts ? await putsPerSecond(leader, join) : await join();
-  await check(must(place.process, "the member runs"));
+  await check(await must(started, "the learner was started"));
   await ask(leader, "MemberRemove", { ID });
   await cluster.kill(place);
   cluster.forget(place);
