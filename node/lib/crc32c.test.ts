@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { utf8 } from "./bytes.ts";
-import { copyWithCrc32c, joinCrc32c, updateCrc32c } from "./crc32c.ts";
+import { copyWithCrc32c, joinCrc32c, updateCrc32c, updateCrc32cWith } from "./crc32c.ts";
 import { SeededRandom } from "./random.ts";
 
 function bitByBit(crc: number, bytes: Uint8Array): number {
@@ -69,5 +69,21 @@ test("the values of two parts join to the value of the whole", () => {
     const cut = random.below(length + 1);
     const joined = joinCrc32c(updateCrc32c(0, bytes, 0, cut), updateCrc32c(0, bytes, cut), length - cut);
     assert.equal(joined, updateCrc32c(0, bytes));
+  }
+});
+
+test("gathered parts of any size give the checksum of the tables", () => {
+  const random = new SeededRandom(1);
+  const source = new Uint8Array(200_000).map(() => random.below(256));
+  for (let round = 0; round < 50; round++) {
+    const parts = Array.from({ length: random.below(40) }, () => {
+      const start = random.below(100);
+      return source.subarray(start, start + random.below([2, 20, 3_000, 150_000][random.below(4)] as number));
+    });
+    const first = random.below(2 ** 32);
+    assert.equal(
+      updateCrc32cWith(first, (add) => parts.forEach(add)),
+      parts.reduce((crc, part) => updateCrc32c(crc, part), first),
+    );
   }
 });

@@ -10,7 +10,7 @@
 import { assert, must } from "../../lib/assert.ts";
 import type { BackendReader } from "../../lib/backend.ts";
 import { emptyBytes, successor, utf8 } from "../../lib/bytes.ts";
-import { updateCrc32c } from "../../lib/crc32c.ts";
+import { updateCrc32c, updateCrc32cWith } from "../../lib/crc32c.ts";
 import { findPlace, versionAt } from "./index/key-index.ts";
 import { VersionWalk } from "./index/version-walk.ts";
 import type { SliceLimits } from "./range/range.ts";
@@ -79,7 +79,7 @@ export class HashKvJob {
   step(limits: SliceLimits): boolean {
     assert(!this.#isDone, "a slice ran after the hash was finished");
     if (this.#search !== undefined) this.#stepSearch(this.#search, limits);
-    else this.#stepHash(limits);
+    else this.#crc = updateCrc32cWith(this.#crc, (add) => this.#stepHash(limits, add));
     if (this.#isDone) this.close();
     return this.#isDone;
   }
@@ -99,7 +99,7 @@ export class HashKvJob {
     this.#search = undefined;
   }
 
-  #stepHash({ recordsMax, bytesMax }: SliceLimits): void {
+  #stepHash({ recordsMax, bytesMax }: SliceLimits, add: (bytes: Uint8Array) => void): void {
     const end = recordKey(this.#span.revision + 1, 0, false);
     const cursor = this.#reader.cursor("key", { start: this.#next, end });
     let bytesLeft = bytesMax;
@@ -113,7 +113,9 @@ export class HashKvJob {
       assertRecordKey(key);
       recordsLeft--;
       bytesLeft -= key.length + value.length;
-      if (this.#counts(key, value)) this.#crc = updateCrc32c(updateCrc32c(this.#crc, key), value);
+      if (!this.#counts(key, value)) continue;
+      add(key);
+      add(value);
     }
     if (!this.#isDone) this.#next = successor(cursor.key);
     cursor.close();
