@@ -16,8 +16,8 @@ import type { MemberApi } from "./member-api.ts";
 import { openSnapshot } from "./open-snapshot.ts";
 import type { SnapshotFile, SnapshotFiles } from "./snapshot-port.ts";
 
-/** The size of a piece, which is the same as in etcd. */
-export const chunkBytes = 32 * 1024;
+/** The size of a piece. etcd's is 32 KiB, but Go's gRPC client clears a buffer of 1 MiB for every message above that. */
+export const chunkBytes = 256 * 1024;
 /** The number of snapshots at the same time. Each one needs a thread. */
 const runningMax = 4;
 const waitingMax = 16;
