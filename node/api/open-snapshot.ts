@@ -16,8 +16,8 @@ export interface OpenSnapshot {
 }
 
 /**
- * Flushes the store, and has `openFile` open the file. Resolves with undefined when the caller no longer wants it. Rejects with an ApiError when the store
- * is being replaced.
+ * Flushes the store, and has `openFile` open the file. Resolves with undefined when the caller no longer wants it. Rejects
+ * with an ApiError when the store is being replaced.
  */
 export async function openSnapshot(
   api: MemberApi,

@@ -4,7 +4,7 @@
 // `Engine`.
 
 /** etcd's buckets, in etcd's spelling. Our own indexes are in `ownBuckets`; hashes and snapshots leave them out. */
-export const etcdBuckets = [
+const etcdBuckets = [
   "key",
   "meta",
   "lease",

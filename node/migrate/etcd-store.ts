@@ -86,6 +86,18 @@ export function checkTakeover(store: Pick<EtcdStore, "path" | "storageVersion" |
   }
 }
 
+/** Checks a store from another member like `checkTakeover`. Throws an Error unless it has the index of its message. */
+export function checkReceived(
+  store: Parameters<typeof checkTakeover>[0] & { readonly index: number },
+  index: number,
+): void {
+  if (store.index !== index)
+    throw new Error(
+      `the received store has applied index ${store.index}, but its snapshot message says ${index}`,
+    );
+  checkTakeover(store);
+}
+
 /** Compares the major and minor numbers only. */
 function isAbove(version: string | undefined, own: string): boolean {
   if (version === undefined) return false;

@@ -18,7 +18,6 @@ import { nodeDisk } from "../storage/disk.ts";
 import { buildGeneration } from "../storage/lmdb/build-generation.ts";
 import type { ConfState } from "../wire/raft.ts";
 import { type EtcdStore, unreadable } from "./etcd-store.ts";
-import { boltSource } from "./load/bolt-source.ts";
 import { loadStore } from "./load/load-store.ts";
 import { idsOf, proposedChanges, type ReadLog, termInLog } from "./store-fit.ts";
 
@@ -62,7 +61,7 @@ export async function takeOver(memberPath: string, takeover: Takeover, log: Logg
   try {
     const reader = new BoltReader(file);
     await buildGeneration(memberPath, (generation) =>
-      loadStore(generation, boltSource(reader), {
+      loadStore(generation, reader, {
         complete(backend) {
           const members = new Members(backend);
           const confState = takeover.confState ?? confStateOf(members);

@@ -28,7 +28,6 @@ import { createLog, saveSnapshot, walOptions } from "../storage/wal/open-log.ts"
 import { Wal } from "../storage/wal/wal.ts";
 import type { ConfState, Entry } from "../wire/raft.ts";
 import { raftCodecs } from "../wire/raft-codec.ts";
-import { boltSource } from "./load/bolt-source.ts";
 import { loadStore } from "./load/load-store.ts";
 import { refuseStale, withSnapshot } from "./open-snapshot.ts";
 import { hashRootPassword, setRootPassword } from "./root-password.ts";
@@ -183,7 +182,7 @@ async function buildStore(
   const { rootPassword, log } = options;
   const rootHash = rootPassword === undefined ? undefined : await hashRootPassword(rootPassword);
   await buildGeneration(memberPath, (generation) =>
-    loadStore(generation, boltSource(reader), {
+    loadStore(generation, reader, {
       isCopied,
       complete(backend, records) {
         if (options.bumpRevision > 0) bump(records, options);

@@ -32,6 +32,7 @@ export interface FlusherOptions {
 export class Flusher {
   readonly #options: FlusherOptions;
   #durableIndex: number;
+  #wholeState: AppliedState | undefined;
   #isIdle = true;
   #isStopped = false;
   #isHeld = false;
@@ -54,6 +55,11 @@ export class Flusher {
   /** The applied index that the store holds durably. */
   get durableIndex(): number {
     return this.#durableIndex;
+  }
+
+  /** The state that the last flush has written. Undefined before the first one, and when it holds part of an entry. */
+  get wholeState(): AppliedState | undefined {
+    return this.#wholeState;
   }
 
   /** True while both layers are full: no entry may be applied until a flush has finished. */
@@ -102,6 +108,7 @@ export class Flusher {
   restart(durableIndex: number): void {
     assert(this.#isIdle, "no flush is under way");
     this.#durableIndex = durableIndex;
+    this.#wholeState = undefined;
     this.#isHeld = false;
   }
 
@@ -120,12 +127,14 @@ export class Flusher {
     writeDurableState(overlay, state);
     this.#options.beforeCut?.();
     overlay.cut();
-    this.#options.whenLogged(this.#options.touchedIndex(), () => {
+    const touchedIndex = this.#options.touchedIndex();
+    this.#options.whenLogged(touchedIndex, () => {
       const startedMs = clock.nowMs();
       overlay.flush(() => {
         assert(state.index >= this.#durableIndex, "a flush never goes back", { index: state.index });
         this.#options.observeSeconds?.((clock.nowMs() - startedMs) / 1000);
         this.#durableIndex = state.index;
+        this.#wholeState = touchedIndex === state.index ? state : undefined;
         this.#isIdle = true;
         this.#options.onFlushed(state);
         const waiting = this.#whenIdle;

@@ -26,6 +26,7 @@ import type { Operation } from "./proposals/proposer.ts";
 import type { ReadDone } from "./read-barrier.ts";
 import { ReplicaParts } from "./replica-parts.ts";
 import { SnapshotSource } from "./snapshot/snapshot-source.ts";
+import type { AppliedState } from "./snapshot/snapshotter.ts";
 
 type Lifecycle = "created" | "running" | "stopping" | "stopped";
 
@@ -182,6 +183,11 @@ export class Replica {
   /** Makes everything applied so far durable in the store. */
   flush(done: () => void): void {
     this.#parts.flusher.flushAll(done);
+  }
+
+  /** The state that the engine holds. Undefined before the first flush, and while the engine holds part of an entry. */
+  get flushedState(): AppliedState | undefined {
+    return this.#parts.flusher.wholeState;
   }
 
   /** Gives the free space in the store's file back to the disk. The member goes on meanwhile. `done` runs once. */

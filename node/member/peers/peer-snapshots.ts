@@ -1,18 +1,23 @@
-// Sends and receives whole stores. Between two etcdlike members a store travels as a record stream, which the receiver
-// loads while it arrives. Any other member gets and sends etcd's bbolt file, which is saved first and loaded afterwards.
-// Raft hears of a received store only when it is a complete generation on disk.
+// Sends and receives whole stores. Between two etcdlike members a store travels as LMDB's pages, which the receiver writes
+// into its new file. Any other member gets and sends etcd's bbolt file, which is saved first and loaded afterwards. Raft
+// hears of a received store only when it is a complete generation on disk.
 
 import type { MemberApi } from "../../api/member-api.ts";
 import { openSnapshot } from "../../api/open-snapshot.ts";
 import type { SnapshotFile } from "../../api/snapshot-port.ts";
 import { encodeV2Document } from "../../core/membership/v2-document.ts";
+import { hasPostponedChanges } from "../../core/mvcc/index/postponed-index.ts";
+import { readDurableState } from "../../core/replica/durable-state.ts";
+import type { Replica } from "../../core/replica/replica.ts";
 import type { SnapshotSource } from "../../core/replica/snapshot/snapshot-source.ts";
+import type { AppliedState } from "../../core/replica/snapshot/snapshotter.ts";
 import { must } from "../../lib/assert.ts";
-import type { StoreGeneration } from "../../lib/backend.ts";
-import { utf8 } from "../../lib/bytes.ts";
+import type { BackendReader, Bucket, StoreGeneration } from "../../lib/backend.ts";
+import { textOf, utf8 } from "../../lib/bytes.ts";
 import { FatalError } from "../../lib/fatal.ts";
 import type { Metrics } from "../../lib/metrics.ts";
-import { ReceivedStore } from "../../migrate/load/received-store.ts";
+import { checkReceived } from "../../migrate/etcd-store.ts";
+import { buildReceivedStore } from "../../migrate/load/received-store.ts";
 import { checkV2Snapshot, type V2Policy } from "../../migrate/v2-content.ts";
 import type {
   IncomingSnapshot,
@@ -20,10 +25,13 @@ import type {
   SnapshotFormat,
   SnapshotPort,
 } from "../../network/peer/port.ts";
+import { snapshotPieceBytes } from "../../network/peer/settings.ts";
 import { realClock } from "../../observe/real-clock.ts";
-import { checkFreeSpace } from "../../storage/free-space.ts";
+import { nodeDisk } from "../../storage/disk.ts";
 import type { LmdbEngine } from "../../storage/lmdb/engine.ts";
+import { readStoreFile } from "../../storage/lmdb/pages/file-reader.ts";
 import { ReceivedFile } from "../../storage/snapshots/received-file.ts";
+import { ReceivedPages } from "../../storage/snapshots/received-pages.ts";
 import type { StoreFiles } from "../../storage/snapshots/store-file.ts";
 import type { Message, Snapshot } from "../../wire/raft.ts";
 
@@ -32,6 +40,8 @@ import type { Message, Snapshot } from "../../wire/raft.ts";
  * after it.
  */
 const pinnedAfterMs = 30_000;
+/** A flush may hold part of a large transaction. So many flushes are tried for one that does not. */
+const flushAttemptsMax = 100;
 
 export interface PeerSnapshotsOptions {
   readonly engine: LmdbEngine;
@@ -47,9 +57,15 @@ export interface PeerSnapshotsOptions {
 /** A store that is arriving, in either format. */
 interface Arrival {
   write(bytes: Uint8Array): Promise<void>;
-  /** Resolves with the folder of the complete generation. When it rejects, it has cleaned up. */
-  finish(): Promise<string>;
+  /** When it rejects, it has cleaned up. */
+  finish(snapshot: Snapshot): Promise<Received>;
   abort(): Promise<void>;
+}
+
+/** A complete generation. */
+interface Received {
+  readonly folder: string;
+  readonly hasPostponed: boolean;
 }
 
 export class PeerSnapshots implements SnapshotPort {
@@ -72,40 +88,69 @@ export class PeerSnapshots implements SnapshotPort {
   }
 
   async open(message: Message, format: Promise<SnapshotFormat>): Promise<OutgoingSnapshot> {
-    const { engine, files } = this.#options;
     const api = must(this.#api, "a snapshot was requested before the member had started");
+    const { replica } = api;
     const checkStore = api.storeCheck();
+    let first: AppliedState | undefined;
     const openFile = async (source: SnapshotSource): Promise<SnapshotFile | undefined> => {
+      first = source.state;
       const isBolt = (await format) === "bbolt";
       checkStore();
-      return isBolt
-        ? files.open(source, () => false)
-        : files.openRecords(source, engine.size().sizeInUseBytes);
+      return isBolt ? this.#options.files.open(source, () => false) : undefined;
     };
-    const { replica } = api;
     const unpin = replica.pinLog(replica.appliedIndex);
-    try {
-      const opened = must(
-        await openSnapshot(api, openFile, () => false),
-        "the snapshot for a peer was canceled",
-      );
-      const { file, state } = opened;
-      const { index, term, confState, members, clusterVersion } = state;
-      const data = utf8(encodeV2Document(members, clusterVersion));
-      return {
-        message: { ...message, snapshot: { data, metadata: { index, term, confState } } },
-        sizeBytes: file.bytes,
-        bytes: piecesOf(file),
-        digest: () => file.digest,
-        close() {
-          opened.close();
-          realClock.after(pinnedAfterMs, unpin);
-        },
-      };
-    } catch (error) {
+    const opened = await openSnapshot(api, openFile, () => false).catch((error: unknown) => {
       unpin();
       throw error;
+    });
+    const described = withState(message, must(first, "the snapshot for a peer was canceled"));
+    if (opened === undefined) {
+      unpin();
+      return this.#openPages(replica, described);
     }
+    return {
+      message: described,
+      ...contentOf(opened.file),
+      close() {
+        opened.close();
+        realClock.after(pinnedAfterMs, unpin);
+      },
+    };
+  }
+
+  /** The pages catch up with the writes during the transfer, so the log is needed only from its end on. */
+  #openPages(replica: Replica, first: Message): OutgoingSnapshot {
+    const { engine, files } = this.#options;
+    let message = first;
+    let unpin = (): void => {};
+    const file = files.openPages({
+      estimatedBytes: engine.size().sizeInUseBytes,
+      pieceBytes: snapshotPieceBytes,
+      async onCaughtUp(keep) {
+        for (let attempt = 0; attempt < flushAttemptsMax; attempt++) {
+          await new Promise<void>((done) => replica.whenWhole(() => replica.flush(done)));
+          if (!replica.isLeader || replica.term !== first.term)
+            throw new Error("this member is no longer the leader");
+          const state = replica.flushedState;
+          if (state === undefined) continue;
+          keep();
+          message = withState(first, state);
+          unpin = replica.pinLog(state.index);
+          return;
+        }
+        throw new Error(`${flushAttemptsMax} flushes in a row held only part of a transaction`);
+      },
+    });
+    return {
+      get message() {
+        return message;
+      },
+      ...contentOf(file),
+      close() {
+        file.close();
+        realClock.after(pinnedAfterMs, unpin);
+      },
+    };
   }
 
   async begin(
@@ -115,27 +160,27 @@ export class PeerSnapshots implements SnapshotPort {
   ): Promise<IncomingSnapshot> {
     await this.#cleanedUp;
     if (this.#isReceiving) throw new Error("another snapshot is being received");
-    // This only rejects the snapshot. The member lives, and takes the next one once the leader's data are cleaned up.
-    const snapshot = must(message.snapshot, "a snapshot message has no snapshot");
-    checkV2Snapshot(snapshot.data, "the leader's snapshot", this.#options.v2Policy);
+    this.#checkDocument(message);
     this.#isReceiving = true;
     const end = (): void => {
       this.#isReceiving = false;
     };
     const startMs = realClock.nowMs();
     const arrival = await (format === "bbolt"
-      ? this.#receiveFile(snapshot, sizeBytes)
-      : this.#receiveRecords(snapshot, sizeBytes ?? 0)
+      ? this.#receiveFile(sizeBytes)
+      : this.#receivePages(sizeBytes ?? 0)
     ).catch((error: unknown) => {
       end();
       throw error;
     });
     return {
       write: (bytes) => arrival.write(bytes),
-      finish: async () => {
+      finish: async (last) => {
         try {
-          const folder = await arrival.finish();
-          this.#ready = { message, generation: await this.#announce(snapshot, folder) };
+          const syncStartMs = realClock.nowMs();
+          const received = await arrival.finish(snapshotOf(last));
+          this.#options.metrics.snapDbSyncSeconds.observe((realClock.nowMs() - syncStartMs) / 1000);
+          this.#ready = { message: last, generation: await this.#announce(last, received) };
           this.#options.metrics.snapDbSaveTotalSeconds.observe((realClock.nowMs() - startMs) / 1000);
         } finally {
           end();
@@ -155,16 +200,20 @@ export class PeerSnapshots implements SnapshotPort {
     return ready.generation;
   }
 
-  async #receiveFile(snapshot: Snapshot, sizeBytes: number | undefined): Promise<Arrival> {
+  async #receiveFile(sizeBytes: number | undefined): Promise<Arrival> {
     // The next start treats files with this ending as leftovers and removes them.
     const name = `received-${process.pid}-${this.#count++}.snap.tmp`;
     const file = await ReceivedFile.create(this.#options.snapPath, name, sizeBytes);
     return {
       write: (bytes) => file.write(bytes),
-      finish: async () => {
+      finish: async ({ metadata }) => {
         try {
           await file.finish();
-          return await (await this.#load(snapshot, file.path)).finish();
+          const folder = await this.#options.engine.beginGeneration();
+          await this.#orDiscard(folder, () =>
+            buildReceivedStore({ file: file.path, generation: folder, state: metadata }),
+          );
+          return { folder, hasPostponed: false };
         } finally {
           await file.remove();
         }
@@ -173,47 +222,82 @@ export class PeerSnapshots implements SnapshotPort {
     };
   }
 
-  async #receiveRecords(snapshot: Snapshot, wantedBytes: number): Promise<Arrival> {
-    await checkFreeSpace(this.#options.snapPath, { what: "a snapshot from another member", wantedBytes });
-    return this.#load(snapshot, undefined);
-  }
-
-  /** Starts to build a generation from a bbolt file, or else from the record stream that is written to the result. */
-  async #load({ metadata }: Snapshot, file: string | undefined): Promise<Arrival> {
-    const { engine, metrics, onFatal } = this.#options;
-    const generation = await engine.beginGeneration();
-    const store = new ReceivedStore({ file, generation, state: metadata });
-    const settled = store.built.catch((error: unknown) => {
-      engine.discardGeneration(generation);
-      if (error instanceof FatalError) onFatal(error);
-    });
+  async #receivePages(sizeBytes: number): Promise<Arrival> {
+    const { engine } = this.#options;
+    const folder = await engine.beginGeneration();
+    const pages = await this.#orDiscard(folder, () => ReceivedPages.create(folder, sizeBytes));
     return {
-      write: (bytes) => store.write(bytes),
-      async finish() {
-        const startMs = realClock.nowMs();
-        store.end("end");
-        await store.built;
-        metrics.snapDbSyncSeconds.observe((realClock.nowMs() - startMs) / 1000);
-        return generation;
-      },
-      abort() {
-        store.end("abort");
-        return settled;
-      },
+      write: (bytes) => pages.write(bytes),
+      finish: ({ metadata }) =>
+        this.#orDiscard(folder, async () => {
+          await pages.finish();
+          return readStoreFile(nodeDisk, pages.path, (reader) => {
+            checkReceived(factsOf(reader), metadata.index);
+            return { folder, hasPostponed: hasPostponedChanges(reader) };
+          });
+        }),
+      abort: () => pages.close().finally(() => engine.discardGeneration(folder)),
     };
   }
 
+  /** This only rejects the snapshot. The member lives, and takes the next one once the leader's data are cleaned up. */
+  #checkDocument(message: Message): void {
+    checkV2Snapshot(snapshotOf(message).data, "the leader's snapshot", this.#options.v2Policy);
+  }
+
+  /** Removes the generation when the work fails. */
+  async #orDiscard<T>(folder: string, work: () => Promise<T>): Promise<T> {
+    try {
+      return await work();
+    } catch (error) {
+      this.#options.engine.discardGeneration(folder);
+      // What the sender has damaged says nothing about this member.
+      if (error instanceof FatalError && error.reason !== "STORE_DAMAGED") this.#options.onFatal(error);
+      throw error;
+    }
+  }
+
   /** Raft gets the message right after this, so no other installation can begin in between. */
-  async #announce({ metadata }: Snapshot, folder: string): Promise<StoreGeneration> {
+  async #announce(message: Message, { folder, hasPostponed }: Received): Promise<StoreGeneration> {
     const { engine } = this.#options;
     try {
+      this.#checkDocument(message);
       if (this.#api?.replica.isInstalling === true) throw new Error("another snapshot is being installed");
-      return await engine.announceGeneration(folder, metadata.index);
+      return await engine.announceGeneration(folder, snapshotOf(message).metadata.index, hasPostponed);
     } catch (error) {
       engine.discardGeneration(folder);
       throw error;
     }
   }
+}
+
+function snapshotOf({ snapshot }: Message): Snapshot {
+  return must(snapshot, "a snapshot message has no snapshot");
+}
+
+function withState(
+  message: Message,
+  { index, term, confState, members, clusterVersion }: AppliedState,
+): Message {
+  const data = utf8(encodeV2Document(members, clusterVersion));
+  return { ...message, snapshot: { data, metadata: { index, term, confState } } };
+}
+
+function contentOf(file: SnapshotFile): Pick<OutgoingSnapshot, "sizeBytes" | "bytes" | "digest"> {
+  return { sizeBytes: file.bytes, bytes: piecesOf(file), digest: () => file.digest };
+}
+
+function factsOf(reader: BackendReader): Parameters<typeof checkReceived>[0] {
+  const textAt = (bucket: Bucket, name: string): string | undefined => {
+    const value = reader.get(bucket, utf8(name));
+    return value === undefined ? undefined : textOf(value);
+  };
+  return {
+    path: "the leader's snapshot",
+    index: readDurableState(reader)?.index ?? 0,
+    storageVersion: textAt("meta", "storageVersion"),
+    clusterVersion: textAt("cluster", "clusterVersion"),
+  };
 }
 
 /** Yields the pieces of a file. When the next piece is asked for, the one before was sent, and its memory is reused. */

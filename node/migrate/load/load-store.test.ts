@@ -13,11 +13,10 @@ import { SeededRandom } from "../../lib/random.ts";
 import { scratchFolder } from "../../lib/testing/scratch.ts";
 import { buildGeneration } from "../../storage/lmdb/build-generation.ts";
 import { closed, newMemberPath, openEngine, walkAndRemove } from "../../storage/lmdb/testing/test-store.ts";
-import type { RecordCursor } from "../../storage/snapshots/record-stream.ts";
 import { MemoryEngine } from "../../storage/testing/memory-engine.ts";
 import { type LoadOptions, loadStore } from "./load-store.ts";
 
-type Row = Omit<RecordCursor, "next">;
+type Row = { readonly bucket: Bucket; readonly key: Uint8Array; readonly value: Uint8Array };
 
 const leases = [9n, 300n, -1n].map(leaseId);
 const putFlags = { prevKv: false, ignoreValue: false, ignoreLease: false };
@@ -37,22 +36,10 @@ function dump(reader: BackendReader): string[] {
   return rowsOf(reader, buckets).map(({ bucket, key, value }) => `${bucket} ${hex(key)} ${hex(value)}`);
 }
 
-function batchOf(rows: readonly Row[]): RecordCursor {
-  let i = 0;
-  const cursor = {
-    ...(rows[0] as Row),
-    next: (): boolean => i < rows.length && Boolean(Object.assign(cursor, rows[i++])),
-  };
-  return cursor;
-}
-
-function load(
-  memberPath: string,
-  batches: readonly (readonly Row[])[],
-  options: Partial<LoadOptions> = {},
-): Promise<void> {
+function load(memberPath: string, rows: readonly Row[], options: Partial<LoadOptions> = {}): Promise<void> {
+  const source = { records: (name: Bucket) => rows.filter(({ bucket }) => bucket === name) };
   return buildGeneration(memberPath, (generation) =>
-    loadStore(generation, batches.map(batchOf), { complete() {}, ...options }),
+    loadStore(generation, source, { complete() {}, ...options }),
   );
 }
 
@@ -89,11 +76,9 @@ test("a loaded store equals the store that applied the history, in every bucket"
     const store = new Store(original, { leases: lessor });
     applyHistory(store, random, txnCount);
     const rows = rowsOf(original, ["key", ...smallBucketsByName]);
-    const batches: Row[][] = [];
-    while (rows.length > 0) batches.push(rows.splice(0, random.below(50)));
     const memberPath = newMemberPath();
     let revision = -1;
-    await load(memberPath, batches, {
+    await load(memberPath, rows, {
       complete(_backend, records) {
         revision = records.revision;
       },
@@ -116,7 +101,7 @@ test("a key whose lease is missing is loaded without an attachment", async () =>
   txn.put({ key: utf8("key"), value: utf8("value"), lease: leaseId(5n), ...putFlags });
   txn.end();
   const memberPath = newMemberPath();
-  await load(memberPath, [rowsOf(original, ["key"])]);
+  await load(memberPath, rowsOf(original, ["key"]));
   const engine = openEngine(memberPath);
   assert.deepEqual(
     rowsOf(engine, buckets).map(({ bucket }) => bucket),
@@ -132,7 +117,6 @@ test("a malformed source, or a failed progress check, leaves no store", async (t
     key: recordKey(main, 0, isTombstone),
     value,
   });
-  const meta: Row = { bucket: "meta", key: utf8("name"), value: emptyBytes };
   // A KeyValue with a value of 1 MiB.
   const large = Buffer.concat([Buffer.from("2a808040", "hex"), Buffer.alloc(1 << 20)]);
   const memberPath = scratchFolder(t);
@@ -140,12 +124,11 @@ test("a malformed source, or a failed progress check, leaves no store", async (t
   for (const [rows, text] of [
     [[at(3), at(2)], /after revision 3 .*: its revision 2\.0 is not above 3\.0/],
     [[at(3), at(3, true)], /its revision 3\.0 is not above 3\.0/],
-    [[at(2), { ...meta, bucket: "key" }], /which is not a revision/],
+    [[at(2), { ...at(3), key: utf8("name") }], /which is not a revision/],
     [[at(2, false, utf8("no message"))], /cannot read the record after revision 0/],
-    [[at(2), meta, at(3)], /came after those of other buckets/],
     [Array.from({ length: 20 }, (_, i) => at(2 + i, false, large)), /nearly full/],
   ] as const) {
-    await assert.rejects(load(memberPath, [rows], { onProgress }), text);
+    await assert.rejects(load(memberPath, rows, { onProgress }), text);
     assert.deepEqual(readdirSync(memberPath), []);
   }
 });

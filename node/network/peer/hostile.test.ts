@@ -13,23 +13,10 @@ import { messageFrame } from "./frames.ts";
 import type { SnapshotPort } from "./port.ts";
 import { ask, headersOf, startMember, startPair, type TestMember } from "./testing/members.ts";
 import { message } from "./testing/messages.ts";
+import { one, snapshotMessage, two } from "./testing/snapshots.ts";
 
-const one = nodeId(1);
-const two = nodeId(2);
 const heartbeat = message("MsgHeartbeat", { from: two, to: one, term: 1 });
-const snapshot: Message = message("MsgSnap", {
-  from: two,
-  to: one,
-  term: 3,
-  snapshot: {
-    data: utf8("{}"),
-    metadata: {
-      confState: { voters: [one, two], learners: [], votersOutgoing: [], learnersNext: [], autoLeave: false },
-      index: 70,
-      term: 3,
-    },
-  },
-});
+const snapshot: Message = { ...snapshotMessage, from: two, to: one };
 /** A body that is not cut off never ends. */
 const liveness = { timeout: 60_000 };
 

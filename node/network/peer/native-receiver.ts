@@ -17,7 +17,13 @@ import {
   refusesMethod,
 } from "./answers.ts";
 import { headerOf } from "./compatibility.ts";
-import { checksumHeader, damagedStatus, pieceHeader, transferHeader } from "./native-protocol.ts";
+import {
+  checksumHeader,
+  damagedStatus,
+  lastPieceHeader,
+  pieceHeader,
+  transferHeader,
+} from "./native-protocol.ts";
 import { errorText } from "./peer-status.ts";
 import type { IncomingSnapshot } from "./port.ts";
 import { decodedMessage, noteSender, refusesMessage, refusesStranger } from "./raft-routes.ts";
@@ -43,10 +49,11 @@ export class NativeReceiver {
     const id = headerOf(request.headers, transferHeader) ?? "";
     const piece = Number(headerOf(request.headers, pieceHeader) ?? Number.NaN);
     if (piece !== 0 && this.#refusesPiece(id, piece, response)) return;
+    const isLast = piece !== 0 && headerOf(request.headers, lastPieceHeader) !== undefined;
     // The body has a deadline of its own, and the answer waits for the disk.
     request.setTimeout(0);
     const body = await readBody(request, {
-      bytesMax: piece === 0 ? limits.snapshotMessageBytesMax : limits.snapshotPieceBytesMax,
+      bytesMax: piece === 0 || isLast ? limits.snapshotMessageBytesMax : limits.snapshotPieceBytesMax,
       timeoutMs: limits.snapshotPieceMs,
     });
     if (body === undefined) return answerTooLarge(response);
@@ -58,7 +65,9 @@ export class NativeReceiver {
     if (piece === 0 && this.#transfer?.id !== id) this.#begin(id, body, { request, response });
     // Other requests may have been handled while the body arrived.
     if (response.headersSent || this.#refusesPiece(id, piece, response)) return;
-    const failure = await this.#transfer?.take(piece, body);
+    const content = isLast ? this.#lastMessageOf(body, response) : body;
+    if (content === undefined) return;
+    const failure = await this.#transfer?.take(piece, content);
     if (failure === undefined) response.writeHead(204).end();
     else
       refuseSnapshot(
@@ -86,22 +95,43 @@ export class NativeReceiver {
     { request, response }: { request: IncomingMessage; response: ServerResponse },
   ): void {
     const { settings } = this.#transport;
+    const message = this.#messageOf(body, response);
+    if (message === undefined) return;
+    noteSender(this.#transport, request);
+    this.giveWayTo(message);
+    if (this.#transfer?.hasEnded === false)
+      refuseSnapshot(
+        settings,
+        response,
+        500,
+        "failed to save KV snapshot (another snapshot is being received)",
+      );
+    else this.#transfer = new Transfer(settings, { id, message, sizeBytes: announcedBytes(request) });
+  }
+
+  /** Returns the snapshot message of a piece, or answers why it is none. */
+  #messageOf(body: Uint8Array, response: ServerResponse): Message | undefined {
+    const { settings } = this.#transport;
     const message = decodedMessage(body);
-    if (message instanceof WireError) {
+    if (message instanceof WireError)
       refuseSnapshot(settings, response, 400, `failed to decode raft message (${message.message})`);
-    } else if (message.type !== "MsgSnap") refuseSnapshot(settings, response, 400, "wrong raft message type");
-    else if (!refusesMessage(this.#transport, message, response)) {
-      noteSender(this.#transport, request);
-      this.giveWayTo(message);
-      if (this.#transfer?.hasEnded === false)
-        refuseSnapshot(
-          settings,
-          response,
-          500,
-          "failed to save KV snapshot (another snapshot is being received)",
-        );
-      else this.#transfer = new Transfer(settings, { id, message, sizeBytes: announcedBytes(request) });
-    }
+    else if (message.type !== "MsgSnap") refuseSnapshot(settings, response, 400, "wrong raft message type");
+    else if (!refusesMessage(this.#transport, message, response)) return message;
+    return undefined;
+  }
+
+  #lastMessageOf(body: Uint8Array, response: ServerResponse): Message | undefined {
+    const message = this.#messageOf(body, response);
+    const first = this.#transfer?.message;
+    if (message === undefined || (message.from === first?.from && message.term === first.term))
+      return message;
+    refuseSnapshot(
+      this.#transport.settings,
+      response,
+      400,
+      "the last message has another sender or term than the first",
+    );
+    return undefined;
   }
 
   /** Rejects every piece but the last one and the next one of the current transfer. Returns true when it did. */
@@ -116,7 +146,8 @@ export class NativeReceiver {
 
 class Transfer {
   readonly id: string;
-  readonly message: Message;
+  /** That of the first piece, until the last one has arrived. */
+  message: Message;
   /** The number of the last piece that was taken. */
   piece = 0;
   /** True after the store was passed to Raft, and after a failure. */
@@ -142,7 +173,7 @@ class Transfer {
     this.#settings = settings;
     this.#startMs = settings.clock.nowMs();
     settings.metrics.snapshotReceiveStarted(hexId(message.from));
-    this.#incoming = beginReceiving(settings, message, "records", sizeBytes);
+    this.#incoming = beginReceiving(settings, message, "pages", sizeBytes);
     this.#outcome = this.#process(async (incoming) => {
       this.#begun = incoming;
       if (this.hasEnded) incoming.abort();
@@ -154,16 +185,19 @@ class Transfer {
   }
 
   /** Takes a piece that it expects. Resolves with the error that has ended the transfer, if any. */
-  take(piece: number, body: Uint8Array): Promise<Error | undefined> {
+  take(piece: number, content: Uint8Array | Message): Promise<Error | undefined> {
     if (this.#failure !== undefined) return Promise.resolve(this.#failure);
     if (piece === this.piece) return this.#outcome;
     this.piece = piece;
-    this.#isFinishing = body.length === 0;
-    this.#bytes += body.length;
-    this.#settings.metrics.receivedBytes(hexId(this.message.from), body.length);
-    this.#outcome = this.#process((incoming) =>
-      this.#isFinishing ? this.#finish(incoming) : incoming.write(body),
-    );
+    if (content instanceof Uint8Array) {
+      this.#bytes += content.length;
+      this.#settings.metrics.receivedBytes(hexId(this.message.from), content.length);
+      this.#outcome = this.#process((incoming) => incoming.write(content));
+    } else {
+      this.message = content;
+      this.#isFinishing = true;
+      this.#outcome = this.#process((incoming) => this.#finish(incoming));
+    }
     return this.#outcome;
   }
 
@@ -188,7 +222,7 @@ class Transfer {
   }
 
   async #finish(incoming: IncomingSnapshot): Promise<void> {
-    await incoming.finish();
+    await incoming.finish(this.message);
     logReceived(this.#settings, this.message, this.#bytes);
   }
 

@@ -2,7 +2,7 @@
 
 import { randomUUID } from "node:crypto";
 import { crc32 } from "node:zlib";
-import { emptyBytes, textOf } from "../../lib/bytes.ts";
+import { textOf } from "../../lib/bytes.ts";
 import { hexId } from "../../lib/ids.ts";
 import { raftCodecs } from "../../wire/raft-codec.ts";
 import { type Answer, type Call, call } from "./call.ts";
@@ -11,6 +11,7 @@ import type { PeerRequest } from "./dialer.ts";
 import {
   checksumHeader,
   damagedStatus,
+  lastPieceHeader,
   nativePath,
   pieceHeader,
   sizeHeader,
@@ -46,7 +47,8 @@ export class NativeSender {
   }
 
   /** Resolves when the peer has the store. Rejects when the peer rejects it, or stays unreachable. */
-  async send({ message, sizeBytes, bytes }: OutgoingSnapshot): Promise<void> {
+  async send(snapshot: OutgoingSnapshot): Promise<void> {
+    const { message, sizeBytes, bytes } = snapshot;
     const { limits, metrics } = this.#settings;
     const to = hexId(message.to);
     await this.#deliver(to, raftCodecs.Message.encode(message), { [sizeHeader]: sizeBytes });
@@ -57,7 +59,8 @@ export class NativeSender {
         metrics.sentBytes(to, piece.length);
       }
     }
-    await this.#deliver(to, emptyBytes, {}, limits.snapshotAnswerMs);
+    const last = raftCodecs.Message.encode(snapshot.message);
+    await this.#deliver(to, last, { [lastPieceHeader]: "true" }, limits.snapshotAnswerMs);
   }
 
   abort(): void {

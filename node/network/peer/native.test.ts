@@ -3,17 +3,31 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { crc32 } from "node:zlib";
-import { concatBytes, emptyBytes, utf8 } from "../../lib/bytes.ts";
+import { concatBytes, utf8 } from "../../lib/bytes.ts";
 import { nodeId } from "../../lib/ids.ts";
 import { SeededRandom } from "../../lib/random.ts";
 import { eventually } from "../../lib/testing/eventually.ts";
 import type { Message } from "../../wire/raft.ts";
 import { raftCodecs } from "../../wire/raft-codec.ts";
 import { messageFrame } from "./frames.ts";
-import { checksumHeader, nativePath, pieceHeader, transferHeader } from "./native-protocol.ts";
+import {
+  checksumHeader,
+  lastPieceHeader,
+  nativePath,
+  pieceHeader,
+  transferHeader,
+} from "./native-protocol.ts";
 import { ask, headersOf, type TestMember } from "./testing/members.ts";
 import { message } from "./testing/messages.ts";
-import { one, type Pair, snapshotMessage, startSnapshotPair, store, two } from "./testing/snapshots.ts";
+import {
+  lastMessage,
+  one,
+  type Pair,
+  snapshotMessage,
+  startSnapshotPair,
+  store,
+  two,
+} from "./testing/snapshots.ts";
 
 const smallPieces = { snapshotPieceBytesMax: 128 * 1024 };
 
@@ -36,17 +50,18 @@ async function post(
     [transferHeader]: id,
     [pieceHeader]: `${piece}`,
     [checksumHeader]: `${crc32(body)}`,
+    ...(content instanceof Uint8Array || piece === 0 ? {} : { [lastPieceHeader]: "true" }),
   });
   const { status, text } = await ask(receiver, nativePath, { method: "POST", headers, body });
   return `${status} ${text}`.trim();
 }
 
-test("two etcdlike members exchange a record stream, in pieces of the receiver's size", async (t) => {
+test("two etcdlike members exchange pages, in pieces of the receiver's size", async (t) => {
   const pair = await startSnapshotPair(t, { limits: smallPieces });
   const { receiver, sent, got } = pair;
-  assert.deepEqual(await send(pair), [two, true, 70]);
-  assert.deepEqual([sent.opened, got.begun, got.announced], [["records"], ["records"], [store.length]]);
-  assert.deepEqual([got.finished, receiver.received], [[store], [snapshotMessage]]);
+  assert.deepEqual(await send(pair), [two, true, 80]);
+  assert.deepEqual([sent.opened, got.begun, got.announced], [["pages"], ["pages"], [store.length]]);
+  assert.deepEqual([got.finished, receiver.received], [[store], [lastMessage]]);
   assert.deepEqual([sent.closedCount, got.abortedCount], [1, 0]);
 });
 
@@ -79,10 +94,10 @@ test("a transfer resumes after broken connections, lost answers and damaged byte
       return true;
     },
   });
-  assert.deepEqual(await send(pair), [two, true, 70]);
+  assert.deepEqual(await send(pair), [two, true, 80]);
   assert.ok(isLastAnswerLost && Object.values(faults).every((count) => count > 1), JSON.stringify(faults));
-  assert.deepEqual([pair.sent.opened, pair.got.begun], [["records"], ["records"]]);
-  assert.deepEqual([pair.got.finished, pair.receiver.received], [[store], [snapshotMessage]]);
+  assert.deepEqual([pair.sent.opened, pair.got.begun], [["pages"], ["pages"]]);
+  assert.deepEqual([pair.got.finished, pair.receiver.received], [[store], [lastMessage]]);
   assert.ok(pair.sender.warnings.some((text) => text.includes("was damaged on its way")));
 });
 
@@ -96,7 +111,7 @@ test("both sides give up when the link stays broken, and the next transfer works
   await eventually(() => pair.got.abortedCount === 1);
   assert.deepEqual([pair.sent.closedCount, pair.receiver.received], [1, []]);
   isBroken = false;
-  assert.deepEqual(await send(pair), [two, true, 70]);
+  assert.deepEqual(await send(pair), [two, true, 80]);
   assert.deepEqual(pair.got.finished, [store]);
 });
 
@@ -119,13 +134,13 @@ test("a snapshot of the same or a later term replaces a waiting transfer, in eit
   assert.match(await post(receiver, "stale", 0, snapshotMessage), /^500 .*another snapshot/);
   assert.equal(await post(receiver, "a", 1, utf8("first")), "204");
   assert.equal(await post(receiver, "b", 0, later), "204");
-  assert.match(await post(receiver, "a", 2, emptyBytes), /^409 /);
+  assert.match(await post(receiver, "a", 2, later), /^409 /);
   const body = concatBytes([messageFrame(later), utf8("file")]);
   assert.equal(
     (await ask(receiver, "/raft/snapshot", { method: "POST", headers: headersOf(1), body })).status,
     204,
   );
-  assert.match(await post(receiver, "b", 1, emptyBytes), /^500 .*a newer snapshot has replaced this one/);
+  assert.match(await post(receiver, "b", 1, later), /^500 .*a newer snapshot has replaced this one/);
   assert.deepEqual([got.abortedCount, got.finished, receiver.received], [2, [utf8("file")], [later]]);
 });
 
@@ -133,11 +148,11 @@ test("a leader has one transfer to a peer at a time, so that two cannot keep rep
   const { sender, sent, got } = await startSnapshotPair(t, { limits: smallPieces });
   sender.transport.send([snapshotMessage, snapshotMessage]);
   await eventually(() => sender.snapshotReports.length > 0);
-  assert.deepEqual([sender.snapshotReports, sent.opened.length], [[[two, true, 70]], 1]);
+  assert.deepEqual([sender.snapshotReports, sent.opened.length], [[[two, true, 80]], 1]);
   // The transfer of an earlier term is useless, and its failure says nothing about the later one.
   sender.transport.send([snapshotMessage, { ...snapshotMessage, term: 4 }]);
   await eventually(() => sender.snapshotReports.length > 1);
-  assert.deepEqual([sender.snapshotReports.slice(1), got.finished.length], [[[two, true, 70]], 2]);
+  assert.deepEqual([sender.snapshotReports.slice(1), got.finished.length], [[[two, true, 80]], 2]);
 });
 
 test("a member that stops discards a waiting transfer", async (t) => {
@@ -158,18 +173,20 @@ test("malformed, misplaced and oversized pieces are rejected and change nothing"
     ["b", 1, utf8("x"), /^409 got piece 1 of a snapshot, expected piece 0 of a new transfer/],
     ["a", 2, utf8("x"), /^409 got piece 2 of a snapshot, expected piece 1/],
     ["a", "one", utf8("x"), /^409 got piece NaN/],
+    ["a", 1, { ...lastMessage, term: 4 }, /^400 the last message has another sender or term/],
+    ["a", 1, { ...lastMessage, snapshot: undefined }, /^400 malformed raft message/],
     ["a", 1, new Uint8Array(2001), /^413 /],
   ] as const)
     assert.match(await post(receiver, id, piece, content), expected);
   for (const [piece, body] of [
-    [1, "ab"],
-    [1, "ab"],
-    [2, ""],
-    [2, ""],
+    [1, utf8("ab")],
+    [1, utf8("ab")],
+    [2, lastMessage],
+    [2, lastMessage],
   ] as const)
-    assert.equal(await post(receiver, "a", piece, utf8(body)), "204");
-  assert.match(await post(receiver, "a", 3, emptyBytes), /^409 /);
-  assert.deepEqual([got.begun.length, got.finished, receiver.received], [1, [utf8("ab")], [snapshotMessage]]);
+    assert.equal(await post(receiver, "a", piece, body), "204");
+  assert.match(await post(receiver, "a", 3, lastMessage), /^409 /);
+  assert.deepEqual([got.begun.length, got.finished, receiver.received], [1, [utf8("ab")], [lastMessage]]);
   receiver.removed.add(one);
   assert.match(await post(receiver, "c", 0, snapshotMessage), /^403 /);
 });

@@ -39,14 +39,17 @@ export interface RaftPort {
   onRemoved(): void;
 }
 
-/** etcd's bbolt file, or the record stream that only etcdlike members exchange. */
-export type SnapshotFormat = "bbolt" | "records";
+/** etcd's bbolt file, or LMDB's pages, which only etcdlike members exchange. */
+export type SnapshotFormat = "bbolt" | "pages";
 
 /** A store that is sent to a member which is too far behind. */
 export interface OutgoingSnapshot {
-  /** The MsgSnap. Its index is that of the bytes, and its data is a non-empty membership document. */
+  /**
+   * The MsgSnap. Its index is that of the bytes, and its data is a non-empty membership document. Pages follow the writes
+   * during the transfer, so their message is a newer one after the last of the bytes.
+   */
   readonly message: Message;
-  /** The exact size of a bbolt file. For a record stream, the approximate size of the store. */
+  /** The exact size of a bbolt file. For pages, the approximate size of the store. */
   readonly sizeBytes: number;
   /** The memory of a piece is reused once the next piece is asked for. */
   readonly bytes: AsyncIterable<Uint8Array>;
@@ -61,10 +64,10 @@ export interface IncomingSnapshot {
   /** Takes the next bytes, which belong to the callee. One call at a time is pending. */
   write(bytes: Uint8Array): Promise<void>;
   /**
-   * Called when all bytes have arrived. If the sender gave a digest, the bytes match it. Resolves when the store can be
-   * installed. When it rejects, the port has cleaned up.
+   * Called when all bytes have arrived, with the message that describes them. If the sender gave a digest, the bytes match
+   * it. Resolves when the store can be installed. When it rejects, the port has cleaned up.
    */
-  finish(): Promise<void>;
+  finish(message: Message): Promise<void>;
   abort(): void;
 }
 

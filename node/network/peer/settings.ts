@@ -48,6 +48,9 @@ export interface PeerLimits {
   readonly requestAnswerMs: number;
 }
 
+/** The size of the pieces in which this member sends and accepts pages. A piece takes one round trip. */
+export const snapshotPieceBytes = Math.min(4 * mebibyte, fitToMemory(16 * mebibyte));
+
 /** Values without a comment are etcd's. */
 export const defaultLimits: PeerLimits = {
   readTimeoutMs: 5000,
@@ -73,7 +76,7 @@ export const defaultLimits: PeerLimits = {
   snapshotIdleMs: 30_000,
   snapshotAnswerMs: 600_000,
   // Each piece waits for one round trip, so larger pieces are faster between distant members.
-  snapshotPieceBytesMax: Math.min(4 * mebibyte, fitToMemory(16 * mebibyte)),
+  snapshotPieceBytesMax: snapshotPieceBytes,
   snapshotResumeMs: 60_000,
   // This covers the time that a sender needs to notice a dead connection and to resume.
   snapshotPieceMs: 180_000,

@@ -162,7 +162,7 @@ async function receive(
     incoming.abort();
     throw error;
   }
-  await incoming.finish();
+  await incoming.finish(message);
   logReceived(settings, message, bytes);
   return undefined;
 }

@@ -47,21 +47,18 @@ export function sendSnapshot(
   };
   const run = async (): Promise<number> => {
     if (snapshots === undefined) throw new Error("this member has no snapshots to send");
-    const format = native.isAccepted().then((isNative) => (isNative ? "records" : "bbolt"));
+    const format = native.isAccepted().then((isNative) => (isNative ? "pages" : "bbolt"));
     // The port reports this error, unless it fails before it needs the format.
     format.catch(() => {});
     const snapshot = await snapshots.open(message, format);
     try {
       if (isAborted) throw new Error("stopped");
-      const index = snapshot.message.snapshot?.metadata.index;
-      if (snapshot.message.type !== "MsgSnap" || index === undefined)
-        throw new Error("a snapshot without a snapshot message");
       const { sizeBytes: bytes } = snapshot;
-      const fields = { "snapshot-index": index, "remote-peer-id": to, bytes, size: humanBytes(bytes) };
-      logger.info("sending database snapshot", fields);
-      await ((await format) === "records" ? native.send(snapshot) : sendFile(snapshot));
-      logger.info("sent database snapshot", fields);
-      return index;
+      const fields = { "remote-peer-id": to, bytes, size: humanBytes(bytes) };
+      logger.info("sending database snapshot", { "snapshot-index": indexOf(snapshot), ...fields });
+      await ((await format) === "pages" ? native.send(snapshot) : sendFile(snapshot));
+      logger.info("sent database snapshot", { "snapshot-index": indexOf(snapshot), ...fields });
+      return indexOf(snapshot);
     } finally {
       snapshot.close();
       request?.destroy();
@@ -75,6 +72,13 @@ export function sendSnapshot(
       request?.destroy();
     },
   };
+}
+
+function indexOf({ message }: OutgoingSnapshot): number {
+  const index = message.snapshot?.metadata.index;
+  if (message.type !== "MsgSnap" || index === undefined)
+    throw new Error("a snapshot without a snapshot message");
+  return index;
 }
 
 function openRequest(

@@ -187,10 +187,10 @@ export class LmdbEngine implements Engine {
 
   /**
    * Marks a generation as complete, and announces it as the store of the snapshot at `index` (see StoreGeneration). The
-   * caller has written, synced and closed its files.
+   * caller has written, synced and closed its files. `hasPostponed` is as in FlushBatch.
    */
-  async announceGeneration(folder: string, index: number): Promise<StoreGeneration> {
-    await folderOf((done) => this.#worker().ask({ kind: "announce", folder, index }, done));
+  async announceGeneration(folder: string, index: number, hasPostponed = false): Promise<StoreGeneration> {
+    await folderOf((done) => this.#worker().ask({ kind: "announce", folder, index, hasPostponed }, done));
     return new LmdbGeneration(folder, () => this.discardGeneration(folder));
   }
 

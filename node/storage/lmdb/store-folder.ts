@@ -187,9 +187,9 @@ export class StoreFolder {
     this.#removeIntent(path);
   }
 
-  /** Marks a generation as complete. Its files must be complete and synced. */
-  seal(path: string): void {
-    sealGeneration(this.#disk, path);
+  /** Marks a generation as complete, unless it is marked already. Its files must be complete and synced. */
+  seal(path: string, format?: StoreFormat): void {
+    if (this.#disk.stat(`${path}/${formatName}`) === undefined) sealGeneration(this.#disk, path, format);
   }
 
   /** Makes a sealed generation with the same records the live one. An announced generation stays announced. */

@@ -13,6 +13,10 @@ export type StoreFormat = typeof plain | typeof postponing;
 const plain = 1;
 const postponing = 2;
 
+export function formatOf({ hasPostponed }: { readonly hasPostponed: boolean }): StoreFormat {
+  return hasPostponed ? postponing : plain;
+}
+
 /** Durably writes the format into the folder of a store. */
 export function writeFormat(disk: Disk, folder: string, format: StoreFormat = plain): void {
   writeWhole(disk, folder, formatName, contentOf(format));

@@ -11,6 +11,7 @@ import { availableBytesAt, fatalOfFailedWrite, fatalOfStoreError } from "./error
 import { runningDisk } from "./running-disk.ts";
 import { type FlushedStore, StoreFlusher } from "./store-flusher.ts";
 import { StoreFolder } from "./store-folder.ts";
+import { formatOf } from "./store-format.ts";
 import { Turn, type TurnMemory } from "./turn.ts";
 
 export interface StoreWorkerData {
@@ -33,7 +34,12 @@ interface WriteRequest {
 export type StoreRequest =
   | WriteRequest
   | { readonly kind: "begin" }
-  | { readonly kind: "announce"; readonly folder: string; readonly index: number }
+  | {
+      readonly kind: "announce";
+      readonly folder: string;
+      readonly index: number;
+      readonly hasPostponed: boolean;
+    }
   | {
       readonly kind: "open" | "close" | "publish" | "replaceLive" | "discard" | "removeDead";
       readonly folder: string;
@@ -118,7 +124,7 @@ function carryOut(id: number, request: StoreRequest): void {
       respond(prepare(() => generations().begin()));
       return;
     case "announce":
-      respond(prepare(() => announce(request.folder, request.index)));
+      respond(prepare(() => announce(request)));
       return;
     case "publish":
     case "replaceLive":
@@ -160,8 +166,8 @@ function generations(): StoreFolder {
   return storeFolder;
 }
 
-function announce(folder: string, index: number): string {
-  generations().seal(folder);
+function announce({ folder, index, hasPostponed }: Extract<StoreRequest, { kind: "announce" }>): string {
+  generations().seal(folder, formatOf({ hasPostponed }));
   generations().announce(folder, index);
   return folder;
 }

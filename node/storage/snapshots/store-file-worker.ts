@@ -1,17 +1,16 @@
-// The thread that writes the live store as a bbolt file or a record stream, while that is being sent. It reads the pages
-// of the store itself. The main thread keeps the state that it reads (a view) in place until the next answer only, so this
-// never delays writes for long. A bbolt file begins with the number of its pages, so a first pass counts them; it reads
-// only the sizes of records.
+// The thread that reads the live store while that is being sent: as a bbolt file, or as LMDB's pages. The main thread keeps
+// the state that it reads (a view) in place until the next answer only, so this never delays writes for long. A bbolt file
+// begins with the number of its pages, so a first pass counts them; it reads only the sizes of records.
 
 import { createHash } from "node:crypto";
 import { parentPort, workerData } from "node:worker_threads";
 import { assert, must } from "../../lib/assert.ts";
-import { type Bucket, etcdBucketsByName, smallBucketsByName } from "../../lib/backend.ts";
+import { type Bucket, etcdBucketsByName } from "../../lib/backend.ts";
 import { compareBytes, emptyBytes } from "../../lib/bytes.ts";
 import { packedRecords } from "../../lib/collections/arena.ts";
 import type { FatalDetails, FatalReason } from "../../lib/fatal.ts";
 import { GarbageLimit } from "../../lib/memory/garbage.ts";
-import { fitToMemory, mebibyte } from "../../lib/memory-limit.ts";
+import { mebibyte } from "../../lib/memory-limit.ts";
 import { defaultPageBytes } from "../bbolt/format.ts";
 import { PageCounter } from "../bbolt/page-counter.ts";
 import { BoltWriter, firstPages } from "../bbolt/writer.ts";
@@ -21,19 +20,29 @@ import { fatalOfPage, fatalOfStoreError } from "../lmdb/errors.ts";
 import type { Meta } from "../lmdb/pages/data-file.ts";
 import { valueOfNode } from "../lmdb/pages/node-value.ts";
 import { PageFault } from "../lmdb/pages/page.ts";
+import { PageCopy } from "../lmdb/pages/page-copy.ts";
 import { BucketTree, TreeFile, type TreeWalk } from "../lmdb/pages/tree.ts";
-import { streamBytesOf, writeRecord } from "./record-stream.ts";
 
 export interface StoreFileWorkerData {
-  readonly format: "bbolt" | "records";
   /** The open file of the store. The code that started the thread closes it. */
   readonly file: DiskFile;
   /** The path of the file, for error messages. */
   readonly path: string;
+  readonly content: BoltContent | PagesContent;
+}
+
+interface BoltContent {
+  readonly format: "bbolt";
   /** The end of the bucket `key` for this snapshot. Records from this key on were written later. */
   readonly keyEnd: Uint8Array;
   /** The records of each of the other buckets, in the form of `arena.ts`. */
   readonly small: ReadonlyMap<Bucket, Uint8Array>;
+}
+
+interface PagesContent {
+  readonly format: "pages";
+  /** A piece is no larger than this, unless it has a large value. */
+  readonly pieceBytes: number;
 }
 
 /** Asks the thread to work until it has an answer. It may read the store at this view until then. */
@@ -44,8 +53,10 @@ export interface ToStoreFileWorker {
 }
 
 export type FromStoreFileWorker =
-  /** The thread is still counting and must be asked again. This lets the main thread release the view. */
-  | { readonly kind: "counting" }
+  /** The thread has nothing yet and must be asked again. This lets the main thread release the view. */
+  | { readonly kind: "working" }
+  /** Few pages are left to copy. All further requests must have one view, which is the state of the copy. */
+  | { readonly kind: "caughtUp" }
   | { readonly kind: "counted"; readonly fileBytes: number }
   | { readonly kind: "piece"; readonly bytes: Uint8Array<ArrayBuffer> }
   | { readonly kind: "ended"; readonly digest?: Uint8Array }
@@ -57,22 +68,25 @@ export type FromStoreFileWorker =
       readonly details: FatalDetails;
     };
 
-const pieceBytes = mebibyte;
-/** The same size as the largest piece that a member with this much memory accepts. */
-const streamPieceBytes = Math.min(4 * mebibyte, fitToMemory(16 * mebibyte));
+const boltPieceBytes = mebibyte;
+/** The last pass over the pages follows one that has copied less than this, or this many passes. */
+const caughtUpBytes = 16 * mebibyte;
+const passesMax = 8;
 /** The number of records that are counted in one go, which takes a few milliseconds. */
 const countedAtOnce = 50_000;
 
 const port = must(parentPort ?? undefined, "this file must run as a worker thread");
-const { format, file, path, keyEnd, small } = workerData as StoreFileWorkerData;
+const { file, path, content } = workerData as StoreFileWorkerData;
 
 /** A walk over the bucket `key`. It can stop in one view and go on in the next. */
 class KeyWalk {
   readonly #file: TreeFile;
   readonly #tree: BucketTree;
+  readonly #end: Uint8Array;
   #start: Uint8Array = emptyBytes;
 
-  constructor(file: TreeFile) {
+  constructor(file: TreeFile, end: Uint8Array) {
+    this.#end = end;
     this.#file = file;
     this.#tree = new BucketTree(file, "key");
   }
@@ -82,7 +96,7 @@ class KeyWalk {
    * the end of the snapshot.
    */
   run(visit: (walk: TreeWalk) => boolean): boolean {
-    const walk = this.#tree.walk(this.#start, keyEnd);
+    const walk = this.#tree.walk(this.#start, this.#end);
     while (walk.next()) {
       if (visit(walk)) continue;
       this.#start = keyOf(walk).slice();
@@ -105,75 +119,93 @@ function keyOf({ page, node }: TreeWalk): Uint8Array {
 /** Yields all answers. After each one the main thread sends a request with the next view. */
 type Answers = Generator<FromStoreFileWorker, void>;
 
-function* recordStream(walkOf: () => KeyWalk): Answers {
-  let piece = Buffer.alloc(0);
-  let used = 0;
-  /** Returns false when the record belongs in the next piece. */
-  const add = (bucket: Bucket, key: Uint8Array, value: Uint8Array): boolean => {
-    const bytes = streamBytesOf(key, value);
-    if (used === 0) piece = Buffer.from(bufferOf(Math.max(streamPieceBytes, bytes)));
-    else if (used + bytes > streamPieceBytes) return false;
-    used = writeRecord(piece, used, { bucket, key, value });
-    return true;
-  };
-  const take = (): FromStoreFileWorker => {
-    const bytes = new Uint8Array(piece.buffer, 0, used);
-    used = 0;
-    return { kind: "piece", bytes };
-  };
-  const walk = walkOf();
-  while (walk.run((at) => add("key", keyOf(at), walk.valueOf(at)))) yield take();
-  for (const bucket of smallBucketsByName) {
-    for (const [key, value] of packedRecords(small.get(bucket) ?? emptyBytes))
-      while (!add(bucket, key, value)) yield take();
+/** Collects bytes in memory that can be passed to the main thread. */
+class Piece {
+  bytes = 0;
+  readonly #usualBytes: number;
+  #memory = new Uint8Array(0);
+
+  constructor(usualBytes: number) {
+    this.#usualBytes = usualBytes;
   }
-  if (used > 0) yield take();
+
+  readonly add = (more: Uint8Array): void => {
+    const bytes = this.bytes + more.length;
+    if (bytes > this.#memory.length) {
+      const before = this.#memory.subarray(0, this.bytes);
+      this.#memory = new Uint8Array(bufferOf(Math.max(bytes, this.#usualBytes)));
+      this.#memory.set(before);
+    }
+    this.#memory.set(more, this.bytes);
+    this.bytes = bytes;
+  };
+
+  take(): Uint8Array<ArrayBuffer> {
+    const whole = this.#memory.subarray(0, this.bytes);
+    this.#memory = new Uint8Array(0);
+    this.bytes = 0;
+    return whole;
+  }
+}
+
+function* pages(tree: TreeFile, { pieceBytes }: PagesContent): Answers {
+  const piece = new Piece(pieceBytes);
+  // The copy ends a piece only after it has passed its size, and it begins the next with the path to a leaf.
+  const copy = new PageCopy(tree, piece.add, pieceBytes - (pieceBytes >>> 3));
+  let copiedBytes = Number.POSITIVE_INFINITY;
+  const answer = (): FromStoreFileWorker => {
+    copiedBytes += piece.bytes;
+    return piece.bytes === 0 ? { kind: "working" } : { kind: "piece", bytes: piece.take() };
+  };
+  for (let pass = 0; pass < passesMax && copiedBytes > caughtUpBytes; pass++) {
+    copiedBytes = 0;
+    for (const _ of copy.pass()) yield answer();
+    yield answer();
+  }
+  yield { kind: "caughtUp" };
+  for (const _ of copy.lastPass()) yield answer();
+  yield answer();
   yield { kind: "ended" };
 }
 
-function* boltFile(walkOf: () => KeyWalk): Answers {
+function* boltFile(tree: TreeFile, { keyEnd, small }: BoltContent): Answers {
   const counter = new PageCounter();
   for (const name of etcdBucketsByName) {
     counter.beginBucket();
     for (const [key, value] of packedRecords(small.get(name) ?? emptyBytes))
       counter.add(key.length, value.length);
-    if (name === "key") yield* countKeys(walkOf(), counter);
+    if (name === "key") yield* countKeys(new KeyWalk(tree, keyEnd), counter);
   }
   const pageCount = counter.finish();
   yield { kind: "counted", fileBytes: pageCount * defaultPageBytes };
 
   const digest = createHash("sha256");
-  let pages: Uint8Array[] = [firstPages(pageCount)];
-  let bytes = pages[0]?.length ?? 0;
-  const writer = new BoltWriter((page) => {
-    pages.push(page);
-    bytes += page.length;
-  });
-  const piece = (): FromStoreFileWorker => {
-    const whole = joined(pages, bytes);
-    pages = [];
-    bytes = 0;
-    digest.update(whole);
-    return { kind: "piece", bytes: whole };
+  const piece = new Piece(boltPieceBytes);
+  piece.add(firstPages(pageCount));
+  const writer = new BoltWriter(piece.add);
+  const answer = (): FromStoreFileWorker => {
+    const bytes = piece.take();
+    digest.update(bytes);
+    return { kind: "piece", bytes };
   };
   for (const name of etcdBucketsByName) {
     writer.beginBucket(name);
     for (const [key, value] of packedRecords(small.get(name) ?? emptyBytes)) writer.add(key, value);
     if (name !== "key") continue;
-    const walk = walkOf();
+    const walk = new KeyWalk(tree, keyEnd);
     const add = (at: TreeWalk): boolean => {
-      if (bytes >= pieceBytes) return false;
+      if (piece.bytes >= boltPieceBytes) return false;
       writer.add(keyOf(at), walk.valueOf(at));
       return true;
     };
-    while (walk.run(add)) yield piece();
+    while (walk.run(add)) yield answer();
   }
   const first = writer.finish();
   assert(
     compareBytes(first, firstPages(pageCount)) === 0,
     "the two passes over the store found different records",
   );
-  yield piece();
+  yield answer();
   yield { kind: "ended", digest: digest.digest() };
 }
 
@@ -182,16 +214,6 @@ function bufferOf(length: number): ArrayBuffer {
   const given = spare;
   spare = undefined;
   return given !== undefined && given.byteLength >= length ? given : new ArrayBuffer(length + (length >>> 3));
-}
-
-function joined(parts: readonly Uint8Array[], length: number): Uint8Array<ArrayBuffer> {
-  const whole = new Uint8Array(bufferOf(length), 0, length);
-  let at = 0;
-  for (const part of parts) {
-    whole.set(part, at);
-    at += part.length;
-  }
-  return whole;
 }
 
 function* countKeys(walk: KeyWalk, counter: PageCounter): Answers {
@@ -203,16 +225,14 @@ function* countKeys(walk: KeyWalk, counter: PageCounter): Answers {
   };
   while (walk.run(count)) {
     left = countedAtOnce;
-    yield { kind: "counting" };
+    yield { kind: "working" };
   }
 }
 
 const garbage = new GarbageLimit();
 let tree: TreeFile | undefined;
 let spare: ArrayBuffer | undefined;
-const work = (format === "bbolt" ? boltFile : recordStream)(
-  () => new KeyWalk(must(tree, "work began before the store was opened")),
-);
+let work: Answers | undefined;
 
 port.on("message", ({ meta, spare: given }: ToStoreFileWorker) => {
   spare = given ?? spare;
@@ -225,6 +245,7 @@ function nextAnswer(meta: Meta): FromStoreFileWorker {
   try {
     if (tree === undefined) tree = new TreeFile(nodeDisk, file, meta);
     else tree.renew(meta);
+    work ??= content.format === "bbolt" ? boltFile(tree, content) : pages(tree, content);
     return must(work.next().value ?? undefined, "a piece was requested after the end of the file");
   } catch (error) {
     const fatal = error instanceof PageFault ? fatalOfPage(error, path) : fatalOfStoreError(error, path);

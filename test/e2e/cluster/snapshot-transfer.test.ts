@@ -1,8 +1,9 @@
 // A follower receives a store of many pieces while clients write, and the transfer is interrupted in its middle.
 import assert from "node:assert/strict";
-import { readdirSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
 import { connect, createServer, type Socket } from "node:net";
 import { type TestContext, test } from "node:test";
+import { SeededRandom } from "../../../node/lib/random.ts";
 import { eventually } from "../../../node/lib/testing/eventually.ts";
 import { loopback } from "../../tools/member.ts";
 import { freePorts } from "../../tools/ports.ts";
@@ -122,3 +123,43 @@ for (const signal of ["SIGKILL", "SIGTERM"] as const)
     await hasApplied(follower);
     await expectCaughtUp(cluster, follower);
   });
+
+test("a follower receives a store with postponed index changes while it is compacted, and survives SIGKILL", {
+  timeout,
+}, async (t) => {
+  const { cluster, leader, follower } = await withLaggingFollower(t);
+  const format = (place: Place): string => {
+    const member = `${place.dataDir}/member`;
+    return readFileSync(`${member}/${readFileSync(`${member}/CURRENT`, "utf8").trim()}/FORMAT`, "utf8");
+  };
+  const random = new SeededRandom(1);
+  const key = (): string => `${random.below(2 ** 30)}`.padEnd(400, "k");
+  let isStopped = false;
+  const write = async (): Promise<void> => {
+    for (let round = 0; !isStopped && round < 2_000; round++) {
+      const success = Array.from({ length: 120 }, () => ({ request_put: { key: key(), value: "v" } }));
+      await succeed(leader.client, "Txn", { success });
+    }
+  };
+  const writers = Promise.all(Array.from({ length: 16 }, write));
+  try {
+    await eventually(
+      "the leader postpones changes of its index",
+      () => format(leader).includes("2.0"),
+      120_000,
+    );
+    const proxy = await startInterrupted(t, follower, () =>
+      succeed(leader.client, "Compact", { revision: 100, physical: true }),
+    );
+    await hasApplied(follower);
+    await follower.kill();
+    await follower.start("new", { flags: proxy.flags });
+  } finally {
+    isStopped = true;
+    await writers;
+  }
+  await expectCaughtUp(cluster, follower);
+  const count = async ({ client }: Place): Promise<unknown> =>
+    (await succeed(client, "Range", { key: "0", range_end: "a", count_only: true }))["count"];
+  assert.equal(await count(follower), await count(leader));
+});

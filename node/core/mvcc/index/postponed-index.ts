@@ -70,6 +70,14 @@ const batchBytesMax = 32_000;
 const batchesStart = new Uint8Array([0, 0, 0, 0, 0, 0, 0, 0, 2]);
 const batches: KeyRange = { start: batchesStart, end: new Uint8Array([0, 0, 0, 0, 0, 0, 0, 0, 3]) };
 
+/** Says whether a store has batches, without reading them. */
+export function hasPostponedChanges(store: BackendReader): boolean {
+  const cursor = store.cursor("index_chunks", batches);
+  const hasBatch = cursor.next();
+  cursor.close();
+  return hasBatch;
+}
+
 interface Batch {
   readonly key: Uint8Array;
   /** The size of its changes, as `bytesOf` counts it. */

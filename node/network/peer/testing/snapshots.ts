@@ -28,6 +28,10 @@ export const snapshotMessage: Message = message("MsgSnap", {
   },
 });
 
+/** The message after the pages, which have followed ten more entries. */
+export const lastMessage: Message = structuredClone(snapshotMessage);
+Object.assign(lastMessage.snapshot?.metadata ?? {}, { index: 80 });
+
 /** A store of some MiB whose bytes differ from place to place. */
 export const store = new Uint8Array(3 * 1024 * 1024).map((_, at) => (at * 31) % 251);
 
@@ -49,12 +53,16 @@ export class Snapshots implements SnapshotPort {
     this.openCount++;
     this.opened.push(await format);
     const { failure } = this;
+    let current = snapshotMessage;
     async function* read(): AsyncGenerator<Uint8Array> {
       yield store;
+      if ((await format) === "pages") current = lastMessage;
       if (failure !== undefined) throw failure;
     }
     return {
-      message: snapshotMessage,
+      get message() {
+        return current;
+      },
       sizeBytes: store.length,
       bytes: read(),
       digest: () => createHash("sha256").update(store).digest(),

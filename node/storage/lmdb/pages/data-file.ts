@@ -25,6 +25,7 @@ const pagesMax = 2 ** 40;
 /** The positions in a meta page of the roots of the free pages and of the main database. */
 const rootPositions = [88, 136] as const;
 const lastPagePosition = 144;
+const transactionPosition = 152;
 
 export interface Meta {
   /** The number of the meta page, 0 or 1. */
@@ -35,6 +36,8 @@ export interface Meta {
   readonly freeListRoot: number | undefined;
   /** Undefined when the database is empty. */
   readonly mainRoot: number | undefined;
+  /** The used part of the meta page. */
+  readonly bytes: Uint8Array;
 }
 
 export interface DataFile {
@@ -92,7 +95,7 @@ function readMeta(disk: Disk, file: DiskFile, { path, fileBytes, page }: MetaPla
   expect(28, "data version", view.getUint32(28, true), dataVersion);
   expect(48, "page size", view.getUint32(48, true), pageBytes);
   const lastPage = view.getBigUint64(lastPagePosition, true);
-  const transactionId = view.getBigUint64(152, true);
+  const transactionId = view.getBigUint64(transactionPosition, true);
   if (lastPage < 1n || lastPage > BigInt(pagesMax)) {
     throw damage(
       path,
@@ -102,13 +105,24 @@ function readMeta(disk: Disk, file: DiskFile, { path, fileBytes, page }: MetaPla
   }
   const isOther = transactionId !== 0n && transactionId % 2n !== BigInt(page);
   if (isOther || transactionId > BigInt(Number.MAX_SAFE_INTEGER)) {
-    throw damage(path, start + 152, `meta page ${page} has the impossible transaction id ${transactionId}`);
+    throw damage(
+      path,
+      start + transactionPosition,
+      `meta page ${page} has the impossible transaction id ${transactionId}`,
+    );
   }
   const [freeListRoot, mainRoot] = rootPositions.map((at) => {
     const root = view.getBigUint64(at, true);
     return root === noPage ? undefined : Number(root);
   });
-  return { page, transactionId: Number(transactionId), lastPage: Number(lastPage), freeListRoot, mainRoot };
+  return {
+    page,
+    transactionId: Number(transactionId),
+    lastPage: Number(lastPage),
+    freeListRoot,
+    mainRoot,
+    bytes,
+  };
 }
 
 function checkRoots(path: string, { page, freeListRoot, mainRoot }: Meta, lastPage: number): void {
@@ -117,6 +131,18 @@ function checkRoots(path: string, { page, freeListRoot, mainRoot }: Meta, lastPa
     const offset = page * pageBytes + (rootPositions[i] as number);
     throw damage(path, offset, `meta page ${page} has root page ${root}, but the last page is ${lastPage}`);
   }
+}
+
+/** Returns the first two pages of a file that holds only this transaction. */
+export function metaPagesOf({ bytes, page, transactionId }: Meta): Uint8Array {
+  const pages = Buffer.alloc(2 * pageBytes);
+  for (const number of [0, 1]) {
+    const start = number * pageBytes;
+    pages.set(bytes, start);
+    pages.writeBigUInt64LE(BigInt(number), start);
+    pages.writeBigUInt64LE(BigInt(transactionId - (number === page ? 0 : 1)), start + transactionPosition);
+  }
+  return pages;
 }
 
 /** Enters pages that were appended to a closed store into its meta page. */

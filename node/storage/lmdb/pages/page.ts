@@ -49,6 +49,16 @@ export function pageBuffer(count: number): Uint8Array<ArrayBuffer> {
   return new Uint8Array(Buffer.allocUnsafeSlow(count * pageBytes).buffer);
 }
 
+/** Returns the number in the header of any page, and how many pages belong to that header. Nothing is checked. */
+export function placeOfPage(page: Uint8Array): { readonly number: number; readonly count: number } {
+  const view = new DataView(page.buffer, page.byteOffset, headerBytes);
+  const isBig = (view.getUint16(18, true) & bigFlag) !== 0;
+  return {
+    number: view.getUint32(0, true) + view.getUint32(4, true) * two32,
+    count: isBig ? view.getUint32(20, true) : 1,
+  };
+}
+
 export class Page {
   readonly number: number;
   /** The bytes of the whole page. */
@@ -134,6 +144,11 @@ export class Page {
     // The key may end at an odd offset, where `#words` cannot be used.
     const view = new DataView(this.bytes.buffer, this.bytes.byteOffset + at, 8);
     return view.getUint32(0, true) + view.getUint32(4, true) * two32;
+  }
+
+  /** The number of pages of a large value that begins with this page. */
+  get bigPageCount(): number {
+    return this.#uint32(20);
   }
 
   /** Says whether the value is the record of a named database. */

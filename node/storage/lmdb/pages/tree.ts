@@ -128,21 +128,36 @@ export class TreeFile {
 
   /** Reads `count` pages, or fewer when the view ends before that. */
   read(first: number, count: number): Uint8Array {
+    const room = pageBuffer(Math.max(1, Math.min(count, this.#view.meta.lastPage + 1 - first)));
+    return room.subarray(0, this.#readInto(first, room));
+  }
+
+  /** Reads a page of any kind into `block`, which has the size of one page. */
+  pageInto(number: number, block: Uint8Array): Page {
+    this.#readInto(number, block);
+    return this.#pageOfView(number, block, 0);
+  }
+
+  #readInto(first: number, room: Uint8Array): number {
     const { lastPage } = this.#view.meta;
     if (first < 2 || first > lastPage)
       throw new PageFault(first, `does not exist: the last page is ${lastPage}`);
-    const room = pageBuffer(Math.min(count, lastPage + 1 - first));
     const bytesRead = this.#disk.pread(this.#file, room, first * pageBytes);
     if (bytesRead < pageBytes) throw new PageFault(first, "is after the end of the file");
-    return room.subarray(0, bytesRead);
+    return bytesRead;
+  }
+
+  #pageOfView(number: number, block: Uint8Array, start: number): Page {
+    const page = new Page(number, block, start);
+    const { transactionId } = this.#view.meta;
+    if (page.transactionId > transactionId)
+      throw new PageFault(number, `is of transaction ${page.transactionId}, newer than ${transactionId}`);
+    return page;
   }
 
   page(number: number, block: Uint8Array, start: number, kind: PageKind): Page {
-    const page = new Page(number, block, start);
-    const { transactionId } = this.#view.meta;
+    const page = this.#pageOfView(number, block, start);
     if (page.kind !== kind) throw new PageFault(number, `is a ${page.kind} page, expected a ${kind} page`);
-    if (page.transactionId > transactionId)
-      throw new PageFault(number, `is of transaction ${page.transactionId}, newer than ${transactionId}`);
     if (kind !== "big" && page.count === 0) throw new PageFault(number, "has no nodes");
     return page;
   }

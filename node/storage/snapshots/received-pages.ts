@@ -1,0 +1,138 @@
+// Writes the pages that another etcdlike member sends (lmdb/pages/page-copy.ts) into the file of a new generation. The
+// stream is nothing but whole pages, cut into pieces anywhere. Each page begins with its own number, except the further
+// pages of a large value, whose count is in the first one. A later version of a page replaces an earlier one.
+
+import { type FileHandle, open } from "node:fs/promises";
+import { concatBytes, emptyBytes } from "../../lib/bytes.ts";
+import { fitToMemory, mebibyte } from "../../lib/memory-limit.ts";
+import { nodeDisk } from "../disk.ts";
+import { checkFreeSpace } from "../free-space.ts";
+import { dataFileName } from "../lmdb/environment.ts";
+import { readDataFile } from "../lmdb/pages/data-file.ts";
+import { placeOfPage } from "../lmdb/pages/page.ts";
+import { pageBytes } from "../lmdb/pages/page-size.ts";
+
+/** The file is synced after every so many bytes, so that a sync of the WAL never waits for much of it. */
+const syncBytes = fitToMemory(16 * mebibyte);
+/** A file of so many pages has 8 TiB. */
+const pagesMax = 2 ** 30;
+const what = "a snapshot from another member";
+
+export class ReceivedPages {
+  readonly path: string;
+  readonly #folder: string;
+  readonly #handle: FileHandle;
+  /** The beginning of a page whose end has not arrived. */
+  #partial = emptyBytes;
+  /** The number of the next page of a large value, and how many of its pages are missing. */
+  #next = 0;
+  #missing = 0;
+  #unsyncedBytes = 0;
+  /** The write and the sync that run while the next piece arrives. Each resolves with its error, if any. */
+  #writing: Promise<unknown> | undefined;
+  #syncing: Promise<unknown> | undefined;
+
+  private constructor(folder: string, handle: FileHandle) {
+    this.path = `${folder}/${dataFileName}`;
+    this.#folder = folder;
+    this.#handle = handle;
+  }
+
+  /** Creates the file in the empty folder of a generation. Rejects when the announced bytes would not fit on the disk. */
+  static async create(folder: string, announcedBytes: number): Promise<ReceivedPages> {
+    await checkFreeSpace(folder, { what, wantedBytes: announcedBytes });
+    return new ReceivedPages(folder, await open(`${folder}/${dataFileName}`, "wx", 0o600));
+  }
+
+  /**
+   * Takes the next piece, and resolves when the piece before is written. Rejects for an impossible page, with the system's
+   * error, and when only the reserve is left on the disk.
+   */
+  async write(piece: Uint8Array): Promise<void> {
+    const pages = this.#pagesOf(piece);
+    await succeeded(this.#writing);
+    this.#writing = errorOf(this.#writePages(pages));
+  }
+
+  /** Syncs and closes the file. Rejects like `write`, and when the pages are not a whole store. */
+  async finish(): Promise<void> {
+    try {
+      await succeeded(this.#writing);
+      await succeeded(this.#syncing);
+      if (this.#partial.length > 0 || this.#missing > 0) throw new Error("the store ends within a record");
+      const { lastPage } = readDataFile(nodeDisk, this.path).newest;
+      if (lastPage >= pagesMax)
+        throw new Error(`the store has ${lastPage} pages, expected below ${pagesMax}`);
+      // The last pages may be free ones, which were not sent.
+      await this.#handle.truncate((lastPage + 1) * pageBytes);
+      await this.#handle.sync();
+    } finally {
+      await this.close();
+    }
+  }
+
+  /** Closes the file, complete or not. */
+  async close(): Promise<void> {
+    await this.#writing;
+    await this.#syncing;
+    await this.#handle.close();
+  }
+
+  #pagesOf(piece: Uint8Array): Map<number, Uint8Array> {
+    const bytes = this.#partial.length === 0 ? piece : concatBytes([this.#partial, piece]);
+    const pages = new Map<number, Uint8Array>();
+    let at = 0;
+    for (; at + pageBytes <= bytes.length; at += pageBytes) {
+      const page = bytes.subarray(at, at + pageBytes);
+      if (this.#missing === 0) {
+        const { number, count } = placeOfPage(page);
+        if (count === 0 || number + count > pagesMax)
+          throw new Error(
+            `the store has ${count} pages from page ${number} on, expected some below page ${pagesMax}`,
+          );
+        this.#next = number;
+        this.#missing = count;
+      }
+      pages.set(this.#next++, page);
+      this.#missing--;
+    }
+    this.#partial = bytes.slice(at);
+    return pages;
+  }
+
+  /** Writes adjacent pages together. */
+  async #writePages(pages: ReadonlyMap<number, Uint8Array>): Promise<void> {
+    const runs: { readonly first: number; readonly pages: Uint8Array[] }[] = [];
+    for (const [number, page] of [...pages].sort(([one], [other]) => one - other)) {
+      const last = runs.at(-1);
+      if (last !== undefined && last.first + last.pages.length === number) last.pages.push(page);
+      else runs.push({ first: number, pages: [page] });
+    }
+    const failures = await Promise.all(runs.map((run) => errorOf(this.#writeRun(run.first, run.pages))));
+    await succeeded(failures.find((failure) => failure !== undefined));
+    this.#unsyncedBytes += pages.size * pageBytes;
+    if (this.#unsyncedBytes < syncBytes) return;
+    this.#unsyncedBytes = 0;
+    await succeeded(this.#syncing);
+    this.#syncing = errorOf(this.#handle.datasync());
+    await checkFreeSpace(this.#folder, { what, wantedBytes: 0 });
+  }
+
+  async #writeRun(first: number, pages: Uint8Array[]): Promise<void> {
+    const { bytesWritten } = await this.#handle.writev(pages, first * pageBytes);
+    if (bytesWritten !== pages.length * pageBytes)
+      throw new Error(
+        `only ${bytesWritten} of ${pages.length * pageBytes} bytes were written to ${this.path}`,
+      );
+  }
+}
+
+function errorOf(work: Promise<void>): Promise<unknown> {
+  return work.catch((error: unknown) => error);
+}
+
+/** Waits for the result of `errorOf`, and rejects with its error. */
+async function succeeded(outcome: unknown): Promise<void> {
+  const error = await outcome;
+  if (error !== undefined) throw error;
+}
