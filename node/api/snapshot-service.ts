@@ -85,7 +85,8 @@ export class SnapshotService {
     };
     // Only the time at a yield counts, because the rest is the member's own.
     let period = { start: 0, waitedMs: 0 };
-    for (let block = await file.next(); block !== undefined; block = await file.next()) {
+    // The transports encode a response before they ask for the next one, so the memory of a block can be reused.
+    for (let block = await file.next(); block !== undefined; block = await file.next(true)) {
       for (let at = 0; at < block.length; at += chunkBytes) {
         const blob = block.subarray(at, at + chunkBytes);
         position += blob.length;

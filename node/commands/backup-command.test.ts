@@ -20,7 +20,7 @@ import { runBackupCommand } from "./backup-command.ts";
 /** Revisions 2 to 4: a, b, and a without its key. */
 function snapshotFile(): Uint8Array {
   const pages: Uint8Array[] = [];
-  const writer = new BoltWriter((page) => pages.push(page));
+  const writer = new BoltWriter((page) => pages.push(page.slice()));
   writer.beginBucket("key");
   for (const [key, revision] of [
     ["a", 2],

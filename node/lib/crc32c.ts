@@ -30,7 +30,7 @@ function loadUpdate(): Update {
 }
 
 /** Does what `updateCrc32c` does, and is faster for long inputs. */
-function updateLongCrc32c(crc: number, bytes: Uint8Array): number {
+export function updateLongCrc32c(crc: number, bytes: Uint8Array): number {
   if (bytes.length < nativeBytesMin) return updateCrc32c(crc, bytes);
   updateLong ??= loadUpdate();
   return updateLong(bytes, crc);

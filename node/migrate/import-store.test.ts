@@ -55,7 +55,7 @@ function place(t: TestContext, buckets: Readonly<Record<string, Records>>) {
   const memberPath = scratchFolder(t);
   mkdirSync(`${memberPath}/snap`);
   const pages: Uint8Array[] = [];
-  const writer = new BoltWriter((page) => pages.push(page));
+  const writer = new BoltWriter((page) => pages.push(page.slice()));
   for (const name of Object.keys(buckets).sort()) {
     writer.beginBucket(name);
     const records = buckets[name] as Records;

@@ -10,7 +10,7 @@ export type Content = Readonly<Record<string, readonly (readonly [Uint8Array, Ui
 
 export function snapshotFile(content: Content): Uint8Array {
   const pages: Uint8Array[] = [];
-  const writer = new BoltWriter((page) => pages.push(page));
+  const writer = new BoltWriter((page) => pages.push(page.slice()));
   for (const [bucket, records] of Object.entries(content)) {
     writer.beginBucket(bucket);
     for (const [key, value] of records) writer.add(key, value);

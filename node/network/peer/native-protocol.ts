@@ -2,7 +2,7 @@
 // bbolt file on /raft/snapshot instead.
 //
 // A GET request returns the largest piece that the receiver accepts, in bytes. The sender then posts numbered pieces, one
-// request at a time, each with the transfer's random id and a CRC-32 of its body:
+// request at a time, each with the transfer's random id and a CRC-32C of its body:
 //
 //   piece 0          the Raft message; a header has the approximate size of the store
 //   pieces 1 to n    the pages of the store (storage/snapshots/received-pages.ts)
@@ -17,7 +17,7 @@ export const nativePath = "/etcdlike/store/2";
 export const transferHeader = "x-etcdlike-transfer";
 export const pieceHeader = "x-etcdlike-piece";
 export const lastPieceHeader = "x-etcdlike-last-piece";
-export const checksumHeader = "x-etcdlike-crc32";
+export const checksumHeader = "x-etcdlike-crc32c";
 /** The size of the store, so that a peer without room for it can reject it at once. bbolt files are sent with it, too. */
 export const sizeHeader = "X-Etcdlike-Snapshot-Bytes";
 /** The answer to a piece whose checksum is wrong. */

@@ -1,8 +1,8 @@
 // Sends a store to another etcdlike member, in the protocol of native-protocol.ts.
 
 import { randomUUID } from "node:crypto";
-import { crc32 } from "node:zlib";
 import { textOf } from "../../lib/bytes.ts";
+import { updateLongCrc32c } from "../../lib/crc32c.ts";
 import { hexId } from "../../lib/ids.ts";
 import { raftCodecs } from "../../wire/raft-codec.ts";
 import { type Answer, type Call, call } from "./call.ts";
@@ -81,7 +81,7 @@ export class NativeSender {
       ...more,
       [transferHeader]: this.#id,
       [pieceHeader]: piece,
-      [checksumHeader]: crc32(body),
+      [checksumHeader]: updateLongCrc32c(0, body),
     };
     let deadlineMs: number | undefined;
     for (let pauseMs = limits.retryMs; ; pauseMs = Math.min(2 * pauseMs, limits.retryMsMax)) {

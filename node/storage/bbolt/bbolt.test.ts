@@ -22,7 +22,7 @@ function sourceOf(bytes: Uint8Array): ByteSource {
 
 function write(content: Content): Uint8Array {
   const pages: Uint8Array[] = [];
-  const writer = new BoltWriter((page) => pages.push(page));
+  const writer = new BoltWriter((page) => pages.push(page.slice()));
   for (const [name, records] of content) {
     writer.beginBucket(name);
     for (const [key, value] of records) writer.add(key, value);

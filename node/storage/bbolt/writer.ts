@@ -8,7 +8,6 @@
 
 import { assert, must } from "../../lib/assert.ts";
 import { compareBytes, utf8 } from "../../lib/bytes.ts";
-import { Slab } from "../../lib/collections/slab.ts";
 import {
   bucketFlag,
   bucketHeaderBytes,
@@ -79,14 +78,15 @@ export class BoltWriter {
   readonly #emit: (pages: Uint8Array) => void;
   /** The names and root pages of the finished buckets. */
   readonly #buckets: { readonly name: Uint8Array; readonly root: number }[] = [];
-  readonly #slab = new Slab(32 * defaultPageBytes);
+  readonly #page = new Uint8Array(defaultPageBytes);
+  readonly #view = new DataView(this.#page.buffer);
   #nextPage = metaPages;
   #name: Uint8Array | undefined;
   /** The open pages of the current bucket, leaves first. */
   #levels: OpenPage[] = [];
   #lastKey: Uint8Array | undefined;
 
-  /** `emit` gets whole pages in the order of the file, beginning at `metaPagesBytes`. It may keep them. */
+  /** `emit` gets whole pages in the order of the file, beginning at `metaPagesBytes`. Their memory is reused afterwards. */
   constructor(emit: (pages: Uint8Array) => void) {
     this.#emit = emit;
   }
@@ -174,8 +174,8 @@ export class BoltWriter {
     const number = this.#nextPage;
     const count = Math.ceil(bytes / defaultPageBytes);
     this.#nextPage += count;
-    const target = this.#slab.take(count * defaultPageBytes);
-    const view = new DataView(target.buffer, target.byteOffset, target.length);
+    const target = count === 1 ? this.#page : new Uint8Array(count * defaultPageBytes);
+    const view = count === 1 ? this.#view : new DataView(target.buffer);
     view.setBigUint64(0, BigInt(number), true);
     view.setUint16(8, isLeaf ? pageFlags.leaf : pageFlags.branch, true);
     view.setUint16(10, keys.length, true);
@@ -201,7 +201,7 @@ export class BoltWriter {
         at += key.length;
       }
     }
-    this.#emit(target);
+    this.#emit(target.fill(0, at));
     return number;
   }
 }

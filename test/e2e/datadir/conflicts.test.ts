@@ -141,7 +141,7 @@ test("a data directory is judged by all of its files", async (t) => {
 
 test("what an interrupted first start of etcd leaves is a new member", async (t) => {
   const pages: Uint8Array[] = [];
-  const writer = new BoltWriter((page) => pages.push(page));
+  const writer = new BoltWriter((page) => pages.push(page.slice()));
   for (const bucket of ["key", "meta"]) writer.beginBucket(bucket);
   for (const db of [new Uint8Array(0), concatBytes([writer.finish(), ...pages])]) {
     const dataDir = scratchFolder(t);
