@@ -51,8 +51,8 @@ export async function measureAuth(contender: Contender, callsDivisor: number): P
 }
 
 /** The logins go to the leader of three members. */
-export async function measureLogins({ kind, program }: Contender): Promise<Figure[]> {
-  const cluster = await Cluster.start({ kinds: [kind, kind, kind], program, isVerified: false });
+export async function measureLogins({ kind, program, tool }: Contender): Promise<Figure[]> {
+  const cluster = await Cluster.start({ kinds: [kind, kind, kind], program, tool, isVerified: false });
   const leader = await leaderOf(cluster);
   const client = new TestClient(leader.endpoint, patienceMs);
   try {

@@ -86,12 +86,12 @@ const workloads: readonly ClusterWorkload[] = [
 
 /** One round on a new cluster of one kind. */
 export async function measureCluster(
-  { kind, program }: Contender,
+  { kind, program, tool }: Contender,
   callsDivisor: number,
   isChosen = (_workload: string) => true,
 ): Promise<readonly Figure[]> {
   const kinds = Array.from({ length: memberCount }, () => kind);
-  const cluster = await Cluster.start({ kinds, program, isVerified: false });
+  const cluster = await Cluster.start({ kinds, program, tool, isVerified: false });
   try {
     const figures: Figure[] = [];
     for (const workload of workloads.filter(({ name }) => isChosen(name))) {
@@ -117,10 +117,11 @@ export async function measureCluster(
 }
 
 /** From SIGKILL of the leader until a write sent after it is acknowledged, once a kill. */
-export async function measureFailover({ kind, program }: Contender, kills: number): Promise<Figure[]> {
+export async function measureFailover({ kind, program, tool }: Contender, kills: number): Promise<Figure[]> {
   const cluster = await Cluster.start({
     kinds: Array.from({ length: memberCount }, () => kind),
     program,
+    tool,
     isVerified: false,
   });
   try {

@@ -10,21 +10,24 @@ export interface Contender {
   readonly kind: MemberKind;
   /** As in MemberOptions. */
   readonly program?: string;
+  /** As in MemberOptions. */
+  readonly tool?: string;
 }
 
 const checkout = join(import.meta.dirname, "..", "..");
 
 /**
- * Reads names with commas between them: `etcd`; `etcdlike`, the sources of this checkout; `built`, the bundle that the
+ * Reads names with commas between them: `etcd`; `etcd-3.7`; `etcdlike`, the sources of this checkout; `built`, the bundle that the
  * package and the images hold, which is made now; or the folder of another checkout. Throws for any other name.
  */
 export function contendersOf(names: string): readonly Contender[] {
   return names.split(",").map((name) => {
     if (name === "etcd" || name === "etcdlike") return { name, kind: name };
+    if (name === "etcd-3.7") return { name, kind: "etcd", tool: name };
     if (name === "built") execFileSync(process.execPath, [join(checkout, "node", "build.mjs")]);
     const program = resolve(name === "built" ? join(checkout, "dist") : name, "node", "bin.mjs");
     if (!existsSync(program)) {
-      throw new Error(`"${name}" is not etcd, etcdlike, built or the folder of a checkout`);
+      throw new Error(`"${name}" is not etcd, etcd-3.7, etcdlike, built or the folder of a checkout`);
     }
     return { name, kind: "etcdlike", program };
   });

@@ -17,8 +17,11 @@ export interface CrashResult {
 const lanes = 64;
 const pageKeys = 10_000;
 
-export async function killUnderLoad({ kind, program }: Contender, loadMs: number): Promise<CrashResult> {
-  const first = await start({ kind, program });
+export async function killUnderLoad(
+  { kind, program, tool }: Contender,
+  loadMs: number,
+): Promise<CrashResult> {
+  const first = await start({ kind, program, tool });
   const acknowledged = new Map<string, number>();
   let isDead = false;
   try {
@@ -38,7 +41,7 @@ export async function killUnderLoad({ kind, program }: Contender, loadMs: number
     await writing;
     client.close();
 
-    const second = await start({ kind, program, dataDir: first.dataDir, ports: first.ports });
+    const second = await start({ kind, program, tool, dataDir: first.dataDir, ports: first.ports });
     const reader = new TestClient(second.endpoint);
     const stored = await readAll(reader);
     const revision = await revisionOf(reader);

@@ -22,11 +22,11 @@ const flags = [...roomyQuota, "--max-txn-ops", "1000"];
 
 /** Throws where a hash changed. */
 export async function measureDefragmentation(
-  { kind, program }: Contender,
+  { kind, program, tool }: Contender,
   storeBytes: number,
 ): Promise<Figure[]> {
   const keys = Math.ceil(storeBytes / (valueBytes + 100));
-  const member = await start({ kind, program, flags });
+  const member = await start({ kind, program, tool, flags });
   const client = new TestClient(member.endpoint, patienceMs);
   try {
     await load(client, prefix, keys, "x".repeat(valueBytes));

@@ -124,7 +124,7 @@ export async function benchmark(
   calls: number,
   { connections, streams }: Concurrency,
   section = "",
-): Promise<LoadResult & Latencies> {
+): Promise<LoadResult & Latencies & { readonly slowestMs: number }> {
   const clients = ["--conns", String(connections), "--clients", String(connections * streams)];
   const output = await run(await toolPath("benchmark"), [
     "--endpoints",
@@ -139,6 +139,7 @@ export async function benchmark(
     calls,
     callsPerSecond: Number(/Requests\/sec:\s+(\S+)/.exec(text)?.[1] ?? Number.NaN),
     meanMs: Number(/Average:\s+(\S+) secs/.exec(text)?.[1] ?? Number.NaN) * 1_000,
+    slowestMs: Number(/Slowest:\s+(\S+) secs/.exec(text)?.[1] ?? Number.NaN) * 1_000,
     p50Ms: Number(/50% in (\S+) secs/.exec(text)?.[1] ?? Number.NaN) * 1_000,
     p99Ms: Number(/99% in (\S+) secs/.exec(text)?.[1] ?? Number.NaN) * 1_000,
   };

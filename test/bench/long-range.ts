@@ -15,8 +15,11 @@ const valueBytes = 1_024;
 const settleMs = 2_000;
 const quietMs = 3_000;
 
-export async function measureLongRange({ kind, program }: Contender, answerBytes: number): Promise<Figure[]> {
-  const member = await start({ kind, program });
+export async function measureLongRange(
+  { kind, program, tool }: Contender,
+  answerBytes: number,
+): Promise<Figure[]> {
+  const member = await start({ kind, program, tool });
   try {
     const client = new TestClient(member.endpoint);
     await load(client, prefix, answerBytes / valueBytes, "x".repeat(valueBytes));

@@ -1,9 +1,10 @@
 // Side by side with etcd: the same loads on both, in turn, on one file system and one machine.
 //
 //   npm run bench -- [--quick] [--rounds N] [--only NAME] [--kinds etcd,etcdlike]
-//   npm run bench -- --write
+//   npm run bench -- --write [--only NAME]
 //
 // `--write` measures what docs/benchmarks.md shows, on etcd and the bundle, and writes that page and the README's table.
+// With `--only` it rewrites only the sections that were measured.
 // `--only` takes a part of the name of a workload (workloads.ts) or of a scenario (below), or "crash";
 // several with "+" between them. `--kinds` takes the names of contenders.ts. Load generator and member share the
 // processors, so figures compare members with each other and not with other machines.
@@ -43,8 +44,7 @@ const { values: args } = parseArgs({
 });
 
 const rounds = Number(args.rounds ?? (args.quick ? 1 : 3));
-if (args.write && (args.quick || args.only !== ""))
-  throw new Error("--write cannot be combined with --quick or --only");
+if (args.write && args.quick) throw new Error("--write cannot be combined with --quick");
 const contenders = contendersOf(args.kinds ?? (args.write ? "etcd,built" : "etcd,etcdlike"));
 const divisor = args.quick ? 10 : 1;
 const crashLoadMs = args.quick ? 1_000 : 3_000;
@@ -62,6 +62,7 @@ const scenariosOfPage: readonly Scenario[] = [
   { name: "production", run: (one) => measureProduction(one, 1) },
   { name: "cluster", run: (one) => measureCluster(one, 1, isOnPage) },
   { name: "failover", run: (one) => measureFailover(one, 5) },
+  { name: "recovery", run: (one) => measureRecovery(one, 300_000) },
   { name: "apiserver", run: (one) => measureBehindApiServer(one, 1) },
   { name: "idle", run: measureIdle },
   { name: "large", isOnce: true, run: (one) => measureLarge(one, 1_000_000, rounds) },
@@ -71,6 +72,7 @@ const scenariosOfPage: readonly Scenario[] = [
 
 const scenarios: readonly Scenario[] = [
   { name: "production", run: (one) => measureProduction(one, divisor) },
+  { name: "slow-disk", run: (one) => measureProduction(one, 2 * divisor, 2) },
   { name: "recovery", run: (one) => measureRecovery(one, 300_000 / divisor) },
   { name: "idle", run: measureIdle },
   { name: "large", isOnce: true, run: (one) => measureLarge(one, 1_000, rounds) },

@@ -20,6 +20,10 @@ export const measureLabels = {
   "start ms": "start time, ms",
   "start ms after kill -9": "start time after SIGKILL, ms",
   "took ms": "duration, ms",
+  "promoted ms": "time until it is promoted, ms",
+  "serves ms": "time until it also serves, ms",
+  "puts during / before": "put throughput, share of the rate before",
+  "put p99 ms": "p99 latency of puts, ms",
   "no put answered, ms": "longest pause in puts, ms",
   "memory / answer": "memory used / response size",
 } as const;
@@ -33,6 +37,7 @@ const ofCluster = ["calls/s", "CPU us/call, all members"] as const;
 const productionPut = "3 members, mTLS, put of 2 kB, 4 x 4";
 const productionRange = "3 members, mTLS, range, 4 x 4";
 const clusterPut = "3 members, put at the leader, h2load, 10 x 100";
+const recovery = "300,000 keys of 1 kB";
 const failover = "3 members, first write after kill -9 of the leader, 5 kills";
 
 export const sections: readonly { title: string; text: string; rows: readonly Row[] }[] = [
@@ -57,6 +62,24 @@ new and not warmed up. Memory is that of the largest member after 40,000 puts.`,
         ...ofCluster,
       ),
       row(failover, "From SIGKILL of the leader to the next successful write", "p50 ms"),
+    ],
+  },
+  {
+    title: "Backup, restore and a new member",
+    text: `The cluster has one member with 300,000 keys of 1 kB. A new member joins as a learner, and its times count from the start of
+its process. In the last rows, four clients write to the leader, and the learner runs at the lowest CPU priority.`,
+    rows: [
+      row(`${recovery}: HashKV`, "HashKV", "took ms"),
+      row(`${recovery}: snapshot save`, "`etcdctl snapshot save`", "took ms"),
+      row(`${recovery}: restore until it serves`, "Restore a snapshot, until the member serves", "took ms"),
+      row(`${recovery}: new member`, "New member", "promoted ms", "serves ms"),
+      row(
+        `${recovery}: new member under puts`,
+        "New member under puts",
+        "promoted ms",
+        "puts during / before",
+        "put p99 ms",
+      ),
     ],
   },
   {

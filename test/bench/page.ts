@@ -2,21 +2,44 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { cpus, totalmem } from "node:os";
 import { join } from "node:path";
+import { must } from "../../node/lib/assert.ts";
 import { buildVersion, compatibleVersion } from "../../node/lib/version.ts";
 import { headline, measureLabels, type Row, sections } from "./page-rows.ts";
 import { median, type Table } from "./table.ts";
 
 const root = join(import.meta.dirname, "..", "..");
+const pagePath = "docs/benchmarks.md";
 const block =
   /(?<=<!-- Written by "npm run bench -- --write"\. -->\n)[\s\S]*?(?=<!-- End of the results\. -->)/;
 
-/** `table` must have every row of the page for `etcd` and `built`. Otherwise this throws, and writes nothing. */
+/**
+ * Writes the sections for which `table` has every row, for `etcd` and `built`, and keeps the others. Throws when it has
+ * only some rows of a section, and then writes nothing.
+ */
 export function writePages(table: Table, rounds: number): void {
+  const isMeasured = ({ workload, measures }: Row): boolean =>
+    measures.some((measure) => table.valuesOf(workload, measure, "built").length > 0);
+  const before = (block.exec(readFileSync(join(root, pagePath), "utf8"))?.[0] ?? "").split(/^(?=## )/m);
   const machine = `${cpus().length} cores (${cpus()[0]?.model}), ${Math.round(totalmem() / 1024 ** 3)} GiB of memory`;
+  const texts = sections.map(({ title, text, rows }) =>
+    rows.some(isMeasured)
+      ? `## ${title}\n${text}\n\n${resultsOf(table, rows)}`
+      : `${must(
+          before.find((one) => one.startsWith(`## ${title}\n`)),
+          "a new section was not measured",
+          { title },
+        ).trimEnd()}\n`,
+  );
   const page = [
     `These results are for etcdlike ${buildVersion} and etcd ${compatibleVersion}, from ${rounds} rounds on one machine with ${machine}.\n`,
-    ...sections.map(({ title, text, rows }) => `## ${title}\n${text}\n\n${resultsOf(table, rows)}`),
+    ...texts,
   ].join("\n");
+  const readme = headline.some(isMeasured) ? headlineOf(table) : undefined;
+  replaceBlock(pagePath, page);
+  if (readme !== undefined) replaceBlock("README.md", readme);
+}
+
+function headlineOf(table: Table): string {
   const ratios = headline.flatMap(({ workload, label, measures }) =>
     measures.map((measure, i) => [
       i === 0 ? label : "",
@@ -24,9 +47,7 @@ export function writePages(table: Table, rounds: number): void {
       cellsOf(table, workload, measure).ratio,
     ]),
   );
-  const readme = markdownTable(["three members", "measure", `etcdlike / etcd ${compatibleVersion}`], ratios);
-  replaceBlock("docs/benchmarks.md", page);
-  replaceBlock("README.md", readme);
+  return markdownTable(["three members", "measure", `etcdlike / etcd ${compatibleVersion}`], ratios);
 }
 
 function resultsOf(table: Table, rows: readonly Row[]): string {

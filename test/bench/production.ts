@@ -4,8 +4,9 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Authority } from "../../node/network/tls/testing/authority.ts";
-import { loopback, type Member, start } from "../tools/member.ts";
+import { loopback, type Member, type MemberOptions, start } from "../tools/member.ts";
 import { freePorts } from "../tools/ports.ts";
+import { toolPath } from "../tools/toolchain.ts";
 import type { Contender } from "./contenders.ts";
 import { benchmark } from "./load.ts";
 import { cpuSecondsOf, memoryOf } from "./process.ts";
@@ -14,8 +15,14 @@ import { type Figure, figuresOf } from "./table.ts";
 const requestCount = 40_000;
 const concurrency = { connections: 4, streams: 4 };
 
-/** One round on a new cluster. Rejects when a request fails. */
-export async function measureProduction(contender: Contender, divisor: number): Promise<Figure[]> {
+/** One round on a new cluster, whose syncs take `syncDelayMs` longer. Rejects when a request fails. */
+export async function measureProduction(
+  contender: Contender,
+  divisor: number,
+  syncDelayMs = 0,
+): Promise<Figure[]> {
+  const prefix = syncDelayMs === 0 ? [] : [await toolPath("slow-sync"), `${syncDelayMs}ms`];
+  const shape = `3 members, mTLS${syncDelayMs === 0 ? "" : `, syncs delayed by ${syncDelayMs} ms`}`;
   const folder = await mkdtemp(join(tmpdir(), "production-test-"));
   const authority = await Authority.create(folder);
   const { certFile, keyFile } = await authority.issue({ name: "member", hosts: [loopback] });
@@ -23,7 +30,7 @@ export async function measureProduction(contender: Contender, divisor: number): 
     ...[`--${side}cert-file=${certFile}`, `--${side}key-file=${keyFile}`],
     ...[`--${side}trusted-ca-file=${authority.caFile}`, `--${side}client-cert-auth`],
   ]);
-  const started = await startMembers(contender, tlsFlags);
+  const started = await startMembers({ ...contender, prefix }, tlsFlags);
   const members = started.flatMap((one) => (one.status === "fulfilled" ? [one.value] : []));
   try {
     for (const one of started) if (one.status === "rejected") throw one.reason;
@@ -36,11 +43,8 @@ export async function measureProduction(contender: Contender, divisor: number): 
     ];
     const put = ["put", "--key-size=16", `--key-space-size=${count}`, "--val-size=2048", ...common];
     return [
-      ...figuresOf("3 members, mTLS, put of 2 kB, 4 x 4", await measure(members, put, count)),
-      ...figuresOf(
-        "3 members, mTLS, range, 4 x 4",
-        await measure(members, ["range", "one", ...common], count),
-      ),
+      ...figuresOf(`${shape}, put of 2 kB, 4 x 4`, await measure(members, put, count)),
+      ...figuresOf(`${shape}, range, 4 x 4`, await measure(members, ["range", "one", ...common], count)),
     ];
   } finally {
     await Promise.all(members.map((member) => member.kill()));
@@ -49,7 +53,7 @@ export async function measureProduction(contender: Contender, divisor: number): 
   }
 }
 
-async function startMembers({ kind, program }: Contender, tlsFlags: readonly string[]) {
+async function startMembers(options: MemberOptions, tlsFlags: readonly string[]) {
   const allPorts = [await freePorts(), await freePorts(), await freePorts()];
   const initialCluster = allPorts.map(({ peer }, i) => `m${i}=${urlOf(peer)}`).join(",");
   return Promise.allSettled(
@@ -59,7 +63,7 @@ async function startMembers({ kind, program }: Contender, tlsFlags: readonly str
         ...["listen-client", "advertise-client"].map((name) => `--${name}-urls=${urlOf(ports.client)}`),
         ...["listen-peer", "initial-advertise-peer"].map((name) => `--${name}-urls=${urlOf(ports.peer)}`),
       ];
-      return start({ kind, program, ports, flags });
+      return start({ ...options, ports, flags });
     }),
   );
 }
@@ -76,12 +80,13 @@ async function measure(members: readonly Member[], args: readonly string[], coun
     );
   const endpoint = members.map(({ ports }) => urlOf(ports.client)).join(",");
   const before = await cpuSeconds();
-  const { callsPerSecond, p99Ms } = await benchmark({ endpoint }, args, count, concurrency);
+  const { callsPerSecond, p99Ms, slowestMs } = await benchmark({ endpoint }, args, count, concurrency);
   const spent = (await cpuSeconds()) - before;
   const memories = await Promise.all(members.map(memoryOf));
   return {
     "calls/s": callsPerSecond,
     "p99 ms": p99Ms,
+    "slowest ms": slowestMs,
     "CPU us/call": (spent * 1e6) / count,
     "resident MiB": Math.max(...memories.map(({ residentMib }) => residentMib)),
     "private MiB": Math.max(...memories.map(({ anonymousMib }) => anonymousMib)),

@@ -20,14 +20,16 @@ import { revisionOf, roomyQuota } from "./workloads.ts";
 
 const patienceMs = 600_000;
 const settleMs = 2_000;
+/** A new member has CPUs of its own in production. Here it gets the CPU time that the leader and its clients leave. */
+const lowPriority = { address: loopback, prefix: ["nice", "-n", "19"] };
 const run = promisify(execFile);
 
 /** One round on a new member. Rejects when a restored or added member has another hash. */
 export async function measureRecovery(contender: Contender, keys: number): Promise<Figure[]> {
-  const { kind, program } = contender;
+  const { kind, program, tool } = contender;
   // A member may be added right after another one was removed.
   const flags = [...roomyQuota, "--strict-reconfig-check=false"];
-  const cluster = await Cluster.start({ kinds: [kind], program, flags, isVerified: false });
+  const cluster = await Cluster.start({ kinds: [kind], program, tool, flags, isVerified: false });
   const leader = must(cluster.member(0).process, "the member runs");
   const client = new TestClient(leader.endpoint, patienceMs);
   const folder = await mkdtemp(join(tmpdir(), "recovery-test-"));
@@ -38,7 +40,9 @@ export async function measureRecovery(contender: Contender, keys: number): Promi
     const revision = await revisionOf(client);
     const hashOf = async (member: Member): Promise<unknown> =>
       (await ask(member, "HashKV", { revision }))["hash"];
-    const [hash, hashMs] = await timed(() => hashOf(leader));
+    // The first hash brings the file into the page cache.
+    const hash = await hashOf(leader);
+    const [, hashMs] = await timed(() => hashOf(leader));
     const expectHash = async (member: Member): Promise<void> => {
       if ((await hashOf(member)) !== hash) throw new Error("the new member has another hash");
     };
@@ -85,13 +89,14 @@ async function addLearner(
   const leader = must(cluster.member(0).process, "the member runs");
   await delay(settleMs);
   const before = isUnderPuts ? await putsPerSecond(leader, () => delay(settleMs)) : undefined;
-  const place = await cluster.reserve(leader.kind);
+  const place = await cluster.reserve(leader.kind, isUnderPuts ? lowPriority : undefined);
   const added = await ask(leader, "MemberAdd", { peerURLs: [place.peerUrl], isLearner: true });
   const { ID } = added["member"] as Message;
   let tookMs = 0;
+  let startedMs = 0;
   let started: Promise<Member> | undefined;
   const join = async (): Promise<void> => {
-    const startedMs = performance.now();
+    startedMs = performance.now();
     // An etcd learner in an idle cluster may not serve clients before the promotion, which is the next entry.
     started = cluster.run(place, "existing");
     started.catch(() => {});
@@ -99,12 +104,18 @@ async function addLearner(
     tookMs = performance.now() - startedMs;
   };
   const during = isUnderPuts ? await putsPerSecond(leader, join) : await join();
-  await check(await must(started, "the learner was started"));
+  const member = await must(started, "the learner was started");
+  const servesMs = performance.now() - startedMs;
+  await check(member);
   await ask(leader, "MemberRemove", { ID });
   await cluster.kill(place);
   cluster.forget(place);
-  if (before === undefined || during === undefined) return { "took ms": tookMs };
-  return { "took ms": tookMs, "puts during / before": during.rate / before.rate, "put p99 ms": during.p99Ms };
+  if (before === undefined || during === undefined) return { "promoted ms": tookMs, "serves ms": servesMs };
+  return {
+    "promoted ms": tookMs,
+    "puts during / before": during.rate / before.rate,
+    "put p99 ms": during.p99Ms,
+  };
 }
 
 /** The leader rejects a promotion until the learner has caught up. */

@@ -12,7 +12,7 @@ export interface ClusterOptions {
   /** One a member. */
   readonly kinds: readonly MemberKind[];
   /** As in MemberOptions. */
-  readonly tool?: string;
+  readonly tool?: string | undefined;
   /** As in MemberOptions. */
   readonly program?: string | undefined;
   readonly flags?: readonly string[];

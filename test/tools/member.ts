@@ -14,7 +14,7 @@ export type MemberKind = "etcd" | "etcdlike";
 export interface MemberOptions {
   readonly kind: MemberKind;
   /** Which etcd, by the name of its tool: `etcd-3.5`, `etcd-3.7`; `etcd` otherwise. */
-  readonly tool?: string;
+  readonly tool?: string | undefined;
   /** Further flags, after the ones every member gets. */
   readonly flags?: readonly string[];
   readonly env?: Readonly<Record<string, string>>;

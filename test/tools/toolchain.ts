@@ -105,6 +105,13 @@ const families: Readonly<Record<string, Family>> = {
     renames: {},
     tools: ["verify-certificates"],
   },
+  "slow-sync": {
+    source: "go/slow-sync",
+    packages: ["."],
+    renames: {},
+    tools: ["slow-sync"],
+    isOnDemand: true,
+  },
   // Prometheus' own parser of rules and expressions.
   prometheus: {
     source: "go/prometheus",

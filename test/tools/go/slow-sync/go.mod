@@ -1,0 +1,3 @@
+module slow-sync
+
+go 1.26.0
