@@ -49,7 +49,7 @@ export interface PeerSnapshotsOptions {
   readonly snapPath: string;
   readonly files: StoreFiles;
   readonly v2Policy: V2Policy;
-  readonly metrics: Pick<Metrics, "snapDbSyncSeconds" | "snapDbSaveTotalSeconds">;
+  readonly metrics: Pick<Metrics, "backendSnapshotSeconds" | "snapDbSyncSeconds" | "snapDbSaveTotalSeconds">;
   /** Called when a received store must not be served, nor the log that follows it. */
   readonly onFatal: (error: FatalError) => void;
 }
@@ -120,7 +120,8 @@ export class PeerSnapshots implements SnapshotPort {
 
   /** The pages catch up with the writes during the transfer, so the log is needed only from its end on. */
   #openPages(replica: Replica, first: Message): OutgoingSnapshot {
-    const { engine, files } = this.#options;
+    const { engine, files, metrics } = this.#options;
+    const startMs = realClock.nowMs();
     let message = first;
     let unpin = (): void => {};
     const file = files.openPages({
@@ -148,6 +149,7 @@ export class PeerSnapshots implements SnapshotPort {
       ...contentOf(file),
       close() {
         file.close();
+        metrics.backendSnapshotSeconds.observe((realClock.nowMs() - startMs) / 1000);
         realClock.after(pinnedAfterMs, unpin);
       },
     };
