@@ -1,0 +1,63 @@
+// Shows where the time goes while a cluster forms and heals: the operator's actions, and the start of every member.
+import assert from "node:assert/strict";
+import { type TestContext, test } from "node:test";
+import {
+  firstCluster,
+  kubectl,
+  make,
+  memberNames,
+  podNames,
+  pods,
+  status,
+  untilReady,
+  useBed,
+} from "./first-cluster.ts";
+import { installOperator } from "./install.ts";
+
+useBed(installOperator);
+
+type Moment = readonly [atMs: number, text: string];
+
+async function logOf(...args: readonly string[]): Promise<Moment[]> {
+  const lines = (await kubectl("logs", "--timestamps", ...args)).split("\n").filter(Boolean);
+  return lines.map((line) => [
+    Date.parse(line.slice(0, line.indexOf(" "))),
+    line.slice(line.indexOf(" ") + 1),
+  ]);
+}
+
+/** Waits for three voters and Ready, and then prints what has happened since the change. */
+async function timeline(
+  t: TestContext,
+  what: string,
+  change: () => Promise<unknown>,
+  isOver = async () => true,
+) {
+  const startMs = Date.now();
+  const sinceMs = performance.now();
+  await change();
+  await untilReady(t, what, sinceMs, async () => (await isOver()) && (await status("votingMembers")) === "3");
+  const moments: Moment[] = [];
+  for (const [atMs, line] of await logOf("-n", "system", "deployments/one-etcdlike-operator")) {
+    const { msg, kind, action, member, error } = JSON.parse(line) as Readonly<Record<string, unknown>>;
+    moments.push([atMs, ["operator:", msg, kind ?? action, member, error].filter(Boolean).join(" ")]);
+  }
+  for (const name of podNames(await pods())) {
+    const log = await logOf("-n", "apps", name);
+    const [first, ready] = [log[0], log.find(([, line]) => line.includes("ready to serve client requests"))];
+    assert.ok(first !== undefined && ready !== undefined, `${name} has started`);
+    moments.push([first[0], `${name}: first log line`], [ready[0], `${name}: serves`]);
+  }
+  for (const [atMs, text] of moments
+    .filter(([atMs]) => atMs >= startMs)
+    .sort(([one], [other]) => one - other))
+    t.diagnostic(`${((atMs - startMs) / 1000).toFixed(1).padStart(5)} s  ${text}`);
+}
+
+test("a new cluster", (t) => timeline(t, "three members", () => make(firstCluster())));
+
+test("a deleted Pod and volume", async (t) => {
+  const [victim = ""] = podNames(await pods());
+  const remove = () => kubectl("delete", `pvc/data-${victim}`, `pod/${victim}`, "-n", "apps", "--wait=false");
+  await timeline(t, "a replacement", remove, async () => !(await memberNames()).includes(victim));
+});
