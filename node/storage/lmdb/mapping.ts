@@ -107,7 +107,8 @@ export function prepareFiles({ dataFile, lockFile }: StoreFiles, isReadOnly: boo
   }
 }
 
-function createLockFile(lockFile: string, isReadOnly: boolean): void {
+/** Creates the lock file unless it exists. Throws the system's error. */
+export function createLockFile(lockFile: string, isReadOnly: boolean): void {
   try {
     // LMDB would create a sparse file. An existing one is not opened, since closing it would release LMDB's locks.
     writeFileSync(lockFile, new Uint8Array(lockFileBytes), { flag: "wx", mode: 0o600 });

@@ -6,8 +6,9 @@ import { must, never } from "../../lib/assert.ts";
 import type { FatalDetails, FatalReason } from "../../lib/fatal.ts";
 import { nodeDisk, withoutSyncs } from "../disk.ts";
 import { FlushRecorder } from "./defragment/recorded-flushes.ts";
-import { dataFileName, Environment } from "./environment.ts";
+import { dataFileName, Environment, lockFileName } from "./environment.ts";
 import { availableBytesAt, fatalOfFailedWrite, fatalOfStoreError } from "./errors.ts";
+import { createLockFile } from "./mapping.ts";
 import { runningDisk } from "./running-disk.ts";
 import { type FlushedStore, StoreFlusher } from "./store-flusher.ts";
 import { StoreFolder } from "./store-folder.ts";
@@ -167,6 +168,8 @@ function generations(): StoreFolder {
 }
 
 function announce({ folder, index, hasPostponed }: Extract<StoreRequest, { kind: "announce" }>): string {
+  // Otherwise the main thread would write this file when it opens the store.
+  createLockFile(`${folder}/${lockFileName}`, false);
   generations().seal(folder, formatOf({ hasPostponed }));
   generations().announce(folder, index);
   return folder;
