@@ -34,6 +34,19 @@ test("any bytes cut anywhere give the value of the bitwise definition", () => {
   }
 });
 
+test("long inputs, also in shared memory, give the value of the bitwise definition", () => {
+  const random = new SeededRandom(10);
+  for (const memory of [new ArrayBuffer(5_000), new SharedArrayBuffer(5_000)]) {
+    const bytes = new Uint8Array(memory);
+    for (let i = 0; i < bytes.length; i++) bytes[i] = random.below(256);
+    for (let round = 0; round < 100; round++) {
+      const [start, seed] = [random.below(100), random.bits32()];
+      const end = start + random.below(4_900);
+      assert.equal(updateCrc32c(seed, bytes, start, end), bitByBit(seed, bytes.subarray(start, end)));
+    }
+  }
+});
+
 test("a copy with its value is a copy, from anywhere to anywhere, and touches nothing else", () => {
   const random = new SeededRandom(9);
   for (let round = 0; round < 500; round++) {
@@ -72,7 +85,7 @@ test("the values of two parts join to the value of the whole", () => {
   }
 });
 
-test("gathered parts of any size give the checksum of the tables", () => {
+test("gathered parts of any size give the checksum of the parts in a row", () => {
   const random = new SeededRandom(1);
   const source = new Uint8Array(200_000).map(() => random.below(256));
   for (let round = 0; round < 50; round++) {

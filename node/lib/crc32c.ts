@@ -2,39 +2,20 @@
 // several pieces equals that of one pass over the whole: updateCrc32c(updateCrc32c(0, a), b) = updateCrc32c(0, ab). It
 // behaves like the update function of Go's hash/crc32.
 
-import { createRequire } from "node:module";
 import { copyWithCrc, crcTables, updateCrc } from "./crc-tables.ts";
+import { nativeBytesMin, nativeCrc } from "./native-crc.ts";
 
 const tables = crcTables(0x82f63b78);
 
 /** Returns the running CRC-32C, unsigned, after `bytes`. `crc` is the value so far, 0 at first. */
 export function updateCrc32c(crc: number, bytes: Uint8Array, start = 0, end: number = bytes.length): number {
-  return updateCrc(tables, crc, bytes, start, end);
+  const native = end - start < nativeBytesMin ? undefined : nativeCrc();
+  if (native === undefined) return updateCrc(tables, crc, bytes, start, end);
+  return native.crc32c(end - start === bytes.length ? bytes : bytes.subarray(start, end), crc >>> 0);
 }
 
-/** The native function is faster from about 1 KiB on. It is loaded only for more, so that small stores never need it. */
-const nativeBytesMin = 16 * 1024;
 const gatheredBytesMax = 64 * 1024;
-
-type Update = (bytes: Uint8Array, crc: number) => number;
-let updateLong: Update | undefined;
 let gathered: Uint8Array | undefined;
-
-/** Returns the function that uses the CPU's instruction, or the tables where its optional package is not installed. */
-function loadUpdate(): Update {
-  try {
-    return createRequire(import.meta.url)(`@node-rs/crc32-linux-${process.arch}-gnu`).crc32c;
-  } catch {
-    return (bytes, crc) => updateCrc32c(crc, bytes);
-  }
-}
-
-/** Does what `updateCrc32c` does, and is faster for long inputs. */
-export function updateLongCrc32c(crc: number, bytes: Uint8Array): number {
-  if (bytes.length < nativeBytesMin) return updateCrc32c(crc, bytes);
-  updateLong ??= loadUpdate();
-  return updateLong(bytes, crc);
-}
 
 /**
  * Returns the running CRC-32C after all the bytes that `produce` adds. Short parts are gathered, because a call of native
@@ -47,16 +28,16 @@ export function updateCrc32cWith(crc: number, produce: (add: (bytes: Uint8Array)
   let used = 0;
   produce((bytes) => {
     if (used + bytes.length > gatheredBytesMax) {
-      value = updateLongCrc32c(value, block.subarray(0, used));
+      value = updateCrc32c(value, block.subarray(0, used));
       used = 0;
     }
-    if (bytes.length > gatheredBytesMax) value = updateLongCrc32c(value, bytes);
+    if (bytes.length > gatheredBytesMax) value = updateCrc32c(value, bytes);
     else {
       block.set(bytes, used);
       used += bytes.length;
     }
   });
-  return updateLongCrc32c(value, block.subarray(0, used));
+  return updateCrc32c(value, block.subarray(0, used));
 }
 
 /** Copies the source's bytes from `start` to `end` to `offset` of the target. Returns the running CRC-32C after it. */

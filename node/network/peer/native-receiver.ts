@@ -4,7 +4,7 @@
 
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Timer } from "../../lib/clock.ts";
-import { updateLongCrc32c } from "../../lib/crc32c.ts";
+import { updateCrc32c } from "../../lib/crc32c.ts";
 import { hexId } from "../../lib/ids.ts";
 import { WireError } from "../../wire/error.ts";
 import type { Message } from "../../wire/raft.ts";
@@ -57,7 +57,7 @@ export class NativeReceiver {
       timeoutMs: limits.snapshotPieceMs,
     });
     if (body === undefined) return answerTooLarge(response);
-    const [found, expected] = [String(updateLongCrc32c(0, body)), headerOf(request.headers, checksumHeader)];
+    const [found, expected] = [String(updateCrc32c(0, body)), headerOf(request.headers, checksumHeader)];
     if (found !== expected) {
       const text = `piece ${piece} was damaged on its way: its CRC-32C is ${found}, the sender's ${expected ?? "missing"}`;
       return answerError(response, { status: damagedStatus, text });

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { concatBytes, utf8 } from "../../lib/bytes.ts";
-import { updateLongCrc32c } from "../../lib/crc32c.ts";
+import { updateCrc32c } from "../../lib/crc32c.ts";
 import { nodeId } from "../../lib/ids.ts";
 import { SeededRandom } from "../../lib/random.ts";
 import { eventually } from "../../lib/testing/eventually.ts";
@@ -49,7 +49,7 @@ async function post(
   const headers = headersOf(1, {
     [transferHeader]: id,
     [pieceHeader]: `${piece}`,
-    [checksumHeader]: `${updateLongCrc32c(0, body)}`,
+    [checksumHeader]: `${updateCrc32c(0, body)}`,
     ...(content instanceof Uint8Array || piece === 0 ? {} : { [lastPieceHeader]: "true" }),
   });
   const { status, text } = await ask(receiver, nativePath, { method: "POST", headers, body });

@@ -1,0 +1,31 @@
+// CRC-32 and CRC-32C with the CPU's instructions, from an optional package. Node's zlib does not use them. A call has an
+// overhead of about 0.3 us, so it is no faster than zlib for 1 kB, and twice as fast for 3 kB.
+
+import { createRequire } from "node:module";
+
+/** Continues the running checksum `crc`, and returns it unsigned. */
+type Update = (bytes: Uint8Array, crc: number) => number;
+
+interface NativeCrc {
+  readonly crc32: Update;
+  readonly crc32c: Update;
+}
+
+/** Shorter inputs are not worth a call, so a member with small values never loads the package. */
+export const nativeBytesMin = 1536;
+
+let loaded: { readonly native: NativeCrc | undefined } | undefined;
+
+/** Returns undefined where the package is not installed. */
+export function nativeCrc(): NativeCrc | undefined {
+  loaded ??= { native: load() };
+  return loaded.native;
+}
+
+function load(): NativeCrc | undefined {
+  try {
+    return createRequire(import.meta.url)(`@node-rs/crc32-linux-${process.arch}-gnu`);
+  } catch {
+    return undefined;
+  }
+}
