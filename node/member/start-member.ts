@@ -171,7 +171,6 @@ export async function startMember(options: MemberOptions): Promise<RunningMember
   const passwords = new BcryptPasswords(config.bcryptCost, log);
   const services = createServices({ api, calls: peers.calls, config, log, snapshotFiles, passwords });
   snapshots.attach(api);
-  await threadsStarted;
   await peers.listen({ replica, member: peerAnswers({ api, ...services }) });
   for (const { id, peerUrls } of existing) peers.transport.addRemote(id, peerUrls);
   const hashes = new HashMonitor({ api, maintenance: services.maintenance, calls: peers.calls, config, log });
@@ -182,6 +181,7 @@ export async function startMember(options: MemberOptions): Promise<RunningMember
     processMemory(() => engine.pages.path),
   );
   await new Promise<void>((resolve) => replica.start(resolve));
+  await threadsStarted;
   defragmentFirst(replica, config.bootstrapDefragmentBytes, log);
   const versions = new VersionMonitor({ replica, calls: peers.calls, log });
   const promoter = new AutoPromoter(services.cluster, log);

@@ -87,6 +87,7 @@ test("the copy is the store as it was kept, whatever is written meanwhile, and L
         expected = contentOf(source);
       },
     });
+    t.after(() => file.close());
     const folder = await target.beginGeneration();
     const pages = await ReceivedPages.create(folder, 0);
     for (let piece = await file.next(); piece !== undefined; piece = await file.next(true)) {

@@ -4,7 +4,7 @@
 
 import { type FileHandle, open } from "node:fs/promises";
 import { concatBytes, emptyBytes } from "../../lib/bytes.ts";
-import { fitToMemory, mebibyte } from "../../lib/memory-limit.ts";
+import { mebibyte } from "../../lib/memory-limit.ts";
 import { nodeDisk } from "../disk.ts";
 import { checkFreeSpace } from "../free-space.ts";
 import { dataFileName } from "../lmdb/environment.ts";
@@ -12,8 +12,8 @@ import { readDataFile } from "../lmdb/pages/data-file.ts";
 import { placeOfPage } from "../lmdb/pages/page.ts";
 import { pageBytes } from "../lmdb/pages/page-size.ts";
 
-/** The file is synced after every so many bytes, so that a sync of the WAL never waits for much of it. */
-const syncBytes = fitToMemory(16 * mebibyte);
+/** The file is synced after about every piece, so that a sync of the WAL never waits for much of it. */
+const syncBytes = 3 * mebibyte;
 /** A file of so many pages has 8 TiB. */
 const pagesMax = 2 ** 30;
 const what = "a snapshot from another member";
