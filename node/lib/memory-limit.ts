@@ -32,6 +32,11 @@ export function memoryLimitBytes(): number {
   return memoryLimit().bytes;
 }
 
+/** True for a file of which most reads must go to the disk, because the page cache counts towards the limit. */
+export function exceedsMemory(fileBytes: number): boolean {
+  return fileBytes > memoryLimitBytes();
+}
+
 /** Returns `fullBytes` with 2 GiB of memory or more, and as much less as there is less memory, down to a sixteenth. */
 export function fitToMemory(fullBytes: number, limitBytes = memoryLimitBytes()): number {
   return Math.floor((fullBytes * Math.min(roomyBytes, Math.max(tightBytes, limitBytes))) / roomyBytes);

@@ -7,10 +7,11 @@ import { loadKoffi } from "../../observe/system-library.ts";
 const mapThresholdOption = -3;
 const mapThresholdBytes = 128 * 1024;
 
-/** MADV_DONTNEED of madvise(2). */
+/** MADV_RANDOM and MADV_DONTNEED of madvise(2). */
+const randomAccess = 1;
 const notNeeded = 4;
 
-let advise: ((address: number, bytes: number, advice: number) => number) | undefined;
+let madvise: ((address: number, bytes: number, advice: number) => number) | undefined;
 let trim: ((keptBytes: number) => number) | undefined;
 
 /**
@@ -35,8 +36,17 @@ export function returnLargeBuffersAtOnce(): void {
  * contents.
  */
 export function dropPages(address: number, bytes: number): void {
-  advise ??= libraryFunction("int madvise(uintptr_t, size_t, int)");
   advise(address, bytes, notNeeded);
+}
+
+/** Makes a page fault in this mapping read only its own page from the disk. */
+export function stopReadAhead(address: number, bytes: number): void {
+  advise(address, bytes, randomAccess);
+}
+
+function advise(address: number, bytes: number, advice: number): void {
+  madvise ??= libraryFunction("int madvise(uintptr_t, size_t, int)");
+  madvise(address, bytes, advice);
 }
 
 function libraryFunction(prototype: string): (...values: number[]) => number {

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { mebibyte } from "../../lib/memory-limit.ts";
 import { scratchFolder } from "../../lib/testing/scratch.ts";
@@ -14,7 +15,12 @@ test("pages of a store that were read leave the resident memory, and read the sa
     for (const [i, key] of keys.entries()) database.putSync(key, Buffer.alloc(3_000, i));
   });
   const transaction = environment.beginRead();
-  const pages = new MappedPages();
+  let isLarge = false;
+  const pages = new MappedPages(() => isLarge);
+  const readsAhead = (): boolean => {
+    const [, flags] = readFileSync("/proc/self/smaps", "utf8").split(`${folder}/${dataFileName}\n`);
+    return !/VmFlags:.*/.exec(flags ?? "")?.[0].includes(" rr");
+  };
   /** Reads so many keys. Returns the MiB that are dropped then, and whether the first and the last step were urgent. */
   const after = (count: number, load: "idle" | "busy") => {
     for (const [i, key] of keys.slice(0, count).entries())
@@ -27,7 +33,10 @@ test("pages of a store that were read leave the resident memory, and read the sa
   const some = after(10_000, "idle");
   assert.ok(some.droppedMib > 20);
   assert.deepEqual(some.urgent, [false, false]);
+  assert.equal(readsAhead(), true);
+  isLarge = true;
   const all = after(keys.length, "busy");
+  assert.equal(readsAhead(), false, "a store that exceeds the memory is not read ahead");
   assert.ok(all.droppedMib > 100);
   assert.deepEqual(all.urgent, [true, false]);
   transaction.done();

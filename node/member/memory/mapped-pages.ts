@@ -1,10 +1,13 @@
 // Drops pages of the store's file from the resident set (RSS). Every page that LMDB has read counts there, and its neighbours
 // too, so in time the whole store would, and operators size their machines by that number. The pages stay in the page cache;
 // the next access to one costs a few microseconds more.
+//
+// On a page fault the kernel also reads the neighbouring pages, often 512 KiB. That warms up a store that fits in memory. For a larger one it
+// makes every miss slower and evicts the key index, so it is turned off.
 
 import { readFileSync, realpathSync, statSync } from "node:fs";
-import { mebibyte } from "../../lib/memory-limit.ts";
-import { dropPages } from "./allocator.ts";
+import { exceedsMemory, mebibyte } from "../../lib/memory-limit.ts";
+import { dropPages, stopReadAhead } from "./allocator.ts";
 
 /**
  * A round through the file begins when this much more of files is resident than after the last one. A busy member keeps more,
@@ -23,6 +26,12 @@ export class MappedPages {
   /** True when the round began with more than even a busy member keeps. */
   #isUrgent = false;
 
+  readonly #isLarge: typeof exceedsMemory;
+
+  constructor(isLarge = exceedsMemory) {
+    this.#isLarge = isLarge;
+  }
+
   /**
    * Works for some milliseconds at most. Returns true while so many pages come that the next step should follow soon.
    * This thread must have the store at `path` open: LMDB then keeps all its mappings, so that their addresses cannot come
@@ -36,6 +45,8 @@ export class MappedPages {
       if (bytes - this.#bytesAfterRound <= newBytesMax[load]) return false;
     }
     const mappings = mappingsOf(path);
+    for (const { address, bytes, mappedBytes } of mappings)
+      if (this.#isLarge(bytes)) stopReadAhead(address, mappedBytes);
     const endMs = performance.now() + stepMs[this.#isUrgent ? "urgent" : "seldom"];
     while (mappings.some(({ bytes }) => bytes > this.#offset)) {
       if (performance.now() > endMs) return this.#isUrgent;
@@ -62,8 +73,15 @@ export function residentFileBytes(): number {
   }
 }
 
-/** Returns the shared, read-only mappings of a file, each up to the file's end. None where the system does not tell. */
-function mappingsOf(path: string): readonly { readonly address: number; readonly bytes: number }[] {
+interface Mapping {
+  readonly address: number;
+  /** Up to the end of the file. */
+  readonly bytes: number;
+  readonly mappedBytes: number;
+}
+
+/** Returns the shared, read-only mappings of a file. None where the system does not tell. */
+function mappingsOf(path: string): readonly Mapping[] {
   try {
     const [name, { size }] = [realpathSync(path), statSync(path)];
     const lines = readFileSync("/proc/self/maps", "utf8").matchAll(/^(\w+)-(\w+) r--s \S+ \S+ \d+ +(.*)$/gm);
@@ -71,7 +89,8 @@ function mappingsOf(path: string): readonly { readonly address: number; readonly
       .filter(([, , , file]) => file === name)
       .map(([, start, end]) => {
         const address = Number(`0x${start}`);
-        return { address, bytes: Math.min(size, Number(`0x${end}`) - address) };
+        const mappedBytes = Number(`0x${end}`) - address;
+        return { address, bytes: Math.min(size, mappedBytes), mappedBytes };
       });
   } catch {
     return [];

@@ -11,6 +11,7 @@
 
 import type { Bucket } from "../../../lib/backend.ts";
 import { utf8 } from "../../../lib/bytes.ts";
+import { exceedsMemory } from "../../../lib/memory-limit.ts";
 import type { Disk, DiskFile } from "../../disk.ts";
 import { type Meta, readDataFile } from "./data-file.ts";
 import { depthMax, headerBytes, Page, PageFault, type PageKind, pageBuffer } from "./page.ts";
@@ -78,6 +79,10 @@ export class TreeFile {
 
   get transactionId(): number {
     return this.#view.meta.transactionId;
+  }
+
+  get exceedsMemory(): boolean {
+    return exceedsMemory(this.#view.meta.lastPage * pageBytes);
   }
 
   /** Makes later reads see the transaction of `meta`. A read transaction must be open that began before it was read. */
@@ -255,6 +260,8 @@ export class BucketTree {
         return leaf;
       }
     }
+    // The package reads through a mapping, which has no read-ahead in a large store: a long value would take many reads.
+    if (this.#bucket === "key" && this.#file.exceedsMemory) return this.#loadLeafFor(key);
     if (this.#passes > 0) {
       this.#passes--;
       return undefined;
