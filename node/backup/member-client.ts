@@ -41,9 +41,8 @@ export interface HashAnswer {
 }
 
 const askTimeoutMs = 10_000;
-/** Computing a hash reads every record, so it takes long. */
-const hashTimeoutMs = 600_000;
-const snapshotTimeoutMs = 24 * 3_600_000;
+/** Hashes and snapshots take as long as the store is large. The caller's own deadline usually ends them first. */
+const wholeStoreTimeoutMs = 24 * 3_600_000;
 const notEnabled = "etcdserver: authentication is not enabled";
 const path = (method: string) => `/etcdserverpb.${method}`;
 
@@ -85,7 +84,7 @@ export class MemberClient {
 
   async hashKv(revision: number): Promise<HashAnswer> {
     const request = codecs.HashKVRequest.encode(codecs.HashKVRequest.create({ revision }));
-    const answer = await this.#call("HashKV", request, codecs.HashKVResponse, hashTimeoutMs);
+    const answer = await this.#call("HashKV", request, codecs.HashKVResponse, wholeStoreTimeoutMs);
     const { hash, compactRevision } = answer;
     return { hash, compactRevision };
   }
@@ -101,7 +100,7 @@ export class MemberClient {
       (bytes: Buffer) => decode(bytes),
       create(),
       metadata,
-      { deadline: Date.now() + snapshotTimeoutMs },
+      { deadline: Date.now() + wholeStoreTimeoutMs },
     );
     try {
       for await (const piece of stream) yield (piece as { blob: Uint8Array }).blob;

@@ -5,10 +5,12 @@ import { createWriteStream } from "node:fs";
 import { mkdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
+import { emptyBytes, textOf } from "../lib/bytes.ts";
 import type { Logger } from "../lib/log.ts";
 import { withSnapshot } from "../migrate/open-snapshot.ts";
 import { type RestoreOptions, restoreSnapshot } from "../migrate/snapshot-restore.ts";
-import { snapshotStatus } from "../migrate/snapshot-status.ts";
+import { contentsOfBolt } from "../migrate/store-summary.ts";
+import { BoltReader } from "../storage/bbolt/reader.ts";
 import { dataDirPaths } from "../storage/data-dir.ts";
 import { type Digest, DigestOf } from "./digest.ts";
 import type { HashAnswer } from "./member-client.ts";
@@ -125,11 +127,12 @@ async function restoredContent(
       bumpRevision: 0,
       log,
     });
-    const { hash, hashRevision, compactRevision } = await hashOfStore(dataDirPaths(dataDir).member);
-    const { totalKey, version } = await withSnapshot({ path: file, scratchDir: dataDir }, (snapshot) =>
-      snapshotStatus(snapshot.file),
+    const { hash, hashRevision, compactRevision, keyCount } = await hashOfStore(dataDirPaths(dataDir).member);
+    const version = await withSnapshot({ path: file, scratchDir: dataDir }, (snapshot) =>
+      contentsOfBolt(new BoltReader(snapshot.file)).small("meta").get("storageVersion"),
     );
-    return { revision: hashRevision, compactRevision, hash, totalKeys: totalKey, storageVersion: version };
+    const storageVersion = textOf(version ?? emptyBytes);
+    return { revision: hashRevision, compactRevision, hash, totalKeys: keyCount, storageVersion };
   } catch (error) {
     // An error of the disk, such as a full one, says nothing about the artifact.
     if (!(error instanceof Error) || isSystemError(error)) throw error;
