@@ -561,7 +561,7 @@ spec:
                     quotaBackendBytes:
                       type: integer
                       format: int64
-                      description: "Storage quota of each member, in bytes (--quota-backend-bytes). If unset, it is derived from spec.storage.size: 3.5 GiB for an 8Gi volume, and at most 8 GiB. The volume must hold a database of this size, a copy of it for defragmentation or a snapshot, and the WAL."
+                      description: "Storage quota of each member, in bytes (--quota-backend-bytes). If unset, it is derived from spec.storage.size: 3.5 GiB for an 8Gi volume, and 45 GiB for 100Gi. The volume must hold a database of this size, a copy of it for defragmentation or a snapshot, and the WAL."
                       minimum: 1
                     maxRequestBytes:
                       type: integer
@@ -981,7 +981,7 @@ spec:
                 progressDeadlineSeconds:
                   type: integer
                   format: int32
-                  description: Time that one operation may take before it is reported as stuck, in seconds. A new member that has not joined by then is removed again. Defaults to 600 (10 minutes).
+                  description: Time that one operation may take before it is reported as stuck, in seconds. A new member that has not joined by then is removed again. Defaults to 600 (10 minutes). The limit grows in proportion for a database above 8 GiB.
                   default: 600
                   minimum: 30
                   maximum: 86400

@@ -187,7 +187,7 @@ spec:
                     activeDeadlineSeconds:
                       type: integer
                       format: int32
-                      description: Time that the Job which takes or verifies the snapshot may run, including retries, in seconds. Defaults to 3600 (1 hour).
+                      description: Time that the Job which takes or verifies the snapshot may run, including retries, in seconds. Defaults to 3600 (1 hour). The limit grows in proportion for a database above 8 GiB.
                       default: 3600
                       minimum: 30
                       maximum: 86400

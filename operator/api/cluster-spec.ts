@@ -404,7 +404,8 @@ export const clusterSpec = object(
     progressDeadlineSeconds: integer({
       description:
         "Time that one operation may take before it is reported as stuck, in seconds. A new member " +
-        "that has not joined by then is removed again. Defaults to 600 (10 minutes).",
+        "that has not joined by then is removed again. Defaults to 600 (10 minutes). " +
+        "The limit grows in proportion for a database above 8 GiB.",
       minimum: 30,
       maximum: 86_400,
       default: 600,

@@ -87,7 +87,7 @@ export const defragSpec = object(
     memberTimeoutSeconds: integer({
       description:
         "Time that the defragmentation of one member may take before it counts as failed, in seconds. " +
-        "Defaults to 3600 (1 hour).",
+        "Defaults to 3600 (1 hour). The limit grows in proportion for a database above 8 GiB.",
       minimum: 10,
       maximum: 86_400,
       default: 3_600,

@@ -7,7 +7,7 @@ export const optionsSpec = object(
       integer({
         description:
           "Storage quota of each member, in bytes (--quota-backend-bytes). If unset, it is derived from " +
-          "spec.storage.size: 3.5 GiB for an 8Gi volume, and at most 8 GiB. The volume must hold a " +
+          "spec.storage.size: 3.5 GiB for an 8Gi volume, and 45 GiB for 100Gi. The volume must hold a " +
           "database of this size, a copy of it for defragmentation or a snapshot, and the WAL.",
         minimum: 1,
         format: "int64",

@@ -48,7 +48,7 @@ export const deletionPolicy = (fallback: "Retain" | "Delete") =>
 export const deadline = integer({
   description:
     "Time that the Job which takes or verifies the snapshot may run, including retries, in " +
-    "seconds. Defaults to 3600 (1 hour).",
+    "seconds. Defaults to 3600 (1 hour). The limit grows in proportion for a database above 8 GiB.",
   minimum: 30,
   maximum: 86_400,
   default: 3_600,

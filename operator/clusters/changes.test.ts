@@ -37,6 +37,22 @@ test("from one member to three, the cluster never has two voters while time pass
   assert.equal(run.world.entries.length, 3);
 });
 
+test("both learners are listed before either gets a Pod, and neither waits for the other to answer", async () => {
+  const run = await ready({ replicas: 1 });
+  const { api } = run.world;
+  const { beforeChange } = api;
+  const namesAtCreation: string[][] = [];
+  api.beforeChange = (request) => {
+    beforeChange(request);
+    if (request.method === "POST" && request.path.endsWith("/pods"))
+      namesAtCreation.push(run.world.entries.filter(({ isLearner }) => isLearner).map(({ name }) => name));
+  };
+  run.set({ replicas: 3 });
+  await run.until(() => run.isReady() && run.world.entries.length === 3);
+  const neitherStarted = ["", ""];
+  assert.deepEqual(namesAtCreation, [neitherStarted, neitherStarted]);
+});
+
 test("a node that is lost under either learner costs no quorum", async () => {
   for (const index of [1, 2]) {
     const run = await ready({ replicas: 1 });

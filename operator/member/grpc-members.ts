@@ -65,10 +65,9 @@ import { firstAccepted, isRefusedLogin, isSignedOut, Session, type SignedIn } fr
 const askTimeoutMs = 5_000;
 const changeTimeoutMs = 10_000;
 const connectionsMax = 1_000;
-// The run that defragments has its own, shorter limit. This one only ends a call that nobody waits for any more.
-const defragmentTimeoutMs = 24 * 3_600_000;
+// Hashes and defragmentations take as long as the store is large. This limit only ends a call that nobody waits for any more.
+const wholeStoreTimeoutMs = 24 * 3_600_000;
 const defragmentWaitMs = 5_000;
-const hashTimeoutMs = 600_000;
 
 const methods = {
   authenticate: method("Auth/Authenticate", AuthenticateRequestSchema, AuthenticateResponseSchema),
@@ -177,7 +176,7 @@ export class GrpcMembers implements Members {
 
   async defragment(at: Endpoint): Promise<Defragmentation> {
     const outcome = await this.#defragmentations.joinOrStart(at.address, async () => {
-      await this.#call(at, methods.defragment, {}, defragmentTimeoutMs);
+      await this.#call(at, methods.defragment, {}, wholeStoreTimeoutMs);
     });
     if (!outcome.isOver || outcome.error === undefined) return outcome;
     const { error } = outcome;
@@ -192,7 +191,7 @@ export class GrpcMembers implements Members {
 
   hashKv(at: Endpoint): Promise<string | undefined> {
     return this.#hashes.of(at.address, async () => {
-      const found = await this.#call(at, methods.hashKv, {}, hashTimeoutMs);
+      const found = await this.#call(at, methods.hashKv, {}, wholeStoreTimeoutMs);
       return [found.hashRevision, found.compactRevision, found.hash].join("/");
     });
   }

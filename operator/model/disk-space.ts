@@ -7,8 +7,6 @@ const mebibyte = 2 ** 20;
 const logBytesMax = 256 * mebibyte;
 /** File systems and Kubernetes' own limits take their part. */
 const usableShare = 0.9;
-/** Beyond it etcd's documentation advises against a store, whatever the disk. */
-const quotaBytesMax = 8 * 1024 * mebibyte;
 
 function logBytesOf(volumeBytes: number): number {
   return Math.min(logBytesMax, Math.floor(volumeBytes / 4));
@@ -18,7 +16,7 @@ function logBytesOf(volumeBytes: number): number {
 export function quotaBytesFor(volumeBytes: number): number {
   const capacityBytes = volumeBytes * usableShare - logBytesOf(volumeBytes);
   const quotaBytes = Math.floor(capacityBytes / 2 / mebibyte) * mebibyte;
-  return Math.max(mebibyte, Math.min(quotaBytesMax, quotaBytes));
+  return Math.max(mebibyte, quotaBytes);
 }
 
 /** A store of this size and the log just fit. */

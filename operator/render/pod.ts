@@ -1,5 +1,6 @@
 // The Pod of a member. What decides its bytes is spec and the member's identity, never the operator's version:
 // another operator must not restart members. The hash of that part is what an update goes by.
+
 import { createHash } from "node:crypto";
 import type { RestoreOrigin } from "../api/artifact.ts";
 import { annotations, apiVersion, clusterLabels, labels, resources } from "../api/group.ts";
@@ -18,6 +19,7 @@ import {
 } from "../model/names.ts";
 import type { Member } from "../model/objects.ts";
 import type { Observation } from "../model/observation.ts";
+import { secondsForStore, storeBytesOf } from "../model/time-limits.ts";
 import { agentResourcesOf } from "./agent-resources.ts";
 import { type Access, accessTo, latestArgsOf } from "./artifact.ts";
 import { imageOf } from "./image.ts";
@@ -27,6 +29,10 @@ import { problemOfTemplate, withTemplate } from "./pod-template.ts";
 import { restrictedContainer, restrictedPodOf } from "./restricted.ts";
 import { spreadOf, withPlacement } from "./spread.ts";
 import { tlsFlagsOf, tlsMountsOf, tlsVolumesOf } from "./tls.ts";
+
+/** A new member answers its probes only after it has received the store. */
+const startSecondsMax = 600;
+const startProbeSeconds = 2;
 
 type JsonObject = { readonly [key: string]: Json };
 
@@ -76,7 +82,11 @@ export function podOf(
     spec: withRestore(
       withNamedKeys(
         withVariables(
-          withPlacement(podSpecOf(observation, member), cluster, name),
+          withPlacement(
+            podSpecOf(observation, member, secondsForStore(startSecondsMax, storeBytesOf(cluster))),
+            cluster,
+            name,
+          ),
           defaultVariablesOf(cluster),
         ),
       ),
@@ -228,9 +238,13 @@ export function podLabels(cluster: string, member: string): Record<string, strin
   return { ...clusterLabels(cluster), [labels.member]: member };
 }
 
-function podSpecOf(observation: Observation, member: Member): JsonObject {
+/** The time for the start is not part of the template's hash, so that a growing store restarts no member. */
+function podSpecOf(observation: Observation, member: Member, startSeconds = startSecondsMax): JsonObject {
   const { cluster } = observation;
-  const declared = withVariables(plainSpecOf(observation, member), declaredVariablesOf(cluster));
+  const declared = withVariables(
+    plainSpecOf(observation, member, startSeconds),
+    declaredVariablesOf(cluster),
+  );
   return withTemplate(declared, cluster);
 }
 
@@ -241,7 +255,11 @@ export function problemOfPod(observation: Observation, name: string): string | u
   return problemOfTemplate(plainSpecOf(observation, member), observation.cluster, observation.settings);
 }
 
-function plainSpecOf({ cluster, settings }: Observation, member: Member): JsonObject {
+function plainSpecOf(
+  { cluster, settings }: Observation,
+  member: Member,
+  startSeconds = startSecondsMax,
+): JsonObject {
   const { spec } = cluster;
   const { template, image } = spec;
   const name = member.metadata.name;
@@ -283,9 +301,9 @@ function plainSpecOf({ cluster, settings }: Observation, member: Member): JsonOb
         // Liveness never needs a quorum: restarting a member does not bring one back.
         startupProbe: {
           httpGet: { path: "/livez", port: "metrics" },
-          periodSeconds: 2,
+          periodSeconds: startProbeSeconds,
           timeoutSeconds: 5,
-          failureThreshold: 300,
+          failureThreshold: Math.ceil(startSeconds / startProbeSeconds),
         },
         livenessProbe: {
           httpGet: { path: "/livez", port: "metrics" },

@@ -194,3 +194,14 @@ test("a snapshot that comes back from a backup takes none, finds its file, and i
   api.edit(snapshots, "one", { metadata: { deletionTimestamp: "2026-03-10T04:00:00Z" } });
   await world.until(() => world.artifacts.size === 0);
 });
+
+test("the Job for a large database gets more time", async () => {
+  const members = [
+    { name: "c-0", health: "Healthy", since: "2026-01-01T00:00:00Z", dbSizeBytes: 20 * 2 ** 30 },
+  ];
+  const status = { ...cluster.status, members } as NonNullable<typeof cluster.status>;
+  const world = new SnapshotWorld({ cluster: { ...cluster, status } });
+  await world.create(snapshots, "large", { spec });
+  await world.until(() => world.api.all("jobs").length > 0);
+  assert.match(JSON.stringify(world.api.all("jobs")), /"activeDeadlineSeconds":9000\b/);
+});

@@ -1,6 +1,7 @@
 // Runs a pass over one snapshot, schedule or restore: it reads the copies, decides, writes the status and acts.
 // Everything that is created has a name that is decided before, so that a repetition after a crash changes nothing
 // more.
+
 import type { ArtifactSource } from "../api/artifact.ts";
 import { group, labels, snapshotFinalizer } from "../api/group.ts";
 import { fieldManager, isStatus, type KubeClient, patchTypes } from "../kube/client.ts";
@@ -15,6 +16,7 @@ import type { Cluster } from "../model/objects.ts";
 import type { Settings } from "../model/observation.ts";
 import { restoreOriginToWrite, snapshotOriginToWrite } from "../model/origin.ts";
 import type { JobFact, Restore, Schedule, Snapshot } from "../model/snapshot-objects.ts";
+import { expectedBytesOf, secondsForStore, storeBytesOf } from "../model/time-limits.ts";
 import { clientSecretNameOf, hasTls } from "../model/tls-names.ts";
 import { agentJobOf, jobNameOf, restoreJobNameOf } from "../render/agent-job.ts";
 import { problemOfIdentity, referencesOf, sourceOf, uriOf } from "../render/artifact.ts";
@@ -235,7 +237,10 @@ async function actOnSnapshot(
           ...(revision === undefined ? {} : { revision }),
           ...(hash === undefined ? {} : { hash }),
         },
-        activeDeadlineSeconds: snapshot.spec.activeDeadlineSeconds,
+        activeDeadlineSeconds: secondsForStore(
+          snapshot.spec.activeDeadlineSeconds,
+          snapshot.status?.artifact?.sizeBytes ?? storeBytesOf(cluster),
+        ),
         ...{ cluster, endpoints, tlsSecret, settings },
       });
       await createJob(client, body, snapshot);
@@ -350,7 +355,7 @@ export async function restorePass(
       source: action.source,
       latest: action.latest,
       known: {},
-      activeDeadlineSeconds: restore.spec.activeDeadlineSeconds,
+      activeDeadlineSeconds: secondsForStore(restore.spec.activeDeadlineSeconds, expectedBytesOf(cluster)),
       ...{ cluster, endpoints: [], tlsSecret: undefined, settings },
     });
     try {

@@ -1,8 +1,10 @@
 // Volumes that a former cluster of this name left behind become its members again, under their old identities: the
 // names, and with them the peer URLs, stand on the volumes. Only on request, and only those of the cluster named.
+
 import type { Operation } from "../../api/cluster-status.ts";
 import { peerUrlOf } from "../../model/names.ts";
 import type { Observation, VolumeFact } from "../../model/observation.ts";
+import { isOverdue } from "../../model/time-limits.ts";
 import { stepBeforeServing } from "./auth.ts";
 import { act, begin, type Step, wait } from "./decision.ts";
 import { compare, type View } from "./view.ts";
@@ -49,9 +51,10 @@ export function stepBeforeAdopting(view: View): Step | undefined {
 }
 
 /** Members for all of the volumes first, the latch next: from then on the volumes are a cluster like any other. */
-export function stepOfAdopt(view: View, { clusterId = "", reason: why, startedAt }: Operation): Step {
+export function stepOfAdopt(view: View, operation: Operation): Step {
+  const { clusterId = "", reason: why } = operation;
   const { observation } = view;
-  const { cluster, members, nowMs } = observation;
+  const { cluster, members } = observation;
   const adoptable = adoptableOf(observation, clusterId);
   const initialCluster = adoptable
     .map(({ member }) => `${member}=${peerUrlOf(cluster, member)}`)
@@ -79,8 +82,7 @@ export function stepOfAdopt(view: View, { clusterId = "", reason: why, startedAt
     return { kind: "Latch", clusterId, ...(clusterToken === undefined ? {} : { clusterToken }) };
   }
   if (view.hasQuorum) return stepBeforeServing(view) ?? { kind: "Finish" };
-  const isOverdue = nowMs - Date.parse(startedAt) > cluster.spec.progressDeadlineSeconds * 1_000;
-  if (isOverdue) return { kind: "Finish" };
+  if (isOverdue(observation, operation)) return { kind: "Finish" };
   return wait("waiting for the members to start on the adopted PVCs");
 }
 

@@ -1,9 +1,11 @@
 // The conditions of a cluster. Ready sums them up: it holds only when the cluster is what its spec says.
+
 import type { ClusterStatus } from "../../api/cluster-status.ts";
 import type { Condition } from "../../api/conditions.ts";
 import type { ClusterVerdict, ClusterVerdictOf } from "../../api/reasons.ts";
 import { plainLine } from "../../lib/plain-text.ts";
 import { secondTime } from "../../lib/time.ts";
+import { isOverdue } from "../../model/time-limits.ts";
 import { isQuiet } from "./action.ts";
 import { authVerdict, lockOutOf } from "./auth.ts";
 import { bindingsVerdict } from "./bindings.ts";
@@ -168,15 +170,13 @@ const operationReasons = {
 
 function progressingOf(view: View, step: Step, status: ClusterStatus): ClusterVerdictOf<"Progressing"> {
   const type = "Progressing";
-  const { cluster, nowMs } = view.observation;
   const { operation } = status;
   const problem = problemOf(view, step);
   if (problem !== undefined) return { type, holds: false, ...problem };
   if (operation !== undefined) {
-    const deadlineMs = Date.parse(operation.startedAt) + cluster.spec.progressDeadlineSeconds * 1000;
     const message = `${operation.type} ${operation.member}: ${operation.message ?? operation.reason}`;
     // A run's members have a time limit of their own.
-    if (nowMs > deadlineMs && operation.type !== "Defragment")
+    if (isOverdue(view.observation, operation) && operation.type !== "Defragment")
       return { type, holds: false, reason: "DeadlineExceeded", message };
     return { type, holds: true, reason: operationReasons[operation.type], message };
   }

@@ -1,11 +1,13 @@
 // Runs of EtcdLikeDefrag: one member after the other, the leader last, only while every member is well and the
 // rest would have a quorum without it. What came of each stands in the run, so a run goes on where it was left.
+
 import type { Operation } from "../../api/cluster-status.ts";
 import type { DefragOutcome, DefragRule, DefragSpec, DefragStatus } from "../../api/defrag.ts";
 import { must } from "../../lib/assert.ts";
 import { plainLine } from "../../lib/plain-text.ts";
 import { secondTime } from "../../lib/time.ts";
 import type { Defrag } from "../../model/objects.ts";
+import { secondsForStore } from "../../model/time-limits.ts";
 import { act, begin, type Step, wait } from "./decision.ts";
 import { reasonToSkip } from "./defrag-rule.ts";
 import { compare, type MemberView, mayRestart, type View } from "./view.ts";
@@ -43,8 +45,9 @@ export function stepOfDefragment(view: View, operation: Operation): Step {
   }
   if (member === undefined || obstacleOf(view, member) !== undefined) return { kind: "Finish" };
   const elapsedMs = view.observation.nowMs - Date.parse(operation.startedAt);
-  if (elapsedMs > run.spec.memberTimeoutSeconds * 1_000) {
-    const reason = `defragmentation took longer than ${run.spec.memberTimeoutSeconds} s`;
+  const timeoutSeconds = secondsForStore(run.spec.memberTimeoutSeconds, entry.dbSizeBytesBefore);
+  if (elapsedMs > timeoutSeconds * 1_000) {
+    const reason = `defragmentation took longer than ${timeoutSeconds} s`;
     return record(run, name, { outcome: "Failed", reason });
   }
   if (entry.outcome === "Pending") return record(run, name, { outcome: "Running" });

@@ -1,10 +1,12 @@
 // The next step of the operation that is recorded in status. Each is found from what is there now, so an operator
 // that comes back after a crash, or another one, goes on where the last one stopped.
+
 import type { Operation } from "../../api/cluster-status.ts";
 import { must, never } from "../../lib/assert.ts";
 import { canonical } from "../../lib/canonical.ts";
 import { amountOf } from "../../lib/quantity.ts";
 import { remedies } from "../../model/exits.ts";
+import { isOverdue } from "../../model/time-limits.ts";
 import { originOf } from "../../render/restore-source.ts";
 import { stepOfAdopt } from "./adopt.ts";
 import { stepToRootPassword } from "./auth.ts";
@@ -112,7 +114,8 @@ function stepOfAdd(view: View, operation: Operation): Step {
   if (!isVoter) {
     if (operation.isAbandoned === true)
       return stepBack(view, name, "it did not join in time") ?? retryLater();
-    if (isOverdue(view, operation)) return { kind: "Amend", operation: { ...operation, isAbandoned: true } };
+    if (isOverdue(view.observation, operation))
+      return { kind: "Amend", operation: { ...operation, isAbandoned: true } };
     // A learner whose disk is lost will never catch up.
     if (joiner !== undefined && isBeyondRestart(joiner)) {
       return { kind: "Amend", operation: { ...operation, isAbandoned: true } };
@@ -121,16 +124,28 @@ function stepOfAdd(view: View, operation: Operation): Step {
     if (joiner?.entry === undefined && view.learners.length > 0 && !needsTwoLearners(view)) {
       return { kind: "Finish", isUndone: true };
     }
-    const joining =
-      stepToSoundLeader(view, why) ??
-      stepToLearner(view, name, joiner?.member?.spec.slot ?? freeSlot(view), why) ??
-      stepToPair(view);
+    const joining = stepToSoundLeader(view, why) ?? stepToStart(view, name, why) ?? stepToPair(view);
     if (joining !== undefined) return joining;
   }
   // The second promotion follows the first at once.
   const second =
     isVoter && view.voters.length === 2 ? learnersOf(view).find((one) => hasCaughtUp(view, one)) : undefined;
   return stepToVoter(second ?? must(joiner, "a member that joins is known"), why) ?? { kind: "Finish" };
+}
+
+/**
+ * Steps until the learner answers. Two learners are both listed before either gets a Pod, because a member that starts must
+ * know the whole list. Then they start together.
+ */
+function stepToStart(view: View, name: string, why: string): Step | undefined {
+  const joiner = find(view, name);
+  const own = stepToLearner(view, name, joiner?.member?.spec.slot ?? freeSlot(view), why);
+  if (!needsTwoLearners(view) || joiner?.entry === undefined) return own;
+  const other = learnersOf(view).find((one) => one.name !== name);
+  if (other === undefined) return joiner.pod === undefined ? { kind: "Finish" } : own;
+  if (own?.kind === "Act" || other.member === undefined || isGivenUp(other)) return own;
+  const step = stepToLearner(view, other.name, other.member.spec.slot, why);
+  return step?.kind === "Act" ? step : own;
 }
 
 /** Holds a promotion back until two learners have caught up. A missing one gets an operation of its own. */
@@ -163,7 +178,7 @@ function stepOfReplace(view: View, operation: Operation): Step {
     // The storage class was corrected before the new member had a volume.
     const isMisplaced =
       joiner !== undefined && joiner.volume?.bound === undefined && hasOtherClass(view, joiner);
-    if (isCured || isMisplaced || isOverdue(view, operation)) {
+    if (isCured || isMisplaced || isOverdue(view.observation, operation)) {
       return { kind: "Amend", operation: { ...operation, isAbandoned: true } };
     }
     if (operation.order === "RemoveFirst")
@@ -299,11 +314,6 @@ function slotFor(view: View, old: MemberView | undefined): number {
 function hasCaughtUp(view: View, learner: MemberView): boolean {
   const leaderIndex = view.leader?.probe?.raftIndex;
   return leaderIndex !== undefined && (learner.probe?.raftIndex ?? 0) >= leaderIndex * 0.9;
-}
-
-function isOverdue(view: View, { startedAt }: Operation): boolean {
-  const { nowMs, cluster } = view.observation;
-  return nowMs - Date.parse(startedAt) > cluster.spec.progressDeadlineSeconds * 1000;
 }
 
 export const retryAfterMs = 60_000;

@@ -19,7 +19,7 @@ test("the quota made from a size leaves room for a copy and the log, at every si
     assert.equal(fitOf(quotaBytesFor(amountOf(size)), amountOf(size)), "Fits", size);
   }
   assert.ok(quotaBytesFor(8 * gibibyte) > 2 * gibibyte);
-  assert.equal(quotaBytesFor(1024 * gibibyte), 8 * gibibyte);
+  assert.equal(quotaBytesFor(100 * gibibyte), 45_952 * 2 ** 20);
 });
 
 const unformed: Situation = { members: [], hasQuorum: false, status: { clusterId: undefined } };
@@ -91,4 +91,11 @@ test("a store on volumes that are taken over keeps room for writes, as it may ha
 const claimed = (volume: VolumeFact, slot: number): VolumeFact => ({
   ...volume,
   ...{ clusterToken: "token", clusterUid: "uid", member: `c-${slot}`, slot },
+});
+
+test("a cluster whose quota was derived with the former maximum of 8 GiB keeps it", () => {
+  const large = observationOf({ spec: sized("100Gi"), status: { quotaBackendBytes: 8 * gibibyte } });
+  const bound = { requestedBytes: 100 * gibibyte, capacityBytes: 100 * gibibyte, isFileSystemPending: false };
+  const volumes = large.volumes.map((volume) => ({ ...volume, bound }));
+  assert.equal(decide({ ...large, volumes }).status.quotaBackendBytes, 8 * gibibyte);
 });

@@ -11,6 +11,8 @@ import type { MemberView, View } from "./view.ts";
 
 /** etcd's own, which clusters without a record have. */
 const plainQuotaBytes = 2 * 2 ** 30;
+/** Operators before 0.2.0 derived no larger quota. A cluster that has it on record keeps it, so that no member restarts. */
+const formerQuotaBytesMax = 8 * 2 ** 30;
 /** A store that takes this much of a quota would soon refuse writes. */
 const fullShare = 0.9;
 
@@ -54,6 +56,7 @@ export function quotaRecordOf(view: View, step: Step): Pick<ClusterStatus, "quot
     const quotaBackendBytes = known > 0 ? known : quotaBytesForUnknownStore(smallestVolumeOf(view));
     return quotaBackendBytes === plainQuotaBytes ? {} : { quotaBackendBytes };
   }
+  if (before === formerQuotaBytesMax) return { quotaBackendBytes: before };
   const hasGrown =
     view.members.length > 0 &&
     view.members.every(({ volume }) => isUsable(volume) && (volume.bound?.capacityBytes ?? 0) >= wantedBytes);

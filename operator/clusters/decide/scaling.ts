@@ -20,7 +20,7 @@ export function stepToTidy(view: View): Step | undefined {
   const learners = learnersOf(view);
   const unlisted = view.members.find(({ entry }) => entry === undefined);
   const silent = learners.find(({ probe }) => probe === undefined);
-  const isWaitingForSecond = learners.length === 1 && silent === undefined && needsTwoLearners(view);
+  const isWaitingForSecond = learners.length === 1 && silent?.pod === undefined && needsTwoLearners(view);
   if (isWaitingForSecond && unlisted === undefined) return stepToAdd(view);
   const left = isWaitingForSecond ? unlisted : (silent ?? learners[0] ?? unlisted);
   if (left === undefined) return undefined;

@@ -94,7 +94,7 @@ spec:
                 memberTimeoutSeconds:
                   type: integer
                   format: int32
-                  description: Time that the defragmentation of one member may take before it counts as failed, in seconds. Defaults to 3600 (1 hour).
+                  description: Time that the defragmentation of one member may take before it counts as failed, in seconds. Defaults to 3600 (1 hour). The limit grows in proportion for a database above 8 GiB.
                   default: 3600
                   minimum: 10
                   maximum: 86400

@@ -1,0 +1,34 @@
+// Adapts time limits to the size of the store. A limit in a spec applies to a store of up to 8 GiB, and grows in proportion for a
+// larger one, because copying, verifying and defragmenting take time linear in the size.
+import type { Operation } from "../api/cluster-status.ts";
+import type { Cluster } from "./objects.ts";
+
+const usualStoreBytes = 8 * 2 ** 30;
+
+/** Returns the limit for a store of this size, in whole seconds. */
+export function secondsForStore(seconds: number, storeBytes: number): number {
+  return Math.ceil(seconds * Math.max(1, storeBytes / usualStoreBytes));
+}
+
+/** Returns the size of the largest database that the status has on record, or 0. */
+export function storeBytesOf(cluster: Cluster | undefined): number {
+  return Math.max(0, ...(cluster?.status?.members ?? []).map(({ dbSizeBytes = 0 }) => dbSizeBytes));
+}
+
+/** Returns the quota, which stands for the size of a store that no member has reported yet. It is 0 when unknown. */
+export function expectedBytesOf(cluster: Cluster | undefined): number {
+  return cluster?.spec.options.quotaBackendBytes ?? cluster?.status?.quotaBackendBytes ?? 0;
+}
+
+/** Returns whether an operation has exceeded `spec.progressDeadlineSeconds`. */
+export function isOverdue(
+  { cluster, nowMs }: { readonly cluster: Cluster; readonly nowMs: number },
+  { type, startedAt }: Operation,
+): boolean {
+  const isRestored =
+    type === "Restore" || (type === "Bootstrap" && cluster.spec.bootstrap?.restoreFrom !== undefined);
+  const storeBytes = isRestored || type === "Adopt" ? expectedBytesOf(cluster) : storeBytesOf(cluster);
+  return (
+    nowMs - Date.parse(startedAt) > secondsForStore(cluster.spec.progressDeadlineSeconds, storeBytes) * 1000
+  );
+}
