@@ -6,7 +6,7 @@ metadata:
   labels:
     servicebinding.io/provisioned-service: "true"
   annotations:
-    etcdlike.io/schema-revision: "13"
+    etcdlike.io/schema-revision: "14"
 spec:
   group: etcdlike.io
   scope: Namespaced
@@ -587,6 +587,12 @@ spec:
                       description: Time without a heartbeat after which a follower starts an election, in milliseconds (--election-timeout). It must be at least five times heartbeatIntervalMs. Defaults to 1000.
                       minimum: 50
                       maximum: 50000
+                    compatibleVersion:
+                      type: string
+                      enum:
+                        - "3.6"
+                        - "3.7"
+                      description: The etcd version that the cluster moves to (--compatible-version). With 3.7, etcd 3.6 and etcdlike 0.1.0 can no longer read its data or snapshots. Defaults to 3.6. A cluster whose data are at 3.7 stays there until you run etcdctl downgrade.
                     logLevel:
                       type: string
                       enum:

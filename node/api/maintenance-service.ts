@@ -3,7 +3,6 @@
 import type { HashKv, HashKvJob } from "../core/mvcc/hash-kv.ts";
 import type { DefragmentOutcome } from "../lib/backend.ts";
 import { nodeId, noNode } from "../lib/ids.ts";
-import { compatibleVersion } from "../lib/version.ts";
 import {
   AlarmAction,
   type AlarmRequest,
@@ -39,7 +38,7 @@ export class MaintenanceService {
     const { downgrade } = replica.members;
     return {
       header: this.#api.header(this.#api.currentRevision),
-      version: compatibleVersion,
+      version: replica.compatibleVersion,
       dbSize: sizeBytes,
       leader: replica.leader,
       raftIndex: replica.committedIndex,

@@ -80,7 +80,7 @@ export class MemberApi {
         answer.fail(new Error(`a request was answered as ${outcome.applied.case}, expected ${expected}`));
       } else answer.succeed(respond(this.header(outcome.revision), outcome.applied as AppliedOf<C>));
     };
-    this.replica.propose(operation, done, who);
+    this.#propose(operation, done, who);
   }
 
   /**
@@ -114,8 +114,55 @@ export class MemberApi {
           reject(new Error(`a request was answered as ${outcome.applied.case}, expected ${expected}`));
         } else resolve({ revision: outcome.revision, applied: outcome.applied as AppliedOf<C> });
       };
-      this.replica.propose(operation, done, who);
+      this.#propose(operation, done, who);
     });
+  }
+
+  /** As in etcd, a request counts as a success when Raft has taken it, whatever its outcome is. */
+  #propose(
+    operation: Partial<Omit<InternalRaftRequest, "header">>,
+    done: (outcome: Outcome) => void,
+    who: Requester,
+  ): void {
+    const end = this.timeOperation(operation);
+    if (end === undefined) {
+      this.replica.propose(operation, done, who);
+      return;
+    }
+    const timed = (outcome: Outcome): void => {
+      end(outcome.ok || outcome.refusal !== "notProposed");
+      done(outcome);
+    };
+    this.replica.propose(operation, timed, who);
+  }
+
+  /** At cluster version 3.7, returns the function that reports the duration of a request that etcd writes to its log. */
+  timeOperation(operation: Partial<InternalRaftRequest>): ((isSuccess: boolean) => void) | undefined {
+    if (!this.replica.members.isAt37) return undefined;
+    const [field = ""] = Object.keys(operation);
+    return this.#timeRequest(field.charAt(0).toUpperCase() + field.slice(1));
+  }
+
+  /** Returns an answer that also reports the duration of a read, at cluster version 3.7. */
+  timedRead<Response>(type: "Range" | "ReadonlyTxn", answer: Answer<Response>): Answer<Response> {
+    if (!this.replica.members.isAt37) return answer;
+    const end = this.#timeRequest(type);
+    return {
+      succeed(response, release) {
+        end(true);
+        answer.succeed(response, release);
+      },
+      fail(error) {
+        end(false);
+        answer.fail(error);
+      },
+    };
+  }
+
+  #timeRequest(type: string): (isSuccess: boolean) => void {
+    const { clock, metrics } = this.options;
+    const startedMs = clock.nowMs();
+    return (isSuccess) => metrics.observeRequest(type, isSuccess, (clock.nowMs() - startedMs) / 1000);
   }
 
   /** Waits until a read here includes everything that was committed before this call. Rejects with an ApiError. */

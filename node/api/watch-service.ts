@@ -59,6 +59,7 @@ export class WatchService {
           // The hub has ended the watch, but a cancel response cannot follow half a message.
           if (session.isInMessage && response.canceled) throw interrupted(response);
           session.isInMessage = response.wholeBytes > 0 && response.fragment;
+          const startedMs = this.#api.replica.members.isAt37 ? this.#api.options.clock.nowMs() : undefined;
           if (failpoints.active !== undefined) await this.#pause(failpoints.active);
           if (
             piece === undefined &&
@@ -76,6 +77,7 @@ export class WatchService {
             yield piece;
             if (piece.isLast) piece = undefined;
           }
+          if (startedMs !== undefined) this.#measure(response, startedMs);
           signal.lower();
         } else if (failure !== undefined) throw failure.error;
         else if (isDone) return;
@@ -85,6 +87,17 @@ export class WatchService {
       session.isInMessage = false;
       stream.close();
       signal.raise();
+    }
+  }
+
+  #measure({ events, created, canceled }: WatchResponse, startedMs: number): void {
+    const { clock, metrics } = this.#api.options;
+    const times = metrics.watchSendSeconds;
+    const seconds = (clock.nowMs() - startedMs) / 1000;
+    if (events.length === 0) (created || canceled ? times.control : times.progress).observe(seconds);
+    else {
+      times.events.observe(seconds);
+      times.perEvent.observe(seconds / events.length);
     }
   }
 

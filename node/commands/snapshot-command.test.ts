@@ -119,8 +119,8 @@ test("a restore that fails leaves nothing, so the next one may try", async (t) =
   const cases: [Content, RegExp][] = [
     [{ key: small["key"] ?? [] }, /not a snapshot of etcd: no bucket "meta"/],
     [
-      { key: [], meta: [[utf8("storageVersion"), utf8("3.7.0")]] },
-      /storage version 3\.7\.0, .* up to 3\.6\.0/,
+      { key: [], meta: [[utf8("storageVersion"), utf8("3.8.0")]] },
+      /storage version 3\.8\.0, .* up to 3\.7\.0/,
     ],
     [{ ...small, key: [[utf8("no revision"), utf8("")]] }, /which is not a revision/],
   ];

@@ -20,6 +20,7 @@ const samples: Readonly<Record<string, string | readonly [value: string, others:
   "initial-cluster-state": "existing",
   "auto-compaction-mode": ["revision", { "auto-compaction-retention": "1000" }],
   "auto-compaction-retention": "2",
+  "compatible-version": "3.7",
   "watch-progress-notify-interval": "5m",
   "feature-gates": "LeaseCheckpoint=true",
   "cert-file": ["other.crt", { "key-file": "a.key" }],

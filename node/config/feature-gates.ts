@@ -1,4 +1,4 @@
-// etcd's feature gates with the names, stages and defaults of 3.6, and what this member does with each.
+// etcd's feature gates with the names, stages and defaults of 3.6 and 3.7, and what this member does with each.
 
 import type { Parsed } from "./values.ts";
 
@@ -37,6 +37,12 @@ export const featureGates = {
     "implemented",
     "The leader compares the compaction hashes of all members, and raises the CORRUPT alarm if they differ.",
   ),
+  FastLeaseKeepAlive: gate(
+    "BETA",
+    true,
+    "inert",
+    "leases never expire while their renewals wait for entries to be applied",
+  ),
   InitialCorruptCheck: gate(
     "ALPHA",
     false,
@@ -55,6 +61,12 @@ export const featureGates = {
     "inert",
     "the remaining TTL of a lease is always persisted, as in etcd 3.6",
   ),
+  PriorityRequest: gate(
+    "ALPHA",
+    false,
+    "implemented",
+    "A member that is behind in applying entries accepts lease revocations up to twice the usual lag.",
+  ),
   SetMemberLocalAddr: gate(
     "ALPHA",
     false,
@@ -69,6 +81,9 @@ export const featureGates = {
   ),
   TxnModeWriteWithSharedBuffer: gate("BETA", true, "inert", "transactions do not use a shared buffer"),
 } as const;
+
+/** Every member accepts these gates, but its metrics list them only at cluster version 3.7. */
+export const gatesOf37: readonly string[] = ["FastLeaseKeepAlive", "PriorityRequest"];
 
 function gate(stage: GateSpec["stage"], standard: boolean, support: Support, about: string): GateSpec {
   return { stage, default: standard, support, about };

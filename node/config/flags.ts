@@ -316,6 +316,12 @@ const ownFlags: readonly FlagSpec[] = [
     "false",
     "On --listen-metrics-urls, skip checking a client's address against the subject alternative names (SAN) in its certificate.",
   ),
+  choice(
+    "compatible-version",
+    "3.6",
+    ["3.6", "3.7"],
+    "The cluster version rises to 3.7 once every member has 3.7 here. A cluster whose data are at 3.7 stays there without this flag.",
+  ),
   flag(
     "auto-promote",
     "boolean",

@@ -1,6 +1,7 @@
 // Turns settings into one typed configuration of a member, with etcd's checks and error texts.
 
 import { formatDuration } from "../lib/text/duration.ts";
+import type { DataVersion } from "../lib/version.ts";
 import { buildDiscovery, type Discovery } from "./discovery-config.ts";
 import type { FeatureGates } from "./feature-gates.ts";
 import { defaultOf, reader } from "./flag-reader.ts";
@@ -44,6 +45,7 @@ export interface MemberConfig {
   readonly initialClusterToken: string;
   readonly initialClusterState: "new" | "existing";
   readonly learnersMax: number;
+  readonly wantedDataVersion: DataVersion;
   readonly autoPromote: boolean;
   readonly exitOnClusterMismatch: boolean;
   readonly strictReconfigCheck: boolean;
@@ -234,6 +236,7 @@ export function buildConfig(settings: Settings, { notices, isFile }: ConfigSourc
     initialClusterToken: get("initial-cluster-token"),
     initialClusterState: get("initial-cluster-state"),
     learnersMax: get("max-learners"),
+    wantedDataVersion: `${get<"3.6" | "3.7">("compatible-version")}.0`,
     autoPromote: get("auto-promote"),
     exitOnClusterMismatch: get("exit-on-cluster-mismatch"),
     strictReconfigCheck: get("strict-reconfig-check"),

@@ -11,7 +11,15 @@ export interface Histogram {
   observe(value: number): void;
 }
 
-export interface Metrics {
+/** These are reported only at cluster version 3.7. */
+export interface MetricsOf37 {
+  /** `type` is "Range", "ReadonlyTxn", or the name of the request's field in its entry, such as "Put". */
+  observeRequest(type: string, isSuccess: boolean, seconds: number): void;
+  /** The time until the transport has taken a response of a watch stream. */
+  readonly watchSendSeconds: Readonly<Record<"events" | "perEvent" | "control" | "progress", Histogram>>;
+}
+
+export interface Metrics extends MetricsOf37 {
   /** The time to write a batch to the log, without its fsync. */
   readonly walWriteSeconds: Histogram;
   readonly walFsyncSeconds: Histogram;

@@ -1,14 +1,20 @@
 // The compatible version is the one that clients and tools see where etcd would name its own. The build version is our
 // own and changes independently.
 
-/** The etcd release whose behaviour this member has. */
-export const compatibleVersion = "3.6.14";
+/** The etcd release whose behaviour a member has, by the version of its data (core/membership/cluster-version.ts). */
+export const compatibleVersions = { "3.6.0": "3.6.14", "3.7.0": "3.7.1" } as const;
 
-/** The cluster version that members of this release agree on when all of them run it. */
-export const compatibleClusterVersion = "3.6.0";
+/** The version of a cluster and of its stores' layout. */
+export type DataVersion = keyof typeof compatibleVersions;
 
-/** The version of the store's layout, as Status and /version report it. */
-export const storageVersion = "3.6.0";
+/** The version of a new cluster. etcd 3.6 and etcdlike 0.1.0 can read its data. */
+export const defaultDataVersion: DataVersion = "3.6.0";
+
+/** Data of a higher version are rejected. */
+export const highestDataVersion: DataVersion = "3.7.0";
+
+/** The etcd release that the program names where it has no data to go by. */
+export const compatibleVersion = compatibleVersions[defaultDataVersion];
 
 /** The version of this program. `npm version` copies it here from package.json. */
 export const buildVersion = "0.2.0";

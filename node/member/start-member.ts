@@ -5,7 +5,7 @@ import { randomBytes } from "node:crypto";
 import { alarmName } from "../api/alarm-text.ts";
 import { leaveLeadership } from "../api/leadership.ts";
 import { MemberApi } from "../api/member-api.ts";
-import { featureGates } from "../config/feature-gates.ts";
+import { featureGates, gatesOf37 } from "../config/feature-gates.ts";
 import type { MemberConfig } from "../config/member-config.ts";
 import { shownConfig } from "../config/shown-config.ts";
 import type { SimpleTokens } from "../core/auth/simple-tokens.ts";
@@ -17,7 +17,6 @@ import type { FatalError } from "../lib/fatal.ts";
 import { hexId, noNode } from "../lib/ids.ts";
 import type { Logger } from "../lib/log.ts";
 import { SeededRandom } from "../lib/random.ts";
-import { compatibleVersion } from "../lib/version.ts";
 import { connectWith } from "../network/tls/connect.ts";
 import { openTls } from "../network/tls/open.ts";
 import { descriptorLimit } from "../observe/descriptors.ts";
@@ -94,6 +93,7 @@ export async function startMember(options: MemberOptions): Promise<RunningMember
       name,
       stage: featureGates[name as keyof typeof featureGates].stage,
       isOn,
+      isOf37: gatesOf37.includes(name),
     })),
   });
   // Replaced when there is a replica, which needs the log first.
@@ -250,6 +250,8 @@ function createReplica(
     compactionBatchRecords: config.compactionBatchLimit,
     compactionPauseMs: config.compactionSleepIntervalMs,
     progressNotifyIntervalMs: config.watchProgressNotifyIntervalMs,
+    wantedDataVersion: config.wantedDataVersion,
+    prioritizesRevocations: config.featureGates.PriorityRequest,
     hasLeaseCheckpoints: config.featureGates.LeaseCheckpoint,
     autoCompaction: config.autoCompaction,
     slowApplyMs: config.warningApplyDurationMs,
@@ -271,6 +273,7 @@ function statusReading(
     alarms: replica.applier.alarms
       .raised()
       .map((alarm) => ({ memberId: alarm.memberID, alarm: alarmName(alarm) })),
+    serverVersion: replica.compatibleVersion,
     clusterVersion: replica.members.clusterVersion?.split(".").slice(0, 2).join("."),
     hasLeader: replica.leader !== noNode,
     isLeader: replica.isLeader,
@@ -298,7 +301,7 @@ function statusReading(
 
 function logIdentity(config: MemberConfig, replica: Replica, log: Logger): void {
   log.info("starting an etcd server", {
-    "etcd-version": compatibleVersion,
+    "etcd-version": replica.compatibleVersion,
     "local-member-id": hexId(replica.nodeId),
     "cluster-id": hexId(replica.clusterId),
     ...shownConfig(config),

@@ -1,10 +1,11 @@
 // Reads from a real etcd's store, `member/snap/db`, what decides whether this member can take it over: the entry that
 // was applied last, and versions with data that this program could not serve correctly.
 
+import { downgradeCommand, isAboveHighest } from "../core/membership/cluster-version.ts";
 import { decodeConfState } from "../core/replica/durable-state.ts";
 import { textOf } from "../lib/bytes.ts";
 import { FatalError } from "../lib/fatal.ts";
-import { compatibleVersion, storageVersion } from "../lib/version.ts";
+import { highestDataVersion } from "../lib/version.ts";
 import { BoltError } from "../storage/bbolt/format.ts";
 import { BoltReader } from "../storage/bbolt/reader.ts";
 import { StoredSnapshot } from "../storage/bbolt/snapshot-file.ts";
@@ -72,15 +73,14 @@ export function unreadable(path: string, error: unknown): FatalError {
 export function checkTakeover(store: Pick<EtcdStore, "path" | "storageVersion" | "clusterVersion">): void {
   const { path } = store;
   const newer = [
-    isAbove(store.storageVersion, storageVersion) ? `storage version ${store.storageVersion}` : undefined,
-    isAbove(store.clusterVersion, compatibleVersion) ? `cluster version ${store.clusterVersion}` : undefined,
+    isAboveHighest(store.storageVersion) ? `storage version ${store.storageVersion}` : undefined,
+    isAboveHighest(store.clusterVersion) ? `cluster version ${store.clusterVersion}` : undefined,
   ].filter((text) => text !== undefined);
   if (newer.length > 0) {
-    const target = compatibleVersion.split(".").slice(0, 2).join(".");
     throw new FatalError(
       "UNKNOWN_ENTRY",
-      `${path} has ${newer.join(" and ")}, but this version can take over ${target} at most: start etcd on it ` +
-        `again, run "etcdctl downgrade enable ${target}", and retry when the cluster version is ${target}`,
+      `${path} has ${newer.join(" and ")}, but this version can take over ${highestDataVersion} at most: start etcd on it ` +
+        `again, run "${downgradeCommand}", and retry when the cluster version is ${highestDataVersion}`,
       { file: path },
     );
   }
@@ -96,12 +96,4 @@ export function checkReceived(
       `the received store has applied index ${store.index}, but its snapshot message says ${index}`,
     );
   checkTakeover(store);
-}
-
-/** Compares the major and minor numbers only. */
-function isAbove(version: string | undefined, own: string): boolean {
-  if (version === undefined) return false;
-  const [major = 0, minor = 0] = version.split(".").map(Number);
-  const [ownMajor = 0, ownMinor = 0] = own.split(".").map(Number);
-  return major > ownMajor || (major === ownMajor && minor > ownMinor);
 }

@@ -3,12 +3,12 @@
 // since they have etcd's format already. The new directory appears as a whole at the end; the old one is not changed.
 
 import { rmSync } from "node:fs";
+import { dataVersionOf } from "../core/membership/cluster-version.ts";
 import { wholeRecords } from "../core/mvcc/unfinished.ts";
 import { type BackendReader, type Bucket, etcdBucketsByName } from "../lib/backend.ts";
-import { compareBytes, emptyBytes, utf8 } from "../lib/bytes.ts";
+import { compareBytes, emptyBytes, textOf, utf8 } from "../lib/bytes.ts";
 import type { Logger } from "../lib/log.ts";
 import { etcdRecordsOf } from "../lib/named-records.ts";
-import { storageVersion } from "../lib/version.ts";
 import { BoltWriter, metaPagesBytes } from "../storage/bbolt/writer.ts";
 import { dataDirPaths, openDataDir } from "../storage/data-dir.ts";
 import { type Disk, type DiskFile, makeDirectory, nodeDisk } from "../storage/disk.ts";
@@ -134,9 +134,14 @@ export function writeBuckets(reader: BackendReader, file: DiskFile): number {
   return position;
 }
 
-/** Returns a bucket's records in key order. The storage version is this program's, whatever the store says. */
+/** Returns a bucket's records in key order. The storage version follows the cluster's, whatever the store says. */
 function* recordsOf(reader: BackendReader, bucket: Bucket): Generator<readonly [Uint8Array, Uint8Array]> {
   const versionKey = utf8("storageVersion");
+  const [clusterVersion, stored] = [
+    reader.get("cluster", utf8("clusterVersion")),
+    reader.get("meta", versionKey),
+  ];
+  const storageVersion = dataVersionOf(clusterVersion && textOf(clusterVersion), stored && textOf(stored));
   let isVersionDue = bucket === "meta";
   const cursor = reader.cursor(bucket, bucket === "key" ? wholeRecords(reader) : { start: emptyBytes });
   while (cursor.next()) {

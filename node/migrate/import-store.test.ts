@@ -196,11 +196,11 @@ test("newer versions are refused by name, and damage where there is nothing else
     });
   };
   const meta = metaAt(7, 3);
-  const storageVersion = utf8("3.7.0");
+  const storageVersion = utf8("3.8.0");
   await refused(
     { meta: { ...meta, storageVersion } },
     "UNKNOWN_ENTRY",
-    /storage version 3\.7\.0, .*downgrade enable/,
+    /storage version 3\.8\.0, .*downgrade enable/,
   );
   const clusterVersion = utf8("4.0.0");
   await refused({ meta, cluster: { clusterVersion } }, "UNKNOWN_ENTRY", /has cluster version 4\.0\.0/);

@@ -7,6 +7,7 @@ import { rmSync } from "node:fs";
 import { dirname } from "node:path";
 import { type InitialMember, ownMemberProblem } from "../config/member-config.ts";
 import { SameUrls } from "../config/same-urls.ts";
+import { dataVersionOf, isAboveHighest } from "../core/membership/cluster-version.ts";
 import { bootstrapClusterId, bootstrapMemberId } from "../core/membership/identity.ts";
 import { encodeMember, type Member } from "../core/membership/member.ts";
 import { Members } from "../core/membership/members.ts";
@@ -18,7 +19,7 @@ import { textOf, utf8 } from "../lib/bytes.ts";
 import type { NodeId } from "../lib/ids.ts";
 import type { Logger } from "../lib/log.ts";
 import { sha1 } from "../lib/sha1.ts";
-import { storageVersion } from "../lib/version.ts";
+import { highestDataVersion } from "../lib/version.ts";
 import { BoltReader } from "../storage/bbolt/reader.ts";
 import type { StoredSnapshot } from "../storage/bbolt/snapshot-file.ts";
 import { restoringPath } from "../storage/data-dir.ts";
@@ -140,18 +141,16 @@ function checkContent(reader: BoltReader): void {
     if (!reader.bucketNames.includes(bucket))
       throw new Error(`not a snapshot of etcd: no bucket "${bucket}"`);
   }
-  const version = textOf(recordOf(reader, "meta", "storageVersion") ?? utf8(storageVersion));
-  const [major = 0, minor = 0] = version.split(".").map(Number);
-  const [ownMajor = 0, ownMinor = 0] = storageVersion.split(".").map(Number);
-  if (major > ownMajor || (major === ownMajor && minor > ownMinor)) {
+  const version = textAt(reader, "meta", "storageVersion");
+  if (isAboveHighest(version)) {
     throw new Error(
-      `the snapshot has storage version ${version}, but this version reads only up to ${storageVersion}`,
+      `the snapshot has storage version ${version}, but this version reads only up to ${highestDataVersion}`,
     );
   }
 }
 
-function recordOf(reader: BoltReader, bucket: Bucket, name: string): Uint8Array | undefined {
-  for (const { key, value } of reader.records(bucket)) if (textOf(key) === name) return value;
+function textAt(reader: BoltReader, bucket: Bucket, name: string): string | undefined {
+  for (const { key, value } of reader.records(bucket)) if (textOf(key) === name) return textOf(value);
   return undefined;
 }
 
@@ -179,6 +178,10 @@ async function buildStore(
 ): Promise<void> {
   const isCopied = (bucket: Bucket, name: string): boolean =>
     !replacedBuckets.includes(bucket) && !(bucket === "meta" && replacedMetaKeys.includes(name));
+  const dataVersion = dataVersionOf(
+    textAt(reader, "cluster", "clusterVersion"),
+    textAt(reader, "meta", "storageVersion"),
+  );
   const { rootPassword, log } = options;
   const rootHash = rootPassword === undefined ? undefined : await hashRootPassword(rootPassword);
   await buildGeneration(memberPath, (generation) =>
@@ -192,7 +195,7 @@ async function buildStore(
         }
         const members = new Members(backend);
         for (const member of cluster.members) members.add(member);
-        backend.put("meta", utf8("storageVersion"), utf8(storageVersion));
+        backend.put("meta", utf8("storageVersion"), utf8(dataVersion));
         const { confState } = cluster;
         writeDurableState(backend, { index: cluster.members.length, term: firstTerm, confState });
       },

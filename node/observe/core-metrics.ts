@@ -1,6 +1,6 @@
 // Implements the metrics port of the member's core, and adds metrics that tools look for but that stay at zero here.
 
-import type { Metrics } from "../lib/metrics.ts";
+import type { Metrics, MetricsOf37 } from "../lib/metrics.ts";
 import type { Makers } from "./families.ts";
 import {
   BucketedValue,
@@ -14,7 +14,7 @@ import {
 const diskSeconds = doubling(0.001, 14);
 const applySeconds = doubling(0.0001, 20);
 
-export function coreMetrics({ families, counter, histogram }: Makers): Metrics {
+export function coreMetrics({ families, counter, histogram }: Makers): Omit<Metrics, keyof MetricsOf37> {
   const walWriteBytes = new CountedValue();
   const putBytes = new CountedValue();
   // etcd exports these two sums as gauges.

@@ -10,6 +10,7 @@ const reading: StatusReading = {
   memberIds: [nodeId(0x628170c800dbceen), nodeId(0xb2n)],
   removedIds: [nodeId(0xc3n)],
   alarms: [],
+  serverVersion: "3.6.14",
   clusterVersion: "3.6",
   hasLeader: true,
   isLeader: false,

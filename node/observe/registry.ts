@@ -3,7 +3,7 @@
 import { collectDefaultMetrics, Registry } from "prom-client";
 import type { NodeId } from "../lib/ids.ts";
 import type { Metrics } from "../lib/metrics.ts";
-import { buildVersion, compatibleVersion } from "../lib/version.ts";
+import { buildVersion } from "../lib/version.ts";
 import type { GrpcMetrics } from "../network/grpc/metrics.ts";
 import type { HealthMetrics } from "../network/http/status-port.ts";
 import type { PeerMetrics } from "../network/peer/port.ts";
@@ -22,14 +22,20 @@ import {
   type Labels,
   promMetric,
 } from "./instruments.ts";
+import { metricsOf37 } from "./metrics-37.ts";
 import { peerMetrics } from "./peer-metrics.ts";
 import { runtimeFamilies } from "./runtime-metrics.ts";
-import { type StatusReading, statusFamilies } from "./status.ts";
+import { oncePerTurn, type StatusReading, statusFamilies } from "./status.ts";
 
 export interface RegistryOptions {
   /** Adds histograms of call durations. */
   readonly isExtensive: boolean;
-  readonly features: readonly { readonly name: string; readonly stage: string; readonly isOn: boolean }[];
+  readonly features: readonly {
+    readonly name: string;
+    readonly stage: string;
+    readonly isOn: boolean;
+    readonly isOf37?: boolean;
+  }[];
 }
 
 export interface MemberMetrics {
@@ -63,12 +69,11 @@ export function createMetrics({ isExtensive, features }: RegistryOptions): Membe
       return value;
     },
   };
-  const core = coreMetrics(makers);
+  let isAt37 = (): boolean => false;
+  const familiesOf37: Family[] = [];
+  const core = { ...coreMetrics(makers), ...metricsOf37(familiesOf37) };
   addIdleFamilies(makers);
   families.push(
-    labelGauge("etcd_server_version", "The compatible version, as a label.", {
-      server_version: compatibleVersion,
-    }),
     labelGauge("etcd_server_go_version", "The runtime's version, as a label.", {
       server_go_version: `node${process.version}`,
     }),
@@ -76,7 +81,9 @@ export function createMetrics({ isExtensive, features }: RegistryOptions): Membe
       version: buildVersion,
     }),
     gaugeFamily("etcd_server_feature_enabled", "Feature gates, one where on.", () =>
-      features.map(({ name, stage, isOn }) => ({ labels: { name, stage }, value: Number(isOn) })),
+      features
+        .filter(({ isOf37 }) => isOf37 !== true || isAt37())
+        .map(({ name, stage, isOn }) => ({ labels: { name, stage }, value: Number(isOn) })),
     ),
     gaugeFamily("os_fd_used", "Open file descriptors.", () => [{ labels: {}, value: openDescriptors() }]),
     gaugeFamily("os_fd_limit", "Limit of open file descriptors.", () => [
@@ -94,6 +101,8 @@ export function createMetrics({ isExtensive, features }: RegistryOptions): Membe
 
   const registry = new Registry();
   for (const family of families) registry.registerMetric(promMetric(family));
+  const registryOf37 = new Registry();
+  for (const family of familiesOf37) registryOf37.registerMetric(promMetric(family));
   collectDefaultMetrics({ register: registry });
 
   return {
@@ -102,7 +111,9 @@ export function createMetrics({ isExtensive, features }: RegistryOptions): Membe
     health,
     internalErrors,
     attachStatus(read) {
-      for (const family of statusFamilies(read)) registry.registerMetric(promMetric(family));
+      const latest = oncePerTurn(read);
+      isAt37 = () => latest().clusterVersion === "3.7";
+      for (const family of statusFamilies(latest)) registry.registerMetric(promMetric(family));
     },
     attachPeers(local) {
       const added: Family[] = [];
@@ -113,7 +124,9 @@ export function createMetrics({ isExtensive, features }: RegistryOptions): Membe
     async scrape() {
       scrapes.inFlight += 1;
       try {
-        const text = await registry.metrics();
+        const text = (await Promise.all([registry.metrics(), isAt37() ? registryOf37.metrics() : ""])).join(
+          "",
+        );
         scrapes.succeeded += 1;
         return text;
       } finally {

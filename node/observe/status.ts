@@ -9,6 +9,8 @@ export interface StatusReading {
   readonly memberIds: readonly NodeId[];
   readonly removedIds: readonly NodeId[];
   readonly alarms: readonly { readonly memberId: NodeId; readonly alarm: string }[];
+  /** For example "3.6.14". */
+  readonly serverVersion: string;
   /** For example "3.6"; undefined until the cluster has agreed on a version. */
   readonly clusterVersion: string | undefined;
   readonly hasLeader: boolean;
@@ -38,8 +40,8 @@ export interface StatusReading {
   readonly authRevision: number;
 }
 
-/** Returns the gauges. `read` is called once per scrape, for the first of them. */
-export function statusFamilies(read: () => StatusReading): readonly Family[] {
+/** Returns the gauges. Each of them calls `latest`. */
+export function statusFamilies(latest: () => StatusReading): readonly Family[] {
   const unlabelled: readonly (readonly [string, string, (status: StatusReading) => number])[] = [
     ["etcd_server_has_leader", "Whether the member knows a leader.", (s) => Number(s.hasLeader)],
     ["etcd_server_is_leader", "Whether the member leads.", (s) => Number(s.isLeader)],
@@ -70,12 +72,16 @@ export function statusFamilies(read: () => StatusReading): readonly Family[] {
   const labelled: readonly (readonly [string, string, (status: StatusReading) => Labels | undefined])[] = [
     ["etcd_server_id", "The member's id, as a label.", (s) => ({ server_id: hexId(s.memberId) })],
     [
+      "etcd_server_version",
+      "The compatible version, as a label.",
+      (s) => ({ server_version: s.serverVersion }),
+    ],
+    [
       "etcd_cluster_version",
       "The cluster's version, as a label.",
       (s) => (s.clusterVersion === undefined ? undefined : { cluster_version: s.clusterVersion }),
     ],
   ];
-  const latest = oncePerTurn(read);
   return [
     ...unlabelled.map(([name, help, value]) =>
       gaugeFamily(name, help, () => [{ labels: {}, value: value(latest()) }]),
@@ -127,7 +133,7 @@ function alarmFamily(latest: () => StatusReading): Family {
 }
 
 /** Calls `read` at most once until the next microtask. A scrape reads all its families before that. */
-function oncePerTurn<T>(read: () => T): () => T {
+export function oncePerTurn<T>(read: () => T): () => T {
   let current: { readonly value: T } | undefined;
   return () => {
     if (current === undefined) {

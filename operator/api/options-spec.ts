@@ -46,6 +46,14 @@ export const optionsSpec = object(
         maximum: 50_000,
       }),
     ),
+    compatibleVersion: optional(
+      oneOf(["3.6", "3.7"], {
+        description:
+          "The etcd version that the cluster moves to (--compatible-version). With 3.7, etcd 3.6 and etcdlike 0.1.0 can no " +
+          "longer read its data or snapshots. Defaults to 3.6. A cluster whose data are at 3.7 stays there " +
+          "until you run etcdctl downgrade.",
+      }),
+    ),
     logLevel: optional(
       oneOf(["debug", "info", "warn", "error"], {
         description: "Log level of the members (--log-level). Defaults to info.",

@@ -11,9 +11,14 @@ export const learnersVariable = "ETCD_MAX_LEARNERS";
 
 /** Returns what spec.options sets. A change of it is a rolling update. */
 export function declaredVariablesOf({ spec }: Cluster): Variables {
-  const { logLevel, corruptionCheck: { intervalSeconds, afterCompaction } = {} } = spec.options;
+  const {
+    logLevel,
+    compatibleVersion,
+    corruptionCheck: { intervalSeconds, afterCompaction } = {},
+  } = spec.options;
   return {
     ETCD_LOG_LEVEL: logLevel,
+    ETCD_COMPATIBLE_VERSION: compatibleVersion,
     ETCD_CORRUPT_CHECK_TIME: intervalSeconds === undefined ? undefined : `${intervalSeconds}s`,
     ETCD_FEATURE_GATES: afterCompaction === undefined ? undefined : `CompactHashCheck=${afterCompaction}`,
   };

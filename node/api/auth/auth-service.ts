@@ -196,7 +196,9 @@ export class AuthService {
 
   /** Returns the users and roles, including every change that was committed before this call. */
   async #read(request: Request, call: Call): Promise<AuthStore> {
+    const end = this.#api.timeOperation(request);
     await this.#api.readBarrier();
+    end?.(true);
     this.#api.callers.require(request, call);
     return this.#api.replica.applier.auth;
   }

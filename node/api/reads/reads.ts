@@ -70,7 +70,8 @@ export class Reads {
     call: Call,
     answer: Answer<OutgoingRangeResponse | SharedRangeResponse>,
   ): void {
-    const read = { request, call, answer, startedMs: this.#api.options.clock.nowMs() };
+    const startedMs = this.#api.options.clock.nowMs();
+    const read = { request, call, answer: this.#api.timedRead("Range", answer), startedMs };
     if (request.serializable) this.#range(read, passed);
     else this.#api.replica.readBarrier((barrier) => this.#range(read, barrier));
   }
@@ -96,7 +97,7 @@ export class Reads {
 
   /** Serves a transaction that only reads. */
   txn(request: TxnRequest, call: Call, answer: Answer<OutgoingTxnResponse>): void {
-    const read = this.#timedTxn(request, answer);
+    const read = this.#timedTxn(request, this.#api.timedRead("ReadonlyTxn", answer));
     if (isSerializable(request)) this.#readTxn(request, call, read);
     else this.#api.afterBarrier(read, () => this.#readTxn(request, call, read));
   }

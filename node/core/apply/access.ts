@@ -14,6 +14,7 @@ import type {
 import type { Action, AuthRefusal, AuthStore } from "../auth/auth-store.ts";
 import type { Requester } from "../auth/requester.ts";
 import type { Lessor } from "../lease/lessor.ts";
+import type { Members } from "../membership/members.ts";
 
 type Operation = Exclude<keyof InternalRaftRequest, "ID" | "header">;
 type Request = Partial<Pick<InternalRaftRequest, Operation>>;
@@ -45,13 +46,15 @@ const rememberedMax = 10_000;
 export class Access {
   readonly #auth: AuthStore;
   readonly #lessor: Lessor;
+  readonly #members: Pick<Members, "isAt37">;
   /**
    * Up to where a user was found to have the right for the keys of a lease, by user, right, lease and the revision of
    * users and roles. Later keys are attached behind that, so each key of a large lease is checked once.
    */
   readonly #checked = new Map<string, Uint8Array>();
 
-  constructor(auth: AuthStore, lessor: Lessor) {
+  constructor(auth: AuthStore, lessor: Lessor, members: Pick<Members, "isAt37">) {
+    this.#members = members;
     this.#auth = auth;
     this.#lessor = lessor;
   }
@@ -78,6 +81,7 @@ export class Access {
       const { role } = request.authRoleGet;
       return this.#auth.hasRole(who.username, role) ? undefined : this.#auth.refusalOfRoot(who);
     }
+    if (request.authStatus !== undefined && this.#members.isAt37) return undefined;
     // The other operations were checked before they were proposed, or come from a member.
     return rootOperations.some((name) => request[name] !== undefined)
       ? this.#auth.refusalOfRoot(who)

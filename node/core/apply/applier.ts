@@ -8,6 +8,7 @@ import type { Backend } from "../../lib/backend.ts";
 import { textOf, utf8 } from "../../lib/bytes.ts";
 import { leaseId, noLease } from "../../lib/ids.ts";
 import type { Metrics } from "../../lib/metrics.ts";
+import type { DataVersion } from "../../lib/version.ts";
 import type { EntryHead } from "../../wire/hot-entry.ts";
 import {
   type AlarmRequest,
@@ -28,6 +29,7 @@ import type { Lessor } from "../lease/lessor.ts";
 import {
   type ClusterVersion,
   compareVersions,
+  dataVersionOf,
   formatVersion,
   lowestClusterVersion,
   versionOf,
@@ -103,7 +105,7 @@ export class Applier {
       if (username === undefined) tokens?.clear();
       else tokens?.revoke(username);
     });
-    this.access = new Access(this.auth, lessor);
+    this.access = new Access(this.auth, lessor, parts.members);
     this.#view = {
       get currentRevision() {
         return store.currentRevision;
@@ -127,6 +129,11 @@ export class Applier {
   get storageVersion(): string {
     const noted = this.#parts.backend.get("meta", storageVersionKey);
     return noted === undefined ? unnotedStorageVersion : textOf(noted);
+  }
+
+  /** As `dataVersionOf`. */
+  get dataVersion(): DataVersion {
+    return dataVersionOf(this.#parts.members.clusterVersion, this.storageVersion);
   }
 
   /** Carries out the request of the entry at `index` at once, however long it takes. */

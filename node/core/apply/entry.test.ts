@@ -108,7 +108,7 @@ test("the password of a user without one is ignored, since etcd proposes it as t
 });
 
 test("a cluster version above our own stops the member, one at or below it does not", () => {
-  assert.match(endOf(encode({ clusterVersionSet: { ver: "3.7.0" } })), /to 3\.7\.0, above 3\.6\.0/);
+  assert.match(endOf(encode({ clusterVersionSet: { ver: "3.8.0" } })), /to 3\.8\.0, above 3\.7\.0/);
   assert.match(endOf(encode({ clusterVersionSet: { ver: "4.0.0" } })), /to 4\.0\.0/);
   assert.match(endOf(encode({ clusterVersionSet: { ver: "x" } })), /to "x", expected/);
   for (const ver of ["3.0.0", "3.5.0", "3.6.0"]) {

@@ -6,13 +6,13 @@
 
 import { FatalError } from "../../lib/fatal.ts";
 import { nodeId } from "../../lib/ids.ts";
-import { compatibleClusterVersion } from "../../lib/version.ts";
+import { highestDataVersion } from "../../lib/version.ts";
 import { codecs } from "../../wire/codecs.ts";
 import { WireError } from "../../wire/error.ts";
 import { decodeHotEntry, type EntryHead } from "../../wire/hot-entry.ts";
 import type { Entry } from "../../wire/raft.ts";
 import type { InternalRaftRequest, Request, RequestHeader } from "../../wire/rpc.ts";
-import { compareVersions, formatVersion, parseVersion, versionOf } from "../membership/cluster-version.ts";
+import { formatVersion, isAboveHighest, parseVersion } from "../membership/cluster-version.ts";
 import { decodeAttributes } from "../membership/member.ts";
 
 type Operation = Exclude<keyof InternalRaftRequest, "ID" | "header">;
@@ -128,9 +128,8 @@ function hasClearPassword(
 function refusalOfVersion(text: string): string | undefined {
   const version = parseVersion(text);
   if (version === undefined) return `sets the cluster version to "${text}", expected one like 3.6.0`;
-  const highest = versionOf(compatibleClusterVersion);
-  if (compareVersions(version, highest) <= 0) return undefined;
-  return `sets the cluster version to ${formatVersion(version)}, above ${compatibleClusterVersion}, the highest of this version`;
+  if (!isAboveHighest(text)) return undefined;
+  return `sets the cluster version to ${formatVersion(version)}, above ${highestDataVersion}, the highest of this version`;
 }
 
 function hasOperation(request: InternalRaftRequest): boolean {

@@ -20,7 +20,8 @@ function refusalOf(key: string, value: Uint8Array): string {
 }
 
 test("a store of a newer cluster is refused with what to do about it", () => {
-  assert.match(refusalOf("clusterVersion", utf8("3.7.0")), /3\.7\.0, .*downgrade enable 3\.6/);
+  assert.match(refusalOf("clusterVersion", utf8("3.8.0")), /3\.8\.0, .*downgrade enable 3\.7/);
+  assert.equal(refusalOf("clusterVersion", utf8("3.7.0")), "served");
   assert.equal(refusalOf("clusterVersion", utf8("3.6.0")), "served");
   assert.equal(refusalOf("clusterVersion", utf8("3.5.0")), "served");
 });

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
+  dataVersionOf,
   decideClusterVersion,
   formatVersion,
   isDowngrade,
@@ -68,4 +69,16 @@ test("the leader decides as etcd does", () => {
     const decided = decideClusterVersion({ ...decision, current: known });
     assert.equal(decided === undefined ? undefined : formatVersion(decided), expected, name);
   }
+});
+
+test("data follow the cluster's version, and the snapshot's until a restored cluster has decided", () => {
+  for (const [cluster, storage, expected] of [
+    [undefined, undefined, "3.6.0"],
+    [undefined, "3.7.0", "3.7.0"],
+    ["3.0.0", "3.7.0", "3.7.0"],
+    ["3.5.0", undefined, "3.6.0"],
+    ["3.7.0", "3.6.0", "3.7.0"],
+    ["3.6.0", "3.7.0", "3.6.0"],
+  ] as const)
+    assert.equal(dataVersionOf(cluster, storage), expected, `cluster ${cluster}, storage ${storage}`);
 });

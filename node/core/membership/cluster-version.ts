@@ -2,6 +2,7 @@
 // and minor count, so the text always ends in ".0".
 
 import { assert } from "../../lib/assert.ts";
+import { type DataVersion, defaultDataVersion, highestDataVersion } from "../../lib/version.ts";
 
 export interface ClusterVersion {
   readonly major: number;
@@ -39,6 +40,30 @@ export function hasStorageVersion(clusterVersion: string | undefined): boolean {
     clusterVersion === undefined || compareVersions(versionOf(clusterVersion), { major: 3, minor: 6 }) >= 0
   );
 }
+
+/**
+ * Returns the version that a store is written and served at: the cluster's, but at least 3.6. Until a restored cluster has decided
+ * on one, it is the storage version of the snapshot.
+ */
+export function dataVersionOf(
+  clusterVersion: string | undefined,
+  storageVersion: string | undefined,
+): DataVersion {
+  const isDecided = clusterVersion !== undefined && clusterVersion !== formatVersion(lowestClusterVersion);
+  const version = parseVersion((isDecided ? clusterVersion : storageVersion) ?? "") ?? lowestClusterVersion;
+  return compareVersions(version, versionOf(highestDataVersion)) >= 0
+    ? highestDataVersion
+    : defaultDataVersion;
+}
+
+/** Says whether a text such as "3.8.0" names a version whose data this program cannot serve. */
+export function isAboveHighest(text: string | undefined): boolean {
+  const [major = 0, minor = 0] = (text ?? "").split(".").map(Number);
+  return compareVersions({ major, minor }, versionOf(highestDataVersion)) > 0;
+}
+
+/** The command that lowers a cluster of the next version to one that this program can serve. */
+export const downgradeCommand = `etcdctl downgrade enable ${highestDataVersion.replace(/\.0$/, "")}`;
 
 /** Says whether `to` is one minor version below `from`. A downgrade can only go this far at a time. */
 export function isDowngrade(from: ClusterVersion, to: ClusterVersion): boolean {

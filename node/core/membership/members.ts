@@ -5,7 +5,7 @@ import { assert } from "../../lib/assert.ts";
 import type { Backend } from "../../lib/backend.ts";
 import { textOf, utf8 } from "../../lib/bytes.ts";
 import { hexId, type NodeId, nodeId } from "../../lib/ids.ts";
-import type { Downgrade } from "./cluster-version.ts";
+import { type Downgrade, isDowngrade, parseVersion, versionOf } from "./cluster-version.ts";
 import { decodeDowngrade, encodeDowngrade } from "./downgrade-record.ts";
 import { decodeMember, encodeMember, type Member, type MemberAttributes } from "./member.ts";
 
@@ -19,6 +19,7 @@ export class Members {
   readonly #members = new Map<NodeId, Member>();
   readonly #removed = new Set<NodeId>();
   #clusterVersion: string | undefined;
+  #lowerings = 0;
   #downgrade: Downgrade = { isEnabled: false };
 
   /** Loads the membership from the store. An empty store has no members. */
@@ -72,6 +73,11 @@ export class Members {
     return this.#clusterVersion;
   }
 
+  /** True while the cluster's version is 3.7, whose behaviour differs from that of 3.6 in a few places. */
+  get isAt37(): boolean {
+    return this.#clusterVersion === "3.7.0";
+  }
+
   get downgrade(): Downgrade {
     return this.#downgrade;
   }
@@ -108,7 +114,14 @@ export class Members {
     this.#backend.put("members_removed", key, removedValue);
   }
 
+  /** How often the cluster version was lowered since this member started. */
+  get lowerings(): number {
+    return this.#lowerings;
+  }
+
   setClusterVersion(version: string): void {
+    const before = parseVersion(this.#clusterVersion ?? "");
+    if (before !== undefined && isDowngrade(before, versionOf(version))) this.#lowerings++;
     this.#clusterVersion = version;
     this.#backend.put("cluster", clusterVersionKey, utf8(version));
   }

@@ -6,6 +6,7 @@ import type { NodeId } from "../../lib/ids.ts";
 import type { Logger } from "../../lib/log.ts";
 import type { Metrics } from "../../lib/metrics.ts";
 import type { Random } from "../../lib/random.ts";
+import { type DataVersion, highestDataVersion } from "../../lib/version.ts";
 import type { Entry, EntryType, Message } from "../../wire/raft.ts";
 import type { SimpleTokens } from "../auth/simple-tokens.ts";
 import type { PostponingOptions } from "../mvcc/index/postponed-index.ts";
@@ -79,6 +80,10 @@ export interface ReplicaOptions {
   /** As in BackgroundOptions. */
   readonly compactionPauseMs: number | undefined;
   readonly progressNotifyIntervalMs: number;
+  /** `--compatible-version`: the member claims this version even while its data have a lower one. */
+  readonly wantedDataVersion?: DataVersion | undefined;
+  /** The feature gate PriorityRequest. */
+  readonly prioritizesRevocations?: boolean;
   readonly hasLeaseCheckpoints: boolean;
   /** The lease time between two checkpoints of a lease; five minutes by default. */
   readonly leaseCheckpointIntervalMs?: number;
@@ -90,6 +95,14 @@ export interface ReplicaOptions {
   /** The simple tokens of users that signed in; undefined where they have tokens of another kind. */
   readonly tokens?: SimpleTokens | undefined;
   readonly interference?: Interference | undefined;
+}
+
+/** Returns the highest version that this member lets its cluster have. The cluster gets the lowest of those of its members. */
+export function claimedDataVersion(
+  { wantedDataVersion }: ReplicaOptions,
+  dataVersion: DataVersion,
+): DataVersion {
+  return wantedDataVersion === highestDataVersion ? wantedDataVersion : dataVersion;
 }
 
 export function electionTimeoutMs({ electionTicks, heartbeatIntervalMs }: ReplicaOptions): number {

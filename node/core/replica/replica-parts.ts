@@ -251,8 +251,8 @@ export class ReplicaParts {
   }
 
   appliedState(): AppliedState {
-    const { clusterVersion } = this.machines.members;
-    return { ...this.applyLoop.state, members: this.machines.members.list(), clusterVersion };
+    const { clusterVersion, lowerings } = this.machines.members;
+    return { ...this.applyLoop.state, members: this.machines.members.list(), clusterVersion, lowerings };
   }
 
   onRemoved(): void {

@@ -10,6 +10,7 @@
 import { assert } from "../../lib/assert.ts";
 import type { DefragmentOutcome, StoreGeneration } from "../../lib/backend.ts";
 import type { NodeId } from "../../lib/ids.ts";
+import { compatibleVersions } from "../../lib/version.ts";
 import type { Message } from "../../wire/raft.ts";
 import type { Applier } from "../apply/applier.ts";
 import { nobody, type Requester } from "../auth/requester.ts";
@@ -20,7 +21,7 @@ import type { Store } from "../mvcc/store.ts";
 import type { Status } from "../raft/raw-node.ts";
 import type { WatchHub } from "../watch/watch-hub.ts";
 import type { Renewals } from "./leader/renewals.ts";
-import { type ReplicaOptions, requestTimeoutMs } from "./options.ts";
+import { claimedDataVersion, type ReplicaOptions, requestTimeoutMs } from "./options.ts";
 import type { ProposalDone } from "./proposals/proposals.ts";
 import type { Operation } from "./proposals/proposer.ts";
 import type { ReadDone } from "./read-barrier.ts";
@@ -52,6 +53,11 @@ export class Replica {
     this.store = machines.store;
     this.hub = machines.hub;
     this.applier = machines.applier;
+  }
+
+  /** The etcd release that this member names as its own, such as "3.6.14". */
+  get compatibleVersion(): string {
+    return compatibleVersions[claimedDataVersion(this.#options, this.applier.dataVersion)];
   }
 
   /**

@@ -44,4 +44,11 @@ export const silentMetrics: Metrics = {
   rangeSeconds: silentHistogram,
   failedRangeSeconds: silentHistogram,
   observeApply() {},
+  observeRequest() {},
+  watchSendSeconds: {
+    events: silentHistogram,
+    perEvent: silentHistogram,
+    control: silentHistogram,
+    progress: silentHistogram,
+  },
 };

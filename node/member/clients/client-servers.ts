@@ -156,6 +156,7 @@ function httpStatus(api: MemberApi, kv: MemberServices["kv"]): HttpStatus {
     hasLeader: () => replica.leader !== noNode,
     isLearner: () => replica.isLearner,
     probeRead: (options) => kv.probe(options),
+    serverVersion: () => replica.compatibleVersion,
     clusterVersion: () => replica.members.clusterVersion,
     storageVersion: () => replica.applier.storageVersion,
     debugVars: () => debugVars(replica.raftStatus),

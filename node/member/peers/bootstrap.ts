@@ -5,7 +5,7 @@
 import type { InitialMember, MemberConfig } from "../../config/member-config.ts";
 import { ownMemberProblem } from "../../config/member-config.ts";
 import { isSameList, SameUrls } from "../../config/same-urls.ts";
-import { compareVersions, parseVersion, versionOf } from "../../core/membership/cluster-version.ts";
+import { isAboveHighest } from "../../core/membership/cluster-version.ts";
 import { bootstrapClusterId, bootstrapMemberId } from "../../core/membership/identity.ts";
 import { encodeMember, type Member } from "../../core/membership/member.ts";
 import type { LogContents } from "../../core/replica/log-store.ts";
@@ -14,7 +14,7 @@ import { FatalError } from "../../lib/fatal.ts";
 import { hexId, type NodeId } from "../../lib/ids.ts";
 import { type Logger, silentLogger } from "../../lib/log.ts";
 import { sha1 } from "../../lib/sha1.ts";
-import { compatibleVersion } from "../../lib/version.ts";
+import { highestDataVersion } from "../../lib/version.ts";
 import { type Connect, Dialer } from "../../network/peer/dialer.ts";
 import type { PeerCalls } from "../../network/peer/peer-calls.ts";
 import type { Entry } from "../../wire/raft.ts";
@@ -181,10 +181,9 @@ async function checkVersions(urls: readonly string[], calls: PeerCalls, log: Log
       log.warn("failed to get version from remote peer", { address: url, error });
       continue;
     }
-    const version = cluster === undefined ? undefined : parseVersion(cluster);
-    if (version === undefined || compareVersions(version, versionOf(compatibleVersion)) <= 0) continue;
+    if (!isAboveHighest(cluster)) continue;
     throw new Error(
-      `incompatible with current running cluster: its version is ${cluster}, this member's ${compatibleVersion}`,
+      `incompatible with current running cluster: its version is ${cluster}, the highest of this member ${highestDataVersion}`,
     );
   }
 }

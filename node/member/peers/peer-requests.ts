@@ -28,6 +28,7 @@ const peerCall = {
 export function peerAnswers({ api, cluster, lease, maintenance }: PeerAnswersOptions): MemberPort {
   const { replica } = api;
   return {
+    serverVersion: () => replica.compatibleVersion,
     clusterVersion: () => replica.members.clusterVersion,
     storageVersion: () => replica.applier.storageVersion,
     membersJson: () => encodeMembers(replica.members.list()),

@@ -13,7 +13,6 @@ import type { Member } from "../../core/membership/member.ts";
 import type { Replica } from "../../core/replica/replica.ts";
 import { hexId } from "../../lib/ids.ts";
 import type { Logger } from "../../lib/log.ts";
-import { compatibleVersion } from "../../lib/version.ts";
 import type { PeerCalls } from "../../network/peer/peer-calls.ts";
 import { untilStopped } from "../until-stopped.ts";
 
@@ -81,7 +80,10 @@ export class VersionMonitor {
   async #releases(): Promise<readonly (string | undefined)[]> {
     const { replica } = this.#options;
     const others = replica.members.list().filter(({ id }) => id !== replica.nodeId);
-    return [compatibleVersion, ...(await Promise.all(others.map((member) => this.#versionOf(member))))];
+    return [
+      replica.compatibleVersion,
+      ...(await Promise.all(others.map((member) => this.#versionOf(member)))),
+    ];
   }
 
   async #versionOf({ id, peerUrls }: Member): Promise<string | undefined> {

@@ -2,12 +2,11 @@
 // result is a complete store on disk, or an error.
 
 import { parentPort, workerData } from "node:worker_threads";
-import { hasStorageVersion } from "../../core/membership/cluster-version.ts";
+import { dataVersionOf, hasStorageVersion } from "../../core/membership/cluster-version.ts";
 import { type DurableState, writeDurableState } from "../../core/replica/durable-state.ts";
 import { must } from "../../lib/assert.ts";
 import { utf8 } from "../../lib/bytes.ts";
 import { FatalError, type FatalReason } from "../../lib/fatal.ts";
-import { storageVersion } from "../../lib/version.ts";
 import { BoltReader } from "../../storage/bbolt/reader.ts";
 import { StoredSnapshot } from "../../storage/bbolt/snapshot-file.ts";
 import { nodeDisk } from "../../storage/disk.ts";
@@ -51,7 +50,7 @@ async function build(): Promise<void> {
       complete(backend) {
         writeDurableState(backend, state);
         if (store.storageVersion === undefined && hasStorageVersion(store.clusterVersion))
-          backend.put("meta", utf8("storageVersion"), utf8(storageVersion));
+          backend.put("meta", utf8("storageVersion"), utf8(dataVersionOf(store.clusterVersion, undefined)));
       },
     });
   } finally {

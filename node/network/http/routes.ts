@@ -2,7 +2,7 @@
 
 import type { Logger } from "../../lib/log.ts";
 import { type HttpRequest, type HttpResponse, wholeResponse } from "../../lib/net/http-exchange.ts";
-import { buildVersion, compatibleVersion } from "../../lib/version.ts";
+import { buildVersion } from "../../lib/version.ts";
 import { goError, queryOf, textResponse } from "./answers.ts";
 import { answerChecks, answerHealth, type CheckType, checkNames } from "./health.ts";
 import { profileRoutes } from "./profile-routes.ts";
@@ -79,7 +79,7 @@ function onlyGet(route: Route, onRefused?: () => void): Route {
 
 function versionResponse(member: HttpStatus): HttpResponse {
   const versions = {
-    etcdserver: compatibleVersion,
+    etcdserver: member.serverVersion(),
     etcdcluster: member.clusterVersion() ?? "not_decided",
     storage: member.storageVersion(),
     etcdlike: buildVersion,

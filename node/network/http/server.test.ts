@@ -48,6 +48,7 @@ async function withServer(
       isLearner: () => toy.isLearner,
       clusterVersion: () => (toy.hasLeader ? "3.6.0" : undefined),
       storageVersion: () => "3.6.0",
+      serverVersion: () => "3.6.14",
       debugVars: () => ({ cmdline: ["etcdlike"], "raft.status": { term: 2 } }),
       async probeRead({ isSerializable }) {
         const error = toy.readError ?? (isSerializable ? undefined : toy.linearizableError);

@@ -16,6 +16,8 @@ export interface HttpStatus {
    * Rejects with the error that a client would get, within the time that a request may take.
    */
   probeRead(options: { readonly isSerializable: boolean }): Promise<void>;
+  /** The etcd release that this member names as its own, such as "3.6.14". */
+  serverVersion(): string;
   /** The version of the cluster, such as "3.6.0"; undefined until the cluster has decided on one. */
   clusterVersion(): string | undefined;
   /** The version of the store's layout, such as "3.6.0". */

@@ -2,7 +2,7 @@
 
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { hexId, leaseId, nodeId } from "../../lib/ids.ts";
-import { buildVersion, compatibleVersion } from "../../lib/version.ts";
+import { buildVersion } from "../../lib/version.ts";
 import { codecs } from "../../wire/codecs.ts";
 import { WireError } from "../../wire/error.ts";
 import {
@@ -182,7 +182,7 @@ function serveVersion(
 ): void {
   if (refusesMethod(request, response, "GET")) return;
   const versions = {
-    etcdserver: compatibleVersion,
+    etcdserver: member.serverVersion(),
     etcdcluster: member.clusterVersion() ?? "not_decided",
     storage: member.storageVersion(),
     etcdlike: buildVersion,

@@ -16,6 +16,7 @@ test("every answer of a member comes out as it went in", async (t) => {
   const member: MemberPort = {
     clusterVersion: () => clusterVersion,
     storageVersion: () => "3.6.0",
+    serverVersion: () => "3.6.14",
     membersJson: () => "[]",
     promote: async (id, authorization) => {
       asked.push([id, authorization]);

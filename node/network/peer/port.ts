@@ -120,6 +120,8 @@ export type DowngradeAnswer =
 
 /** Answers what other members ask this one apart from Raft. */
 export interface MemberPort {
+  /** The etcd release that this member names as its own, such as "3.6.14". */
+  serverVersion(): string;
   /** Returns undefined until the cluster has decided on a version. */
   clusterVersion(): string | undefined;
   /** Returns the version of the store's layout, such as "3.6.0". */

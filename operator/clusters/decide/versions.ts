@@ -20,6 +20,11 @@ const features: readonly Feature[] = [
   { name: "spec.auth.enabled", since: "0.1.0", isUsed: ({ cluster }) => cluster.spec.auth?.enabled === true },
   { name: "an EtcdLikeUser", since: "0.1.0", isUsed: ({ users }) => users.length > 0 },
   { name: "an EtcdLikeRole", since: "0.1.0", isUsed: ({ roles }) => roles.length > 0 },
+  {
+    name: "spec.options.compatibleVersion 3.7",
+    since: "0.2.0",
+    isUsed: ({ cluster }) => cluster.spec.options.compatibleVersion === "3.7",
+  },
 ];
 
 /** A member that is down counts with the release that it had, since it may come back with it. */

@@ -27,11 +27,12 @@ import {
 const lockFile = "member/lock";
 
 for (const ending of ["stop", "kill"] as const) {
-  for (const [version, name] of [
-    ["3.5", "etcd-3.5"],
-    ["3.6", "etcd"],
+  for (const [version, name, next, nextName] of [
+    ["3.5", "etcd-3.5", "3.6", "etcd"],
+    ["3.6", "etcd", "3.6", "etcd"],
+    ["3.7", "etcd-3.7", "3.7", "etcd-3.7"],
   ] as const) {
-    test(`a member goes on where etcd ${version} was ended by ${ending}, as a real etcd 3.6 would (O10, M1)`, async (t) => {
+    test(`a member goes on where etcd ${version} was ended by ${ending}, as a real etcd ${next} would (O10, M1)`, async (t) => {
       const folder = scratchFolder(t);
       const dataDir = join(folder, "data");
       const flags = ["--snapshot-count", "20"];
@@ -43,14 +44,14 @@ for (const ending of ["stop", "kill"] as const) {
       await before[ending]();
 
       const reference = await copyOf(dataDir, join(folder, "reference"));
-      const etcd = await startOn(t, { kind: "etcd", dataDir: reference, ports });
-      await clusterVersionIs(etcd, "3.6.0");
+      const etcd = await startOn(t, { kind: "etcd", tool: nextName, dataDir: reference, ports });
+      await clusterVersionIs(etcd, `${next}.0`);
       const expected = await stateOf(etcd, lease);
       await etcd.stop();
 
       const db = await readFile(join(dataDir, "member/snap/db"));
       const ours = await startOn(t, { kind: "etcdlike", dataDir, ports });
-      await clusterVersionIs(ours, "3.6.0");
+      await clusterVersionIs(ours, `${next}.0`);
       assert.deepEqual(await stateOf(ours, lease), expected);
       assert.equal((await hashKv(ours)).split(", ")[0], hash);
       assert.ok(db.equals(await readFile(join(dataDir, "member/snap/db"))), "the original is as it was");
@@ -69,7 +70,7 @@ for (const ending of ["stop", "kill"] as const) {
       const exported = await offline("export-datadir", "--data-dir", dataDir, "--out", out);
       assert.equal(exported.code, 0, exported.stderr);
       const env = { ETCD_VERIFY: "all" };
-      const back = await startOn(t, { kind: "etcd", dataDir: out, ports, env });
+      const back = await startOn(t, { kind: "etcd", tool: nextName, dataDir: out, ports, env });
       assert.deepEqual(await stateOf(back, lease), swapped);
       assert.equal(await etcdctl(back, "get", "--print-value-only", "after"), "the swap\n");
       await etcdctl(back, "put", "back", "again");
@@ -108,27 +109,17 @@ for (const [version, name] of [
   });
 }
 
-test("a 3.7 member is refused with the instruction and untouched, and taken over once it was lowered", async (t) => {
+test("a 3.7 member that was lowered to 3.6 is taken over at 3.6", async (t) => {
   const folder = scratchFolder(t);
   const dataDir = join(folder, "data");
   const etcd = await startOn(t, { kind: "etcd", tool: "etcd-3.7", dataDir });
   const { ports } = etcd;
   const lease = await fill(etcd);
   await clusterVersionIs(etcd, "3.7.0");
+  await etcdctl(etcd, "downgrade", "enable", "3.6");
+  await clusterVersionIs(etcd, "3.6.0");
+  const before = await stateOf(etcd, lease);
   await etcd.stop();
-
-  const files = await sums(dataDir);
-  const refused = await runOn(dataDir);
-  assert.equal(refused.code, exitCodes.UNKNOWN_ENTRY, refused.stderr);
-  assert.match(refused.stderr, /storage version 3\.7\.0 and cluster version 3\.7\.0/);
-  assert.match(refused.stderr, /etcdctl downgrade enable 3\.6/);
-  assert.deepEqual(without([lockFile], await sums(dataDir)), without([], files));
-
-  const lowering = await startOn(t, { kind: "etcd", tool: "etcd-3.7", dataDir, ports });
-  await etcdctl(lowering, "downgrade", "enable", "3.6");
-  await clusterVersionIs(lowering, "3.6.0");
-  const before = await stateOf(lowering, lease);
-  await lowering.stop();
 
   const reference = await copyOf(dataDir, join(folder, "reference"));
   const real = await startOn(t, { kind: "etcd", dataDir: reference, ports });

@@ -60,7 +60,7 @@ for (const { version, tool } of releases) {
     const cluster = await TestCluster.start(t, { kinds: ["etcd", "etcd", "etcd"], tool, flags });
     await succeed(cluster.place(0).client, "LeaseGrant", { ID: 77n, TTL: 3000n });
     await succeed(cluster.place(0).client, "Put", { key: "leased", value: "1", lease: 77n });
-    if (version === "3.7") await downgrade(cluster, "3.7", "3.6");
+    await versionIs(cluster, version);
     const load = new ClusterLoad(cluster);
     load.start();
     for (const kind of ["etcdlike", "etcd"] as const) {
@@ -74,7 +74,7 @@ for (const { version, tool } of releases) {
         await cluster.moveLeader(place);
         await load.goesOn();
       }
-      await versionIs(cluster, kind === "etcd" ? version : "3.6");
+      await versionIs(cluster, kind === "etcdlike" && version === "3.5" ? "3.6" : version);
     }
     await load.stop();
     await load.expectKept();
@@ -88,7 +88,7 @@ for (const { version, tool } of releases) {
     const flags = ["--snapshot-count=200"];
     const cluster = await TestCluster.start(t, { kinds: ["etcd", "etcd"], tool, flags });
     const first = cluster.place(0);
-    if (version === "3.7") await downgrade(cluster, "3.7", "3.6");
+    await versionIs(cluster, version);
     for (const kind of ["etcdlike", "etcd"] as const) {
       // A leader keeps 5,000 entries before its last snapshot, and 3.5 has no flag for that.
       for (let round = 0; round < 56; round++) {
@@ -101,8 +101,6 @@ for (const { version, tool } of releases) {
       await cluster.promote(joined, follower);
       assert.match(await joined.log(), /received and saved database snapshot/);
       assert.equal(await keyValue(joined.client, `before ${kind}`), "55");
-      // No 3.7 member joins during a downgrade. The cluster stays at 3.6 without it, since ours is a member now.
-      if (version === "3.7" && kind === "etcdlike") await cluster.etcdctl(first, ["downgrade", "cancel"]);
       await cluster.moveLeader(joined);
       await put(first.client, `led by ${kind}`, "1");
       await expectSoundPeers(cluster);

@@ -51,6 +51,10 @@ export class AskedMember implements MemberPort {
     this.#members = members;
   }
 
+  serverVersion(): string {
+    return "3.6.14";
+  }
+
   storageVersion(): string {
     return "3.6.0";
   }

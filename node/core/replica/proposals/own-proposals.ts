@@ -6,7 +6,7 @@ import type { ApplyLoop } from "../apply-loop.ts";
 import { AutoCompactor } from "../leader/auto-compactor.ts";
 import { LeaseKeeper } from "../leader/lease-keeper.ts";
 import type { Machines } from "../machines.ts";
-import type { ReplicaOptions } from "../options.ts";
+import { claimedDataVersion, type ReplicaOptions } from "../options.ts";
 import type { RaftLoop } from "../raft-loop.ts";
 import type { ProposalDone } from "./proposals.ts";
 import type { Operation } from "./proposer.ts";
@@ -63,9 +63,10 @@ export class OwnProposals {
 }
 
 function createPublisher(
-  { nodeId, name, clientUrls, clock, logger, heartbeatIntervalMs }: ReplicaOptions,
+  options: ReplicaOptions,
   { machines, applyLoop, loop, replica }: OwnProposalsParts,
 ): Publisher {
+  const { nodeId, name, clientUrls, clock, logger, heartbeatIntervalMs } = options;
   return new Publisher({
     nodeId,
     name,
@@ -76,6 +77,7 @@ function createPublisher(
     retryMs: heartbeatIntervalMs,
     hasCaughtUp: () => loop.leader !== noNode && applyLoop.state.term === loop.term,
     isLeader: () => loop.isLeader,
+    ownVersion: () => claimedDataVersion(options, machines.applier.dataVersion),
     propose: (request, done) => replica.propose(request, done),
   });
 }

@@ -77,7 +77,9 @@ export class Proposer {
       done(refused("stopped"));
       return;
     }
-    if (this.#loop.committedIndex - this.#applyLoop.index > applyLagMax || this.#proposals.isFull) {
+    const hasPriority = operation.leaseRevoke !== undefined && this.#options.prioritizesRevocations === true;
+    const lagMax = hasPriority ? 2 * applyLagMax : applyLagMax;
+    if (this.#loop.committedIndex - this.#applyLoop.index > lagMax || this.#proposals.isFull) {
       done(refused("tooManyRequests"));
       return;
     }

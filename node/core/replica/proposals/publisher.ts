@@ -22,11 +22,10 @@ export interface PublisherOptions {
    */
   readonly hasCaughtUp: () => boolean;
   readonly isLeader: () => boolean;
+  /** The version of a cluster of this member alone; with others it takes theirs to decide. */
+  readonly ownVersion: () => string;
   readonly propose: (request: Partial<InternalRaftRequest>, done: (outcome: Outcome) => void) => void;
 }
-
-/** The version of a cluster of this member alone; with others it takes theirs to decide. */
-const decidedClusterVersion = "3.6.0";
 
 export class Publisher {
   readonly #options: PublisherOptions;
@@ -62,8 +61,9 @@ export class Publisher {
       members.clusterVersion === undefined &&
       members.list().length === 1
     ) {
-      this.#propose({ clusterVersionSet: { ver: decidedClusterVersion } }, () =>
-        logger.info("set initial cluster version", { "cluster-version": decidedClusterVersion }),
+      const ver = this.#options.ownVersion();
+      this.#propose({ clusterVersionSet: { ver } }, () =>
+        logger.info("set initial cluster version", { "cluster-version": ver }),
       );
     } else {
       const waiting = this.#whenReady;

@@ -7,8 +7,7 @@ import { must } from "../../../lib/assert.ts";
 import { type Backend, type BackendReader, type Bucket, smallBucketsByName } from "../../../lib/backend.ts";
 import { emptyBytes, textOf, utf8 } from "../../../lib/bytes.ts";
 import { Arena } from "../../../lib/collections/arena.ts";
-import { storageVersion } from "../../../lib/version.ts";
-import { hasStorageVersion } from "../../membership/cluster-version.ts";
+import { dataVersionOf, hasStorageVersion } from "../../membership/cluster-version.ts";
 import type { SliceLimits } from "../../mvcc/range/range.ts";
 import { type Revision, recordKey } from "../../mvcc/revision.ts";
 import { SmallBuckets } from "../../mvcc/small-buckets.ts";
@@ -70,7 +69,10 @@ function metaOf(reader: BackendReader, state: AppliedState): readonly (readonly 
   const cursor = reader.cursor("meta", { start: emptyBytes });
   while (cursor.next()) records.set(textOf(cursor.key), cursor.value);
   cursor.close();
-  if (hasStorageVersion(state.clusterVersion)) records.set("storageVersion", utf8(storageVersion));
+  if (hasStorageVersion(state.clusterVersion)) {
+    const stored = textOf(records.get("storageVersion") ?? emptyBytes);
+    records.set("storageVersion", utf8(dataVersionOf(state.clusterVersion, stored)));
+  }
   writeDurableState({ put: (_bucket, key, value) => void records.set(textOf(key), value) }, state);
   return [...records].sort(([a], [b]) => (a < b ? -1 : 1));
 }

@@ -16,6 +16,8 @@ import type { LogStore } from "../log-store.ts";
 export interface AppliedState extends DurableState {
   readonly members: readonly Member[];
   readonly clusterVersion: string | undefined;
+  /** As in Members; 0 by default. */
+  readonly lowerings?: number;
 }
 
 export interface SnapshotterOptions {
@@ -59,6 +61,7 @@ export class Snapshotter {
    */
   #keptBytes = 0;
   #isSaving = false;
+  #savedLowerings = 0;
   /** Indexes behind which somebody still needs every entry. */
   readonly #pins = new Set<{ readonly index: number }>();
 
@@ -91,7 +94,11 @@ export class Snapshotter {
   onFlushed(state: AppliedState): void {
     const { nodeId, log, storage, logger, snapshotCount } = this.#options;
     if (this.#isSaving) return;
-    if (!this.#isDue(state.index)) {
+    // A member of the lower version exits when it replays the entry that set the higher one, so no replay may include it.
+    const { lowerings = 0 } = state;
+    const isForced = lowerings > this.#savedLowerings && state.index > this.#snapshotIndex;
+    this.#savedLowerings = lowerings;
+    if (!isForced && !this.#isDue(state.index)) {
       this.#release(state);
       this.#pack(state);
       return;
@@ -101,7 +108,7 @@ export class Snapshotter {
       "local-member-applied-index": state.index,
       "local-member-snapshot-index": this.#snapshotIndex,
       "local-member-snapshot-count": snapshotCount,
-      "snapshot-forced": false,
+      "snapshot-forced": isForced,
     });
     this.#isSaving = true;
     const { index, term, confState } = state;

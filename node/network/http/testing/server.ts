@@ -12,6 +12,7 @@ export function startHttpServer(changes: Partial<HttpServerOptions> = {}): Membe
       isLearner: () => false,
       clusterVersion: () => "3.6.0",
       storageVersion: () => "3.6.0",
+      serverVersion: () => "3.6.14",
       debugVars: () => ({}),
       probeRead: async () => {},
     },

@@ -135,6 +135,7 @@ export class TestMember {
 export const quietMember: MemberPort = {
   clusterVersion: () => undefined,
   storageVersion: () => "3.6.0",
+  serverVersion: () => "3.6.14",
   membersJson: () => "[]",
   promote: async () => ({ ok: false, reason: "notFound" }),
   hashKv: async () => ({ ok: false, reason: "compacted" }),

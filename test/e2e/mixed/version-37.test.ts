@@ -1,0 +1,158 @@
+// A cluster's version follows its data. It rises to 3.7 only when every member asks for that, and a downgrade lowers it again.
+
+import assert from "node:assert/strict";
+import { join } from "node:path";
+import { test } from "node:test";
+import { setTimeout as delay } from "node:timers/promises";
+import { eventually } from "../../../node/lib/testing/eventually.ts";
+import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
+import type { Message } from "../../conformance/messages.ts";
+import { releasedProgram } from "../../tools/released.ts";
+import { clusterVersionIs, exportInPlace, fill, offline, startOn } from "../datadir/support.ts";
+import { scrape } from "../observe/exposition.ts";
+import { etcdctl, hashKv, tool } from "../snapshot/support.ts";
+import { expectAgreement, type Place, TestCluster } from "../support/clusters.ts";
+import { put, succeed } from "../support/kv.ts";
+
+const timeout = 600_000;
+/** The leader decides on the version every 4 s. */
+const twoDecisionsMs = 9_000;
+const askFor37 = ["--compatible-version=3.7"];
+
+async function versionsOf({ client }: Place): Promise<string> {
+  const { version, storageVersion, downgradeInfo } = await succeed(client, "Status", {});
+  const isDowngrading = (downgradeInfo as Message | undefined)?.["enabled"] === true;
+  return `${version} with data of ${storageVersion}${isDowngrading ? ", downgrading" : ""}`;
+}
+
+async function allReport({ running }: TestCluster, expected: string): Promise<void> {
+  const isReported = async () =>
+    (await Promise.all(running.map(versionsOf))).every((one) => one === expected);
+  await eventually(`all report ${expected}`, isReported, 60_000);
+}
+
+async function restart(place: Place, flags: readonly string[]): Promise<void> {
+  await place.stop();
+  await place.start("new", { flags });
+}
+
+test("a cluster rises to 3.7 when all members ask, stays there without the flag, and returns by a downgrade", {
+  timeout,
+}, async (t) => {
+  const cluster = await TestCluster.start(t, { kinds: ["etcdlike", "etcdlike", "etcdlike"] });
+  const [first, second, third] = [cluster.place(0), cluster.place(1), cluster.place(2)];
+  await put(first.client, "a", "1");
+  await allReport(cluster, "3.6.14 with data of 3.6.0");
+  for (const place of [first, second]) await restart(place, askFor37);
+  await cluster.moveLeader(first);
+  await delay(twoDecisionsMs);
+  assert.equal(await versionsOf(first), "3.7.1 with data of 3.6.0");
+  assert.equal(await versionsOf(third), "3.6.14 with data of 3.6.0");
+
+  await restart(third, askFor37);
+  await allReport(cluster, "3.7.1 with data of 3.7.0");
+  for (const place of [second, third]) await restart(place, []);
+  await allReport(cluster, "3.7.1 with data of 3.7.0");
+
+  await cluster.etcdctl(await cluster.leader(), ["downgrade", "enable", "3.6"]);
+  await clusterVersionIs(first.process, "3.6.0");
+  await delay(twoDecisionsMs);
+  assert.equal(await versionsOf(first), "3.7.1 with data of 3.6.0, downgrading");
+  await restart(first, []);
+  await allReport(cluster, "3.6.14 with data of 3.6.0");
+  const joined = await cluster.join("etcd", first, { isLearner: true });
+  await cluster.promote(joined, first);
+  await expectAgreement(cluster);
+
+  const folder = scratchFolder(t);
+  const [file, dataDir] = [join(folder, "snapshot.db"), join(folder, "data")];
+  await etcdctl(first.process, "snapshot", "save", file);
+  await tool("etcdutl", "snapshot", "restore", file, "--data-dir", dataDir);
+  assert.equal(await hashKv(await startOn(t, { kind: "etcd", dataDir })), await hashKv(first.process));
+});
+
+test("after a downgrade, etcdlike 0.1.0 starts on the data, and etcd 3.6 on an export", {
+  timeout,
+}, async (t) => {
+  const dataDir = join(scratchFolder(t), "data");
+  const program = await releasedProgram("2a818f9");
+  const raised = await startOn(t, { kind: "etcdlike", dataDir, flags: askFor37 });
+  const { ports } = raised;
+  await fill(raised);
+  await clusterVersionIs(raised, "3.7.0");
+  const hash = await hashKv(raised);
+  await raised.stop();
+  await assert.rejects(startOn(t, { kind: "etcdlike", dataDir, ports, program }), /downgrade enable 3\.6/);
+
+  const lowered = await startOn(t, { kind: "etcdlike", dataDir, ports });
+  await etcdctl(lowered, "downgrade", "enable", "3.6");
+  await clusterVersionIs(lowered, "3.6.0");
+  await lowered.stop();
+  const released = await startOn(t, { kind: "etcdlike", dataDir, ports, program });
+  assert.equal(await hashKv(released), hash);
+  await released.stop();
+  await exportInPlace({ dataDir });
+  assert.equal(await hashKv(await startOn(t, { kind: "etcd", dataDir, ports })), hash);
+});
+
+test("a snapshot of etcd 3.7 is restored at 3.7, and so is the next one", { timeout }, async (t) => {
+  const folder = scratchFolder(t);
+  let member = await startOn(t, { kind: "etcd", tool: "etcd-3.7", dataDir: join(folder, "etcd") });
+  await fill(member);
+  await clusterVersionIs(member, "3.7.0");
+  const hash = await hashKv(member);
+  for (const name of ["first", "second"]) {
+    const [file, dataDir] = [join(folder, `${name}.db`), join(folder, name)];
+    await etcdctl(member, "snapshot", "save", file);
+    assert.equal(
+      JSON.parse((await offline("snapshot", "status", file, "-w", "json")).stdout).version,
+      "3.7.0",
+    );
+    const restored = await offline("snapshot", "restore", file, "--data-dir", dataDir);
+    assert.equal(restored.code, 0, restored.stderr);
+    member = await startOn(t, { kind: "etcdlike", dataDir });
+    await clusterVersionIs(member, "3.7.0");
+    assert.equal(await hashKv(member), hash);
+  }
+});
+
+for (const [version, name, flags] of [
+  ["3.6", "etcd", []],
+  ["3.7", "etcd-3.7", askFor37],
+] as const) {
+  test(`AuthStatus, feature gates and the metrics that 3.7 added are as in etcd ${version}`, {
+    timeout,
+  }, async (t) => {
+    const etcd = await TestCluster.start(t, { kinds: ["etcd"], tool: name });
+    const ours = await TestCluster.start(t, { kinds: ["etcdlike"], flags });
+    const [expected, found] = await Promise.all([etcd, ours].map((cluster) => behaviourOf(cluster, version)));
+    assert.deepEqual(found, expected);
+    assert.equal(found?.isStatusPublic, version === "3.7");
+    assert.equal(
+      found?.series.includes('etcd_server_request_duration_seconds_count {"success":"true","type":"Put"}'),
+      version === "3.7",
+    );
+  });
+}
+
+async function behaviourOf(cluster: TestCluster, version: string) {
+  const place = cluster.place(0);
+  const { client, process } = place;
+  await clusterVersionIs(process, `${version}.0`);
+  await put(client, "a", "1");
+  await succeed(client, "Range", { key: "a" });
+  await client.call("Range", { key: "a", revision: 1_000 });
+  await succeed(client, "Txn", { success: [{ request_range: { key: "a" } }] });
+  await cluster.etcdctl(place, ["user", "add", "root:secret"]);
+  await cluster.etcdctl(place, ["auth", "enable"]);
+  const isStatusPublic = (await client.call("AuthStatus", {})).ok;
+  const series = [...(await scrape(process.clientUrl))]
+    .filter(([family]) =>
+      /^etcd_server_(request_duration|version|feature_enabled)|_watch_send_loop_/.test(family),
+    )
+    .flatMap(([, { series }]) => series)
+    // Members propose these on their own.
+    .filter(({ name, labels }) => !name.endsWith("_bucket") && !labels["type"]?.startsWith("Cluster"))
+    .map(({ name, labels }) => `${name} ${JSON.stringify(labels, Object.keys(labels).sort())}`);
+  return { isStatusPublic, series: series.sort() };
+}
