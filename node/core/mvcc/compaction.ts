@@ -10,7 +10,14 @@ import type { Backend } from "../../lib/backend.ts";
 import { utf8 } from "../../lib/bytes.ts";
 import { type HashKv, HashKvJob } from "./hash-kv.ts";
 import type { KeyPlace } from "./index/index-key.ts";
-import { findPlace, headOf, type KeyIndex, olderVersionAt, versionsBelow } from "./index/key-index.ts";
+import {
+  findPlace,
+  hasOlderVersions,
+  headOf,
+  type KeyIndex,
+  olderVersionAt,
+  versionsBelow,
+} from "./index/key-index.ts";
 import type { RecordId } from "./index/version.ts";
 import type { Pins } from "./pins.ts";
 import type { SliceLimits } from "./range/range.ts";
@@ -234,6 +241,7 @@ export class Compaction {
       main,
       sub,
     });
+    if (!isTombstoneKey(recordKey) && !hasOlderVersions(this.#backend, place)) return;
     const head = must(headOf(this.#backend, place), "a stored record is missing from the key index", {
       main,
       sub,

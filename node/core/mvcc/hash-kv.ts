@@ -11,7 +11,7 @@ import { assert, must } from "../../lib/assert.ts";
 import type { BackendReader } from "../../lib/backend.ts";
 import { emptyBytes, successor, utf8 } from "../../lib/bytes.ts";
 import { updateCrc32c, updateCrc32cWith } from "../../lib/crc32c.ts";
-import { findPlace, versionAt } from "./index/key-index.ts";
+import { findPlace, isSuperseded, versionAt } from "./index/key-index.ts";
 import { VersionWalk } from "./index/version-walk.ts";
 import type { SliceLimits } from "./range/range.ts";
 import { keyOfRecord } from "./records.ts";
@@ -133,6 +133,7 @@ export class HashKvJob {
       "a stored record is missing from the key index",
       { main },
     );
+    if (!isSuperseded(this.#reader, place, main, subOf(key))) return true;
     const newest = versionAt(this.#reader, place, this.#hasKept ? revision : compactRevision);
     return newest !== undefined && newest.main === main && newest.sub === subOf(key);
   }

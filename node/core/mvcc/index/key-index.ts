@@ -89,6 +89,25 @@ export function liveVersionAt(
   return version === undefined || version.isTombstone ? undefined : version;
 }
 
+/**
+ * Says whether a key has more than one version. Work that visits every record asks this first: most keys have one, and the
+ * older versions are few enough to stay in the page cache when the heads are not.
+ */
+export function hasOlderVersions(reader: BackendReader, place: KeyPlace): boolean {
+  const cursor = reader.cursor("index_history", {
+    start: historyKey(place, Number.MAX_SAFE_INTEGER, 0xffff_ffff),
+    end: historyEnd(place),
+  });
+  const hasOne = cursor.next();
+  cursor.close();
+  return hasOne;
+}
+
+/** Says whether a version that exists is not the newest of its key. It reads no head, like `hasOlderVersions`. */
+export function isSuperseded(reader: BackendReader, place: KeyPlace, main: Revision, sub: number): boolean {
+  return reader.get("index_history", scratchHistoryKey(place, main, sub)) !== undefined;
+}
+
 /** Returns at most `countMax` versions older than the given one, newest first. */
 export function versionsBelow(
   reader: BackendReader,

@@ -260,8 +260,9 @@ export class BucketTree {
         return leaf;
       }
     }
-    // The package reads through a mapping, which has no read-ahead in a large store: a long value would take many reads.
-    if (this.#bucket === "key" && this.#file.exceedsMemory) return this.#loadLeafFor(key);
+    // The package reads through a mapping, for which a large store has read-ahead turned off. A long value would then take many
+    // reads, and Linux would not count the accesses when it chooses pages to evict.
+    if (this.#file.exceedsMemory) return this.#loadLeafFor(key);
     if (this.#passes > 0) {
       this.#passes--;
       return undefined;
