@@ -1,14 +1,15 @@
-// One member behind a real kube-apiserver, while a client watches every kind of object. The API server takes most of the
-// processors, so the member's processor time and memory say more than the rate.
+// Members behind a real kube-apiserver, while a client watches every kind of object. The API server takes most of the
+// CPU, so the members' CPU time and memory say more than the rate.
 import { setTimeout as delay } from "node:timers/promises";
 import { must } from "../../node/lib/assert.ts";
 import { eventually } from "../../node/lib/testing/eventually.ts";
 import { startControlPlane } from "../k8s/support/control-plane.ts";
-import { type Member, start } from "../tools/member.ts";
+import { Cluster } from "../tools/cluster.ts";
+import type { Member } from "../tools/member.ts";
 import { ApiClient } from "./api-client.ts";
 import type { Contender } from "./contenders.ts";
 import { quantile } from "./load.ts";
-import { cpuSecondsOf, memoryOf } from "./process.ts";
+import { cpuSecondsOfAll, largestMemoryOf } from "./process.ts";
 import { type Figure, figuresOf } from "./table.ts";
 
 const inFlight = 40;
@@ -24,43 +25,53 @@ const leases = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases";
 /** With its cache the API server would answer lists without the member. Other kinds keep theirs. */
 const uncached = "--watch-cache-sizes=configmaps#0";
 
-/** One round on a new member. Rejects when a request fails, or when a list or a watch lacks an object. */
+/** One round on new members. Rejects when a request fails, or when a list or a watch lacks an object. */
 export async function measureBehindApiServer(
-  contender: Contender,
+  { kind, program, tool }: Contender,
+  callsDivisor: number,
+  memberCount = 1,
+): Promise<readonly Figure[]> {
+  const kinds = Array.from({ length: memberCount }, () => kind);
+  const cluster = await Cluster.start({ kinds, program, tool, isVerified: false });
+  const members = cluster.members.map(({ process }) => must(process, "the member runs"));
+  return loadThroughApiServer(members, callsDivisor).finally(() => cluster.stop());
+}
+
+/** Runs the loads on members that are running. CPU time is the sum over the members, and memory is that of the largest. */
+export async function loadThroughApiServer(
+  members: readonly Member[],
   callsDivisor: number,
 ): Promise<readonly Figure[]> {
-  const member = await start(contender);
+  const servers = members.map(({ clientUrl }) => clientUrl).join(",");
+  const plane = await startControlPlane({ storage: { flags: [`--etcd-servers=${servers}`, uncached] } });
+  const [client, watcher] = [new ApiClient(plane), new ApiClient(plane)];
   try {
-    const plane = await startControlPlane({
-      storage: { flags: [`--etcd-servers=${member.clientUrl}`, uncached] },
-    });
-    const [client, watcher] = [new ApiClient(plane), new ApiClient(plane)];
-    try {
-      for (const path of await watcher.watchablePaths()) await watcher.watch(path);
-      return [
-        ...(await measureConfigMaps(member, client, objectCount / callsDivisor)),
-        ...(await measureLeases(member, client, nodeCount / callsDivisor)),
-      ];
-    } finally {
-      client.close();
-      watcher.close();
-      await plane.stop();
-    }
+    for (const path of await watcher.watchablePaths()) await watcher.watch(path);
+    return [
+      ...(await measureConfigMaps(members, client, objectCount / callsDivisor)),
+      ...(await measureLeases(members, client, nodeCount / callsDivisor)),
+    ];
   } finally {
-    await member.stop();
+    client.close();
+    watcher.close();
+    await plane.stop();
   }
 }
 
-async function measureConfigMaps(member: Member, client: ApiClient, count: number): Promise<Figure[]> {
+async function measureConfigMaps(
+  members: readonly Member[],
+  client: ApiClient,
+  count: number,
+): Promise<Figure[]> {
   const watch = await client.watch(configMaps);
   const objects = new Collection(client, configMaps);
   const load = { count, inFlight };
   const figures = [
-    ...(await measure(member, "create ConfigMaps of 3 kB, from the start", load, (i) =>
+    ...(await measure(members, "create ConfigMaps of 3 kB, from the start", load, (i) =>
       objects.write(i, { data: { text } }),
     )),
-    ...(await measure(member, "update them", load, (i) => objects.write(i, { data: { text, more: "y" } }))),
-    ...(await measure(member, "create four times as many more", { count: 4 * count, inFlight }, (i) =>
+    ...(await measure(members, "update them", load, (i) => objects.write(i, { data: { text, more: "y" } }))),
+    ...(await measure(members, "create four times as many more", { count: 4 * count, inFlight }, (i) =>
       objects.write(count + i, { data: { text } }),
     )),
   ];
@@ -68,13 +79,17 @@ async function measureConfigMaps(member: Member, client: ApiClient, count: numbe
   const lists = { count: listCount, inFlight: 1 };
   return [
     ...figures,
-    ...(await measure(member, `list a quarter as many in pages of ${pageObjects}`, lists, () =>
+    ...(await measure(members, `list a quarter as many in pages of ${pageObjects}`, lists, () =>
       objects.list(count / 4),
     )),
   ];
 }
 
-async function measureLeases(member: Member, client: ApiClient, count: number): Promise<Figure[]> {
+async function measureLeases(
+  members: readonly Member[],
+  client: ApiClient,
+  count: number,
+): Promise<Figure[]> {
   const objects = new Collection(client, leases);
   const renew = (i: number) => {
     const renewTime = new Date().toISOString().replace("Z", "000Z");
@@ -82,7 +97,7 @@ async function measureLeases(member: Member, client: ApiClient, count: number): 
   };
   await run({ count, inFlight }, renew);
   return measure(
-    member,
+    members,
     `renew the Leases of ${count} nodes within 10 s`,
     { count, inFlight, intervalMs: renewalMs / count },
     renew,
@@ -154,18 +169,18 @@ async function run(
 }
 
 async function measure(
-  member: Member,
+  members: readonly Member[],
   what: string,
   load: Load,
   call: (i: number) => Promise<void>,
 ): Promise<Figure[]> {
-  const [cpuBefore] = await cpuSecondsOf(String(member.pid));
+  const cpuBefore = await cpuSecondsOfAll(members);
   const startedMs = performance.now();
   const durationsMs = await run(load, call);
   const seconds = (performance.now() - startedMs) / 1_000;
-  const [cpuAfter] = await cpuSecondsOf(String(member.pid));
-  const { residentMib, anonymousMib } = await memoryOf(member);
-  return figuresOf(`kube-apiserver: ${what}`, {
+  const cpuAfter = await cpuSecondsOfAll(members);
+  const { residentMib, anonymousMib } = await largestMemoryOf(members);
+  return figuresOf(`kube-apiserver${members.length === 1 ? "" : `, ${members.length} members`}: ${what}`, {
     "calls/s": load.count / seconds,
     "p50 ms": quantile(durationsMs, 0.5),
     "p99 ms": quantile(durationsMs, 0.99),

@@ -3,7 +3,7 @@
 //   npm run bench -- [--quick] [--rounds N] [--only NAME] [--kinds etcd,etcdlike]
 //   npm run bench -- --write [--only NAME]
 //
-// `--write` measures what docs/benchmarks.md shows, on etcd and the bundle, and writes that page and the README's table.
+// `--write` measures what docs/benchmarks.md shows, on etcd, etcd 3.7 and the bundle, and writes that page and the README's table.
 // With `--only` it rewrites only the sections that were measured.
 // `--only` takes a part of the name of a workload (workloads.ts) or of a scenario (below), or "crash";
 // several with "+" between them. `--kinds` takes the names of contenders.ts. Load generator and member share the
@@ -45,7 +45,7 @@ const { values: args } = parseArgs({
 
 const rounds = Number(args.rounds ?? (args.quick ? 1 : 3));
 if (args.write && args.quick) throw new Error("--write cannot be combined with --quick");
-const contenders = contendersOf(args.kinds ?? (args.write ? "etcd,built" : "etcd,etcdlike"));
+const contenders = contendersOf(args.kinds ?? (args.write ? "etcd-3.7,etcd,built" : "etcd,etcdlike"));
 const divisor = args.quick ? 10 : 1;
 const crashLoadMs = args.quick ? 1_000 : 3_000;
 
@@ -54,12 +54,16 @@ interface Scenario {
   readonly name: string;
   /** It takes long, or makes its rounds itself. */
   readonly isOnce?: true;
+  /** Its section of the page has a column for etcd 3.7. */
+  readonly hasSecondPeer?: true;
   readonly run: (contender: Contender) => Promise<readonly Figure[]>;
 }
 
 /** Every figure of the page has a spread, so each of these runs in every round, and some are smaller for that. */
 const scenariosOfPage: readonly Scenario[] = [
-  { name: "production", run: (one) => measureProduction(one, 1) },
+  { name: "production", hasSecondPeer: true, run: (one) => measureProduction(one, 1) },
+  { name: "production, slow-disk", hasSecondPeer: true, run: (one) => measureProduction(one, 2, 2) },
+  { name: "production, kubernetes", hasSecondPeer: true, run: (one) => measureBehindApiServer(one, 4, 3) },
   { name: "cluster", run: (one) => measureCluster(one, 1, isOnPage) },
   { name: "failover", run: (one) => measureFailover(one, 5) },
   { name: "recovery", run: (one) => measureRecovery(one, 300_000) },
@@ -88,6 +92,7 @@ const scenarios: readonly Scenario[] = [
   { name: "logins", run: measureLogins },
   { name: "cluster", run: (one) => measureCluster(one, divisor) },
   { name: "apiserver", run: (one) => measureBehindApiServer(one, divisor) },
+  { name: "kubernetes", run: (one) => measureBehindApiServer(one, 4 * divisor, 3) },
   { name: "failover", isOnce: true, run: (one) => measureFailover(one, 50 / divisor) },
 ];
 
@@ -96,6 +101,10 @@ let failures = 0;
 
 function isChosen(name: string): boolean {
   return args.only.split("+").some((part) => name.includes(part));
+}
+
+function contendersFor(scenario?: Scenario): readonly Contender[] {
+  return contenders.filter(({ name }) => !args.write || name !== "etcd-3.7" || scenario?.hasSecondPeer);
 }
 
 function fail(text: string): undefined {
@@ -154,7 +163,7 @@ const fileSystem = execFileSync("df", ["--output=source,fstype", tmpdir()], { en
 console.log(`${cpus().length} processors, data on ${fileSystem?.trim()}, ${rounds} rounds`);
 
 for (let round = 1; round <= rounds && chosen.length > 0; round++)
-  for (const contender of contenders) {
+  for (const contender of contendersFor()) {
     console.log(`round ${round}, ${contender.name}`);
     const secure = await secureListener();
     const member = await start({
@@ -169,7 +178,7 @@ for (let round = 1; round <= rounds && chosen.length > 0; round++)
 
 for (const scenario of (args.write ? scenariosOfPage : scenarios).filter(({ name }) => isChosen(name)))
   for (let round = 1; round <= (scenario.isOnce ? 1 : rounds); round++)
-    for (const contender of contenders) {
+    for (const contender of contendersFor(scenario)) {
       console.log(`round ${round}, ${scenario.name}, ${contender.name}`);
       const figures = await scenario
         .run(contender)
@@ -182,7 +191,7 @@ table.print();
 if (args.write && failures === 0) writePages(table, rounds);
 
 if (isChosen("crash"))
-  for (const contender of contenders) {
+  for (const contender of contendersFor()) {
     const { acknowledged, lost, acknowledgedRevision, revision, restartMs } = await killUnderLoad(
       contender,
       crashLoadMs,

@@ -4,9 +4,8 @@
 //
 // Prints the most private memory of a member in each step. It fails when the kernel ends a member of ours.
 
-import { execFile } from "node:child_process";
 import { setTimeout as delay } from "node:timers/promises";
-import { parseArgs, promisify } from "node:util";
+import { parseArgs } from "node:util";
 import { must } from "../../node/lib/assert.ts";
 import { endProcess } from "../../node/lib/end-process.ts";
 import { TestClient } from "../conformance/client.ts";
@@ -14,11 +13,11 @@ import { encode } from "../conformance/messages.ts";
 import { Cluster } from "../tools/cluster.ts";
 import { loopback, type Member } from "../tools/member.ts";
 import { MemoryGroup } from "../tools/memory-group.ts";
-import { toolPath } from "../tools/toolchain.ts";
 import { CallClient } from "./calls.ts";
 import { leaderOf } from "./cluster.ts";
 import { type Contender, contendersOf } from "./contenders.ts";
-import { memoryOf } from "./process.ts";
+import { etcdctl } from "./maintenance.ts";
+import { peakDuring } from "./process.ts";
 import { revisionOf } from "./workloads.ts";
 
 const { values: args } = parseArgs({
@@ -28,7 +27,6 @@ const { values: args } = parseArgs({
   },
 });
 
-const lookMs = 10;
 const keyCount = 10_000;
 
 const steps: Readonly<Record<string, (leader: Member, cluster: Cluster) => Promise<unknown>>> = {
@@ -85,35 +83,6 @@ async function call(
 ): Promise<void> {
   const client = await CallClient.open(member.endpoint, `/etcdserverpb.KV/${method}`);
   await client.run(load.calls, load.inFlight, request).finally(() => client.close());
-}
-
-async function etcdctl({ endpoint }: Member, ...words: string[]): Promise<void> {
-  await promisify(execFile)(await toolPath("etcdctl"), [
-    "--endpoints",
-    endpoint,
-    "--command-timeout=5m",
-    ...words,
-  ]);
-}
-
-/** Returns the most private memory of a member, in MiB, until `work` is done. Rejects when a member has ended. */
-async function peakDuring(cluster: Cluster, work: Promise<unknown>): Promise<number> {
-  const isDone = work.then(
-    () => true,
-    () => true,
-  );
-  let peakMib = 0;
-  for (let isLast = false; !isLast; ) {
-    isLast = await Promise.race([isDone, delay(lookMs, false)]);
-    for (const member of cluster.members) {
-      if (member.process === undefined) continue;
-      const mib = (await memoryOf(member.process).catch(() => undefined))?.anonymousMib;
-      if (mib) peakMib = Math.max(peakMib, mib);
-      else if (member.process !== undefined) throw new Error(`${member.name} has ended`);
-    }
-  }
-  await work;
-  return peakMib;
 }
 
 /** Returns whether the members came through all steps. */

@@ -12,6 +12,7 @@ export const measureLabels = {
   "mean ms": "mean latency, ms",
   "p50 ms": "time, ms",
   "p99 ms": "p99 latency, ms",
+  "slowest ms": "slowest request, ms",
   "CPU us/call": "CPU per request, µs",
   "CPU us/call, all members": "CPU per request, µs",
   "CPU ms/s": "CPU, ms/s",
@@ -44,10 +45,30 @@ export const sections: readonly { title: string; text: string; rows: readonly Ro
   {
     title: "Three members with mTLS",
     text: `This is how most clusters run: mTLS for clients and peers, and 16 requests in flight, spread over all members. The members are
-new and not warmed up. Memory is that of the largest member after 40,000 puts.`,
+new and not warmed up. Memory is that of the largest member after 40,000 puts. For the slow disk, a seccomp filter delays every
+sync of either program by 2 ms, and there are 20,000 puts. kube-apiserver has [40 requests in flight](#one-member-behind-kube-apiserver),
+and its members have no TLS.`,
     rows: [
-      row(productionPut, "Put of 2 kB", ...usual, "p99 ms", "resident MiB", "private MiB"),
+      row(productionPut, "Put of 2 kB", ...usual, "p99 ms", "slowest ms", "resident MiB", "private MiB"),
       row(productionRange, "Linearizable get", ...usual, "p99 ms"),
+      row(
+        "3 members, mTLS, syncs delayed by 2 ms, put of 2 kB, 4 x 4",
+        "Put of 2 kB, slow disk",
+        ...usual,
+        "p99 ms",
+        "slowest ms",
+      ),
+      row(
+        "kube-apiserver, 3 members: create ConfigMaps of 3 kB, from the start",
+        "kube-apiserver creates 2,000 ConfigMaps of 3 kB",
+        ...usual,
+      ),
+      row(
+        "kube-apiserver, 3 members: create four times as many more",
+        "kube-apiserver creates 8,000 more",
+        ...usual,
+        "p99 ms",
+      ),
     ],
   },
   {

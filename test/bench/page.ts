@@ -51,22 +51,28 @@ function headlineOf(table: Table): string {
 }
 
 function resultsOf(table: Table, rows: readonly Row[]): string {
+  const hasSecondPeer = rows.some(({ workload, measures }) =>
+    measures.some((measure) => table.valuesOf(workload, measure, "etcd-3.7").length > 0),
+  );
   const lines = rows.flatMap(({ workload, label, measures }) =>
     measures.map((measure, i) => {
       const { etcd, ours, ratio } = cellsOf(table, workload, measure);
-      return [i === 0 ? label : "", measureLabels[measure], etcd, ours, ratio];
+      const second = hasSecondPeer ? cellsOf(table, workload, measure, "etcd-3.7") : undefined;
+      const more = second === undefined ? [] : [second.etcd, second.ratio];
+      return [i === 0 ? label : "", measureLabels[measure], etcd, ours, ratio, ...more];
     }),
   );
-  return markdownTable(["workload", "measure", "etcd", "etcdlike", "ratio"], lines);
+  const more = hasSecondPeer ? ["etcd 3.7.1", "ratio to 3.7.1"] : [];
+  return markdownTable(["workload", "measure", "etcd", "etcdlike", "ratio", ...more], lines);
 }
 
-function cellsOf(table: Table, workload: string, measure: string) {
+function cellsOf(table: Table, workload: string, measure: string, peer = "etcd") {
   const valuesOf = (name: string): readonly number[] => {
     const values = table.valuesOf(workload, measure, name);
     if (values.length === 0) throw new Error(`there is no result of ${name} for "${workload}", "${measure}"`);
     return values;
   };
-  const [etcd, ours] = [valuesOf("etcd"), valuesOf("built")];
+  const [etcd, ours] = [valuesOf(peer), valuesOf("built")];
   return {
     etcd: withSpread(etcd),
     ours: withSpread(ours),

@@ -1,9 +1,12 @@
 // What the operating system and the member itself say about a running member.
 import { readdir, readFile } from "node:fs/promises";
+import { setTimeout as delay } from "node:timers/promises";
+import type { Cluster } from "../tools/cluster.ts";
 import type { Member } from "../tools/member.ts";
 
 /** Clock ticks a second in /proc: fixed to 100 on every Linux that Node supports. */
 const ticksPerSecond = 100;
+const lookMs = 10;
 const fsyncCountMetric = "etcd_disk_wal_fsync_duration_seconds_count";
 
 export interface Usage {
@@ -44,6 +47,11 @@ export async function cpuSecondsOf(pid: string): Promise<readonly [own: number, 
   return [seconds(11), seconds(13)];
 }
 
+export async function cpuSecondsOfAll(members: readonly Member[]): Promise<number> {
+  const times = await Promise.all(members.map(({ pid }) => cpuSecondsOf(String(pid))));
+  return times.reduce((sum, [own]) => sum + own, 0);
+}
+
 export interface Memory {
   readonly residentMib: number;
   /** Heaps, buffers and stacks. The rest is pages of files, which the kernel may take back. */
@@ -57,6 +65,34 @@ export async function memoryOf(member: Member): Promise<Memory> {
   const mib = (field: string): number =>
     Number(new RegExp(`${field}:\\s+(\\d+) kB`).exec(status)?.[1] ?? Number.NaN) / 1024;
   return { residentMib: mib("VmRSS"), anonymousMib: mib("RssAnon"), peakMib: mib("VmHWM") };
+}
+
+export async function largestMemoryOf(members: readonly Member[]): Promise<Omit<Memory, "peakMib">> {
+  const memories = await Promise.all(members.map(memoryOf));
+  return {
+    residentMib: Math.max(...memories.map(({ residentMib }) => residentMib)),
+    anonymousMib: Math.max(...memories.map(({ anonymousMib }) => anonymousMib)),
+  };
+}
+
+/** Returns the most private memory of a member, in MiB, until `work` is done. Rejects when a member has ended. */
+export async function peakDuring(cluster: Cluster, work: Promise<unknown>): Promise<number> {
+  const isDone = work.then(
+    () => true,
+    () => true,
+  );
+  let peakMib = 0;
+  for (let isLast = false; !isLast; ) {
+    isLast = await Promise.race([isDone, delay(lookMs, false)]);
+    for (const member of cluster.members) {
+      if (member.process === undefined) continue;
+      const mib = (await memoryOf(member.process).catch(() => undefined))?.anonymousMib;
+      if (mib) peakMib = Math.max(peakMib, mib);
+      else if (member.process !== undefined) throw new Error(`${member.name} has ended`);
+    }
+  }
+  await work;
+  return peakMib;
 }
 
 /** Seconds on a processor, by the thread's id. */

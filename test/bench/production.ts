@@ -9,7 +9,7 @@ import { freePorts } from "../tools/ports.ts";
 import { toolPath } from "../tools/toolchain.ts";
 import type { Contender } from "./contenders.ts";
 import { benchmark } from "./load.ts";
-import { cpuSecondsOf, memoryOf } from "./process.ts";
+import { cpuSecondsOfAll, largestMemoryOf } from "./process.ts";
 import { type Figure, figuresOf } from "./table.ts";
 
 const requestCount = 40_000;
@@ -73,22 +73,17 @@ function urlOf(port: number): string {
 }
 
 async function measure(members: readonly Member[], args: readonly string[], count: number) {
-  const cpuSeconds = async (): Promise<number> =>
-    (await Promise.all(members.map(({ pid }) => cpuSecondsOf(String(pid))))).reduce(
-      (sum, [own]) => sum + own,
-      0,
-    );
   const endpoint = members.map(({ ports }) => urlOf(ports.client)).join(",");
-  const before = await cpuSeconds();
+  const before = await cpuSecondsOfAll(members);
   const { callsPerSecond, p99Ms, slowestMs } = await benchmark({ endpoint }, args, count, concurrency);
-  const spent = (await cpuSeconds()) - before;
-  const memories = await Promise.all(members.map(memoryOf));
+  const spent = (await cpuSecondsOfAll(members)) - before;
+  const { residentMib, anonymousMib } = await largestMemoryOf(members);
   return {
     "calls/s": callsPerSecond,
     "p99 ms": p99Ms,
     "slowest ms": slowestMs,
     "CPU us/call": (spent * 1e6) / count,
-    "resident MiB": Math.max(...memories.map(({ residentMib }) => residentMib)),
-    "private MiB": Math.max(...memories.map(({ anonymousMib }) => anonymousMib)),
+    "resident MiB": residentMib,
+    "private MiB": anonymousMib,
   };
 }

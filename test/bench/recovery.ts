@@ -1,19 +1,15 @@
-// The steps that an operator waits for, on a member with 300,000 keys of 1 kB: hash, back up, restore, and add a member.
-import { execFile } from "node:child_process";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
-import { promisify } from "node:util";
 import { must } from "../../node/lib/assert.ts";
 import { TestClient } from "../conformance/client.ts";
 import type { Message } from "../conformance/messages.ts";
 import { Cluster } from "../tools/cluster.ts";
-import { commandOf, loopback, type Member, start } from "../tools/member.ts";
-import { freePorts } from "../tools/ports.ts";
-import { toolPath } from "../tools/toolchain.ts";
+import { loopback, type Member } from "../tools/member.ts";
 import type { Contender } from "./contenders.ts";
 import { benchmark } from "./load.ts";
+import { ask, etcdctl, promote, restore } from "./maintenance.ts";
 import { Puts } from "./puts.ts";
 import { type Figure, figuresOf } from "./table.ts";
 import { revisionOf, roomyQuota } from "./workloads.ts";
@@ -22,7 +18,6 @@ const patienceMs = 600_000;
 const settleMs = 2_000;
 /** A new member has CPUs of its own in production. Here it gets the CPU time that the leader and its clients leave. */
 const lowPriority = { address: loopback, prefix: ["nice", "-n", "19"] };
-const run = promisify(execFile);
 
 /** One round on a new member. Rejects when a restored or added member has another hash. */
 export async function measureRecovery(contender: Contender, keys: number): Promise<Figure[]> {
@@ -47,11 +42,10 @@ export async function measureRecovery(contender: Contender, keys: number): Promi
       if ((await hashOf(member)) !== hash) throw new Error("the new member has another hash");
     };
     const file = join(folder, "snapshot.db");
-    const etcdctl = await toolPath("etcdctl");
-    const [, saveMs] = await timed(() =>
-      run(etcdctl, ["--endpoints", leader.endpoint, "snapshot", "save", file]),
+    const [, saveMs] = await timed(() => etcdctl(leader, "snapshot", "save", file));
+    const [restored, restoreMs] = await timed(() =>
+      restore(file, { ...contender, dataDir: join(folder, "restored"), flags: roomyQuota }),
     );
-    const [restored, restoreMs] = await timed(() => restore(contender, file, join(folder, "restored")));
     await expectHash(restored).finally(() => restored.stop());
     const name = `${keys.toLocaleString("en")} keys of 1 kB`;
     return [
@@ -66,18 +60,6 @@ export async function measureRecovery(contender: Contender, keys: number): Promi
     await cluster.stop();
     await rm(folder, { recursive: true, force: true });
   }
-}
-
-async function restore(contender: Contender, file: string, dataDir: string): Promise<Member> {
-  const ports = await freePorts();
-  const peerUrl = `http://${loopback}:${ports.peer}`;
-  const [command, ...args] =
-    contender.kind === "etcd" ? [await toolPath("etcdutl")] : await commandOf(contender);
-  await run(command, [
-    ...[...args, "snapshot", "restore", file, "--data-dir", dataDir],
-    ...["--initial-cluster", `default=${peerUrl}`, "--initial-advertise-peer-urls", peerUrl],
-  ]);
-  return start({ ...contender, ports, dataDir, flags: roomyQuota });
 }
 
 /** Times a learner from its start until it is promoted, and removes it again. */
@@ -118,20 +100,6 @@ async function addLearner(
   };
 }
 
-/** The leader rejects a promotion until the learner has caught up. */
-async function promote(leader: Member, ID: unknown): Promise<void> {
-  const client = new TestClient(leader.endpoint);
-  const deadlineMs = performance.now() + patienceMs;
-  try {
-    while (!(await client.call("MemberPromote", { ID } as never)).ok) {
-      if (performance.now() > deadlineMs) throw new Error("the learner did not catch up");
-      await delay(20);
-    }
-  } finally {
-    client.close();
-  }
-}
-
 async function putsPerSecond(
   member: Member,
   during: () => Promise<void>,
@@ -155,12 +123,4 @@ async function timed<T>(step: () => Promise<T>): Promise<readonly [T, number]> {
   const startedMs = performance.now();
   const result = await step();
   return [result, performance.now() - startedMs];
-}
-
-async function ask({ endpoint }: Member, method: string, request: object): Promise<Message> {
-  const client = new TestClient(endpoint, patienceMs);
-  const outcome = await client.call(method, request as never);
-  client.close();
-  if (!outcome.ok) throw new Error(`${method}: ${outcome.text}`);
-  return outcome.response;
 }

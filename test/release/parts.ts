@@ -20,6 +20,7 @@ export const parts: readonly Part[] = [
   { name: "power", script: ["test:power"], limitMinutes: 60 },
   { name: "chaos", script: ["test:chaos"], limitMinutes: 30 },
   { name: "memory-limit", script: ["bench:limit"], limitMinutes: 30 },
+  { name: "large-store", script: ["bench:store", "--", "--gigabytes", "2"], limitMinutes: 30 },
   { name: "scale", script: ["test:scale", "--", "--factor", "0.002"], limitMinutes: 30 },
   { name: "operator", script: ["test:operator"], limitMinutes: 60 },
   { name: "k8s", script: ["test:k8s"], limitMinutes: 45 },

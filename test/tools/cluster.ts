@@ -16,6 +16,8 @@ export interface ClusterOptions {
   /** As in MemberOptions. */
   readonly program?: string | undefined;
   readonly flags?: readonly string[];
+  /** As in MemberOptions. */
+  readonly readyTimeoutMs?: number;
   /** Real members check themselves at every step, unless they are measured. */
   readonly isVerified?: boolean;
   /** Where the members run, one a member; on loopback otherwise. */
@@ -122,7 +124,7 @@ export class Cluster {
       program: member.program,
       ports: member.ports,
       dataDir: member.dataDir,
-      readyTimeoutMs,
+      readyTimeoutMs: this.#options.readyTimeoutMs ?? readyTimeoutMs,
       host: member.host.address,
       prefix: member.host.prefix,
       env: member.kind === "etcd" && this.#options.isVerified !== false ? verified : {},

@@ -1,0 +1,60 @@
+// What an administrator does to a cluster, for the benchmarks that time it.
+import { execFile } from "node:child_process";
+import { setTimeout as delay } from "node:timers/promises";
+import { promisify } from "node:util";
+import { TestClient } from "../conformance/client.ts";
+import type { Message } from "../conformance/messages.ts";
+import { commandOf, loopback, type Member, type MemberOptions, start } from "../tools/member.ts";
+import { freePorts } from "../tools/ports.ts";
+import { toolPath } from "../tools/toolchain.ts";
+
+const patienceMs = 3_600_000;
+const run = promisify(execFile);
+
+export async function etcdctl({ endpoint }: Member, ...words: string[]): Promise<void> {
+  await run(await toolPath("etcdctl"), [
+    "--endpoints",
+    endpoint,
+    `--command-timeout=${patienceMs}ms`,
+    ...words,
+  ]);
+}
+
+/** Makes one call. Rejects when it fails. */
+export async function ask({ endpoint }: Member, method: string, request: object): Promise<Message> {
+  const client = new TestClient(endpoint, patienceMs);
+  const outcome = await client.call(method, request as never);
+  client.close();
+  if (!outcome.ok) throw new Error(`${method}: ${outcome.text}`);
+  return outcome.response;
+}
+
+/** The leader rejects a promotion until the learner has caught up. */
+export async function promote(leader: Member, ID: unknown): Promise<void> {
+  const client = new TestClient(leader.endpoint);
+  const deadlineMs = performance.now() + patienceMs;
+  try {
+    while (!(await client.call("MemberPromote", { ID } as never)).ok) {
+      if (performance.now() > deadlineMs) throw new Error("the learner did not catch up");
+      await delay(20);
+    }
+  } finally {
+    client.close();
+  }
+}
+
+/** Restores a snapshot into `dataDir`, and resolves when a member serves it. The prefix applies to both commands. */
+export async function restore(
+  file: string,
+  options: MemberOptions & { readonly dataDir: string },
+): Promise<Member> {
+  const ports = await freePorts();
+  const peerUrl = `http://${loopback}:${ports.peer}`;
+  const tool = options.kind === "etcd" ? [await toolPath("etcdutl")] : await commandOf(options);
+  const [command, ...args] = [...(options.prefix ?? []), ...tool] as [string, ...string[]];
+  await run(command, [
+    ...[...args, "snapshot", "restore", file, "--data-dir", options.dataDir],
+    ...["--initial-cluster", `default=${peerUrl}`, "--initial-advertise-peer-urls", peerUrl],
+  ]);
+  return start({ ...options, ports });
+}
