@@ -258,8 +258,9 @@ export class GrpcMembers implements Members {
       ...(at.tls === undefined ? {} : { "grpc.ssl_target_name_override": at.tls.serverName }),
       "grpc.enable_retries": 0,
       "grpc.keepalive_time_ms": 30_000,
-      "grpc.initial_reconnect_backoff_ms": 500,
-      "grpc.max_reconnect_backoff_ms": 3_000,
+      // Calls fail at once between two attempts, so this is how late a member that has started is noticed.
+      "grpc.initial_reconnect_backoff_ms": 200,
+      "grpc.max_reconnect_backoff_ms": 500,
     }) as unknown as Client;
     const connection = {
       client,

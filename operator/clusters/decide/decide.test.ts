@@ -129,6 +129,8 @@ test("a learner without a node blocks, is given up in time, and says why", () =>
   assert.equal(progressing?.reason, "Blocked");
   assert.ok(progressing?.message.includes(message), progressing?.message);
   assert.equal(next(adding("2026-01-01T11:49:00Z")), "Amend");
+  const waitMsSince = (startedAt: string) => decide(observationOf(adding(startedAt))).requeueAfterMs;
+  assert.deepEqual(["2026-01-01T11:59:30Z", "2026-01-01T11:58:00Z"].map(waitMsSince), [400, 2_000]);
 });
 
 test("nothing is taken away while the rest would have no quorum", () => {

@@ -21,6 +21,8 @@ import { lowestVersionsOf, releaseOf } from "./versions.ts";
 import { isHealthyVoter, type MemberView, quorumText, type View } from "./view.ts";
 
 const waitMs = 2_000;
+/** No Kubernetes event tells that a new member serves, so it is asked more often while its operation is young. */
+const joining = { waitMs: 400, youngMs: 60_000, types: ["Bootstrap", "Add", "Replace"] };
 const restMs = 10_000;
 const hourMs = 3_600_000;
 // A status that only says when it was probed is written this often at most.
@@ -76,7 +78,7 @@ export function statusOf(
     action: step.kind === "Act" ? step.action : undefined,
     step,
     accounts: accounts.reports,
-    requeueAfterMs: step.kind === "Rest" ? restMs : step.kind === "Wait" ? waitMs : 0,
+    requeueAfterMs: step.kind === "Rest" ? restMs : step.kind === "Wait" ? waitMsOf(view) : 0,
   };
 }
 
@@ -247,4 +249,11 @@ function probeTimeOf(before: ClusterStatus, nowMs: number): Partial<ClusterStatu
   const last = before.lastProbeTime;
   if (last !== undefined && isWithin(probeTimeStepMs, last, nowMs)) return { lastProbeTime: last };
   return { lastProbeTime: secondTime(nowMs) };
+}
+
+function waitMsOf({ observation: { cluster, nowMs } }: View): number {
+  const { type = "", startedAt = "" } = cluster.status?.operation ?? {};
+  return joining.types.includes(type) && isWithin(joining.youngMs, startedAt, nowMs)
+    ? joining.waitMs
+    : waitMs;
 }
