@@ -2,7 +2,7 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { cpus, totalmem } from "node:os";
 import { join } from "node:path";
-import { must } from "../../node/lib/assert.ts";
+import { assert, must } from "../../node/lib/assert.ts";
 import { buildVersion, compatibleVersion } from "../../node/lib/version.ts";
 import { headline, measureLabels, type Row, sections } from "./page-rows.ts";
 import { median, type Table } from "./table.ts";
@@ -17,12 +17,10 @@ const block =
  * only some rows of a section, and then writes nothing.
  */
 export function writePages(table: Table, rounds: number): void {
-  const isMeasured = ({ workload, measures }: Row): boolean =>
-    measures.some((measure) => table.valuesOf(workload, measure, "built").length > 0);
-  const before = (block.exec(readFileSync(join(root, pagePath), "utf8"))?.[0] ?? "").split(/^(?=## )/m);
+  const before = blockOf(pagePath).split(/^(?=## )/m);
   const machine = `${cpus().length} cores (${cpus()[0]?.model}), ${Math.round(totalmem() / 1024 ** 3)} GiB of memory`;
   const texts = sections.map(({ title, text, rows }) =>
-    rows.some(isMeasured)
+    rows.some((row) => isMeasured(table, row))
       ? `## ${title}\n${text}\n\n${resultsOf(table, rows)}`
       : `${must(
           before.find((one) => one.startsWith(`## ${title}\n`)),
@@ -34,19 +32,33 @@ export function writePages(table: Table, rounds: number): void {
     `These results are for etcdlike ${buildVersion} and etcd ${compatibleVersion}, from ${rounds} rounds on one machine with ${machine}.\n`,
     ...texts,
   ].join("\n");
-  const readme = headline.some(isMeasured) ? headlineOf(table) : undefined;
+  const readme = headlineOf(table);
   replaceBlock(pagePath, page);
-  if (readme !== undefined) replaceBlock("README.md", readme);
+  replaceBlock("README.md", readme);
 }
 
+function isMeasured(table: Table, { workload, measures }: Row): boolean {
+  return measures.some((measure) => table.valuesOf(workload, measure, "built").length > 0);
+}
+
+/** Keeps the rows that were not measured. */
 function headlineOf(table: Table): string {
-  const ratios = headline.flatMap(({ workload, label, measures }) =>
-    measures.map((measure, i) => [
+  const before = blockOf("README.md")
+    .split("\n")
+    .map((line) => line.slice(2, -2).split(" | "));
+  const ratios = headline.flatMap((row) => {
+    const { workload, label, measures } = row;
+    if (!isMeasured(table, row)) {
+      const first = before.findIndex(([text]) => text === label);
+      assert(first >= 0, "a new row of the README was not measured", { label });
+      return before.slice(first, first + measures.length);
+    }
+    return measures.map((measure, i) => [
       i === 0 ? label : "",
       measureLabels[measure].replace(/, .*/, ""),
       cellsOf(table, workload, measure).ratio,
-    ]),
-  );
+    ]);
+  });
   return markdownTable(["three members", "measure", `etcdlike / etcd ${compatibleVersion}`], ratios);
 }
 
@@ -87,6 +99,10 @@ function withSpread(values: readonly number[]): string {
 
 function markdownTable(head: readonly string[], lines: readonly (readonly string[])[]): string {
   return [head, head.map(() => "---"), ...lines].map((cells) => `| ${cells.join(" | ")} |\n`).join("");
+}
+
+function blockOf(path: string): string {
+  return block.exec(readFileSync(join(root, path), "utf8"))?.[0] ?? "";
 }
 
 function replaceBlock(path: string, text: string): void {

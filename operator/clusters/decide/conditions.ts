@@ -13,6 +13,7 @@ import type { CertificatesReport } from "./certificates.ts";
 import type { Step } from "./decision.ts";
 import { storageVerdict } from "./grow.ts";
 import { historyVerdict } from "./history.ts";
+import { needsTwoLearners } from "./joining.ts";
 import { objectsVerdict } from "./objects.ts";
 import { quotaVerdict } from "./quota.ts";
 import { reachVerdict } from "./reach.ts";
@@ -241,12 +242,15 @@ function degradedOf(view: View, { problems }: CertificatesReport): ClusterVerdic
 }
 
 /** A member that starts for the first time takes nothing away, unless something keeps it from it. */
-function isBeingMade({ observation }: View, { name, entry, problem, exitReason }: MemberView): boolean {
-  const { operation } = observation.cluster.status ?? {};
+function isBeingMade(view: View, { name, entry, problem, exitReason }: MemberView): boolean {
+  if (problem !== undefined || exitReason !== undefined) return false;
+  // The first of two learners starts during the operation of the second.
+  if (entry?.isLearner === true && needsTwoLearners(view)) return true;
+  const { operation } = view.observation.cluster.status ?? {};
   const isNew = name === (operation?.type === "Replace" ? operation.replacement : operation?.member);
   const hasVoted = entry !== undefined && !entry.isLearner;
   const isAboutNew = operation !== undefined && ["Bootstrap", "Add", "Replace"].includes(operation.type);
-  return isAboutNew && isNew && !hasVoted && problem === undefined && exitReason === undefined;
+  return isAboutNew && isNew && !hasVoted;
 }
 
 function certificatesReadyOf({
