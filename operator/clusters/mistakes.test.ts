@@ -38,14 +38,15 @@ test("a member that joins with a claim that is too large gets another one once t
   run.world.volumeBytesMax = 2 ** 40;
   run.set({ replicas: 3, storage: { size: "100Ti" } });
   const claims = () => run.world.api.all("persistentvolumeclaims");
-  await run.until(() => claims().length === 2, 30);
-  const joiner = claims().at(-1)?.metadata.name;
+  await run.until(() => claims().length === 3, 30);
+  const namesOf = () =>
+    claims()
+      .map(({ metadata }) => metadata.name)
+      .sort();
+  const before = namesOf();
   run.set({ storage: { size: "2Gi" } });
   await run.until(() => run.isReady(), 60);
-  assert.ok(
-    claims().some(({ metadata }) => metadata.name === joiner),
-    "the member itself stays",
-  );
+  assert.deepEqual(namesOf(), before, "the members themselves stay");
 });
 
 test("a member that joins with a wrong image gets the right one, and members that run are not touched for it", async () => {
