@@ -35,6 +35,7 @@ class Rig {
     for (let i = 0; i < keyCount; i++) this.put(`k${String(i).padStart(6, "0")}`);
     const replica = {
       store: this.store,
+      members: { isAt37: false },
       clusterId: 1n,
       nodeId: 2n,
       term: 3,
