@@ -1,7 +1,8 @@
 // Opens TLS connections to other members.
 
+import { writeSync } from "node:fs";
 import { connect as connectPlain, isIP, type Socket, type TcpNetConnectOpts } from "node:net";
-import { connect as connectTls } from "node:tls";
+import { connect as connectTls, type TLSSocket } from "node:tls";
 import { AlertRecords, explainTlsError } from "./alert.ts";
 import type { Credentials } from "./credentials.ts";
 import { serverRefusal } from "./peer-check.ts";
@@ -34,23 +35,27 @@ export function connectWith(
           port: Number(url.port) || (isSecure ? 443 : 80),
           ...(localAddress === undefined ? {} : { localAddress }),
         };
-    if (!isSecure) return connectPlain({ ...place, noDelay: true });
+    if (!isSecure) return connectPlain({ ...place, noDelay: true }).on("error", explainAttempts);
     if (credentials === undefined) throw new Error(`cannot reach ${url.href}: TLS is not set up for peers`);
     const { settings } = credentials;
     const name = serverName ?? host;
     const { context, trusted } = credentials.current();
-    const raw = connectPlain({ ...place, noDelay: true });
+    // The option `socket` must not be used here. Node replaces the handle of a plain socket when it tries a host's next
+    // address, and TLS on top of the old handle ends the process with SIGSEGV.
     const socket = connectTls({
+      ...place,
       secureContext: context,
-      socket: raw,
       ...(isIP(name) === 0 ? { servername: name } : {}),
       // The other side is verified below, by Go's rules.
       rejectUnauthorized: false,
       ALPNProtocols: ["http/1.1"],
+    }).setNoDelay(true);
+    let alerts: AlertRecords | undefined;
+    socket.once("connect", () => {
+      alerts = new AlertRecords(socket, "CLIENT");
     });
-    const alerts = new AlertRecords(socket, "CLIENT");
-    // This listener is the first, so that all others see the changed text.
-    socket.on("error", explainTlsError);
+    // These listeners are the first, so that all others see the changed text.
+    socket.on("error", explainTlsError).on("error", explainAttempts);
     // What is written meanwhile is held until the other side is trusted.
     socket.cork();
     socket.once("secureConnect", () => {
@@ -63,13 +68,27 @@ export function connectWith(
       }
       // The end of the handshake leaves after this event, and the alert has to come behind it.
       setImmediate(() => {
-        const last = alerts.first(badCertificate);
-        if (last !== undefined && raw.writable) raw.write(last);
+        const last = socket.destroyed ? undefined : alerts?.first(badCertificate);
+        if (last !== undefined) writeBelowTls(socket, last);
         socket.destroy(new Error(refusal));
       });
     });
     return socket;
   };
+}
+
+/** The error for a host with several addresses has no message of its own. */
+function explainAttempts(error: Error): void {
+  if (error instanceof AggregateError)
+    error.message ||= error.errors.map(({ message }) => message).join("; ");
+}
+
+function writeBelowTls(socket: TLSSocket, record: Buffer): void {
+  try {
+    writeSync((socket as unknown as { _handle: { fd: number } })._handle.fd, record);
+  } catch {
+    // The other side has closed the connection, so nobody would read the record.
+  }
 }
 
 /**

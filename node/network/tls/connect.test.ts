@@ -1,0 +1,49 @@
+import assert from "node:assert/strict";
+import dns from "node:dns";
+import { once } from "node:events";
+import { type TestContext, test } from "node:test";
+import { silentLogger } from "../../lib/log.ts";
+import { eventually } from "../../lib/testing/eventually.ts";
+import { freePort } from "../../lib/testing/scratch.ts";
+import { connectWith } from "./connect.ts";
+import { Credentials } from "./credentials.ts";
+import { makeBed, serve } from "./testing/bed.ts";
+
+/** Servers listen at the second address only. */
+function resolveToTwoAddresses(t: TestContext): void {
+  const found = ["127.0.0.2", "127.0.0.1"].map((address) => ({ address, family: 4 }));
+  t.mock.method(dns, "lookup", (_host: string, _options: object, done: (...result: unknown[]) => void) => {
+    setImmediate(done, null, found);
+  });
+}
+
+test("a peer is reached at its second address when the first refuses", async (t) => {
+  const bed = await makeBed(t);
+  const port = await serve(t, bed, {}, { onConnection: (socket) => socket.pipe(socket) });
+  const credentials = await Credentials.open(bed.settings, "client", silentLogger);
+  resolveToTwoAddresses(t);
+  const socket = connectWith(credentials, { serverName: "127.0.0.1" })(new URL(`https://peer.test:${port}`));
+  t.after(() => socket.destroy());
+  socket.write("hello");
+  assert.equal(String(await once(socket, "data")), "hello");
+});
+
+test("the certificate at the second address is verified, and the peer hears why it is refused", async (t) => {
+  const bed = await makeBed(t);
+  const port = await serve(t, bed, {}, { onConnection: (socket) => socket.resume() });
+  const credentials = await Credentials.open(bed.settings, "client", silentLogger);
+  resolveToTwoAddresses(t);
+  const [error] = await once(connectWith(credentials)(new URL(`https://peer.test:${port}`)), "error");
+  assert.match(String(error), /x509: certificate relies on legacy Common Name/);
+  await eventually(() => bed.warnings.some((text) => text.includes("remote error: tls: bad certificate")));
+});
+
+test("when all addresses refuse, the error names them", async (t) => {
+  const credentials = await Credentials.open((await makeBed(t)).settings, "client", silentLogger);
+  const port = await freePort();
+  resolveToTwoAddresses(t);
+  for (const scheme of ["http", "https"]) {
+    const [error] = await once(connectWith(credentials)(new URL(`${scheme}://peer.test:${port}`)), "error");
+    assert.match(String(error), /ECONNREFUSED 127\.0\.0\.2.*ECONNREFUSED 127\.0\.0\.1/);
+  }
+});
