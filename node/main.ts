@@ -75,6 +75,10 @@ async function offlineCommand(
       const { runSnapshotCommand } = await import("./commands/snapshot-command.ts");
       return (argv) => runSnapshotCommand(argv, log());
     }
+    case "check-peers": {
+      const { runCheckPeers } = await import("./commands/check-peers-command.ts");
+      return (argv) => runCheckPeers(argv, log());
+    }
     case "inspect": {
       const { runInspect } = await import("./commands/data-dir-command.ts");
       return runInspect;

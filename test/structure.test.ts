@@ -69,7 +69,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     "node/observe",
     "node/migrate",
   ],
-  "node/commands": ["node/lib", "node/config", "node/migrate", "node/backup"],
+  "node/commands": ["node/lib", "node/config", "node/migrate", "node/backup", "node/member"],
   node: ["node/lib", "node/config", "node/observe", "node/member", "node/commands"],
 
   "operator/lib": [],

@@ -21,7 +21,7 @@ import type {
   ResponseHeader,
 } from "../wire/rpc.ts";
 import type { Call } from "./call.ts";
-import { type ApiErrorName, apiError } from "./errors.ts";
+import { type ApiErrorName, apiError, blockedPeerUrl } from "./errors.ts";
 import type { LeaderAsker, LeaderCalls } from "./leader-calls.ts";
 import type { MemberApi } from "./member-api.ts";
 import { Reconfiguration } from "./reconfiguration.ts";
@@ -33,6 +33,8 @@ export interface ClusterServiceOptions {
   /** `--strict-reconfig-check`. */
   readonly isStrict: boolean;
   readonly isStrictWithLearners: boolean;
+  /** `--blocked-peer-urls`. */
+  readonly blockedPeerUrls?: readonly string[];
   readonly sha1: Sha1;
   /**
    * Returns the wall clock in seconds. It is part of a new member's id, so a member that is added again gets another
@@ -66,7 +68,9 @@ export class ClusterService {
   async memberAdd({ peerURLs, isLearner }: MemberAddRequest): Promise<MemberAddResponse> {
     const peerUrls = parsePeerUrls(peerURLs);
     if (peerUrls === undefined) throw apiError("badMemberUrls");
-    const { sha1, nowSeconds } = this.#options;
+    const { sha1, nowSeconds, blockedPeerUrls = [] } = this.#options;
+    const blocked = peerUrls.find((url) => blockedPeerUrls.includes(url));
+    if (blocked !== undefined) throw blockedPeerUrl(blocked);
     const id = bootstrapMemberId(peerUrls, String(Math.floor(nowSeconds())), sha1);
     refuse(this.#reconfiguration.refusalOfAdd({ isLearner }));
     const member: Member = { id, name: "", peerUrls, clientUrls: [], isLearner };

@@ -206,6 +206,14 @@ export function responseDropped(): ApiError {
   );
 }
 
+/** The error for a new member whose peer URL is listed in --blocked-peer-urls. */
+export function blockedPeerUrl(url: string): ApiError {
+  return new ApiError(
+    "FailedPrecondition",
+    `etcdlike: cannot add a member with the peer URL ${url}, because --blocked-peer-urls lists it`,
+  );
+}
+
 /**
  * Returns the text that a Go client prints for an error. A watch's cancel reason has this form, and clients compare it.
  */

@@ -12,11 +12,15 @@ const named = (flags: object): readonly string[] => Object.keys(flags).map((name
 /** The words after a command, by the words of that command. The empty one starts a member. */
 const followers: Readonly<Record<string, readonly string[]>> = {
   "": [
-    ...["completion", "defrag", "export-datadir", "hashkv", "inspect", "snapshot", "version"],
+    ...["check-peers", "completion", "defrag", "export-datadir", "hashkv", "inspect", "snapshot", "version"],
     ...flagGroups
       .filter(([title]) => title !== "Ignored flags" && title !== "Deprecated aliases")
       .flatMap(([, specs]) => specs.map(({ name }) => `--${name}`)),
     ...["--help", "--version"],
+  ],
+  "check-peers": [
+    ...["--advertise-url", "--auto-tls", "--cert-file", "--key-file"],
+    ...["--listen-url", "--timeout-seconds", "--trusted-ca-file"],
   ],
   completion: shells,
   defrag: ["--data-dir"],

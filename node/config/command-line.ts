@@ -2,7 +2,7 @@
 // files, and gets a decision. Printing, logging and exiting are left to the caller.
 
 import { systemWords } from "../lib/text/system-errors.ts";
-import { buildVersion, compatibleVersion } from "../lib/version.ts";
+import { buildVersion, compatibleVersion, compatibleVersions } from "../lib/version.ts";
 import { readConfigFile } from "./config-file.ts";
 import { environmentName } from "./flags.ts";
 import { buildLogConfig, type LogConfig } from "./log-config.ts";
@@ -55,7 +55,7 @@ export function decide({ argv, environment, readFile }: CommandLineInput): Decis
     const given = readArguments(argv);
     if (given.wantsHelp) return { kind: "print", text: usage() };
     if (given.positional !== undefined) throw new ConfigError(`"${given.positional}" is not a valid flag`);
-    if (given.wantsVersion) return { kind: "print", text: versionText() };
+    if (given.wantsVersion) return { kind: "print", text: versionText(given.values, environment) };
     const path = configFile(given.values, environment);
     const settings =
       path === ""
@@ -94,11 +94,12 @@ function readBytes(path: string, readFile: CommandLineInput["readFile"]): Uint8A
 }
 
 /** Returns the text of --version: etcd's four lines, because tools parse them, then our own. */
-function versionText(): string {
+function versionText(given: Settings, environment: Environment): string {
+  const wanted = given.get("compatible-version") ?? environment[environmentName("compatible-version")];
   const architectures: Readonly<Record<string, string>> = { x64: "amd64" };
   const architecture = architectures[process.arch] ?? process.arch;
   return [
-    `etcd Version: ${compatibleVersion}`,
+    `etcd Version: ${wanted === "3.7" ? compatibleVersions["3.7.0"] : compatibleVersion}`,
     "Git SHA: Not provided",
     `Go Version: none (Node ${process.version})`,
     `Go OS/Arch: ${process.platform}/${architecture}`,

@@ -5,7 +5,7 @@ import { discoveryFlags } from "./discovery-flags.ts";
 import { type FeatureGate, featureGates } from "./feature-gates.ts";
 import { choice, type FlagSpec, flag, inert, refused } from "./flag-spec.ts";
 import { observabilityFlags } from "./observability-flags.ts";
-import { securityFlags } from "./security-flags.ts";
+import { secondaryPeerFlags, securityFlags } from "./security-flags.ts";
 
 /** Returns an older name of a flag, which has the kind, default and support of the current one. */
 function older(name: string, current: FlagSpec): FlagSpec {
@@ -340,6 +340,7 @@ const ownFlags: readonly FlagSpec[] = [
     "true",
     "Also reject adding a learner while losing one more voter would cause a loss of quorum. Requires --strict-reconfig-check.",
   ),
+  ...secondaryPeerFlags,
   flag(
     "termination-log",
     "string",

@@ -7,6 +7,7 @@ import type { FeatureGates } from "./feature-gates.ts";
 import { defaultOf, reader } from "./flag-reader.ts";
 import { buildLogConfig, type LogConfig } from "./log-config.ts";
 import type { SameUrls } from "./same-urls.ts";
+import { buildSecondaryPeers, type SecondaryPeers } from "./secondary-peers.ts";
 import { ConfigError, type Notice, type Settings } from "./sources.ts";
 import { buildGates, checkSupport } from "./support.ts";
 import { buildClientTls, buildPeerTls, type TlsConfig } from "./tls-config.ts";
@@ -50,6 +51,8 @@ export interface MemberConfig {
   readonly exitOnClusterMismatch: boolean;
   readonly strictReconfigCheck: boolean;
   readonly strictLearnerCheck: boolean;
+  readonly blockedPeerUrls: readonly string[];
+  readonly secondaryPeers: SecondaryPeers;
   readonly enableGrpcGateway: boolean;
   readonly forceNewCluster: boolean;
   /** Whether data of the v2 API is dropped instead of rejected. */
@@ -282,6 +285,8 @@ export function buildConfig(settings: Settings, { notices, isFile }: ConfigSourc
     bcryptCost: get("bcrypt-cost"),
     clientTls: buildClientTls(settings),
     peerTls: buildPeerTls(settings),
+    secondaryPeers: buildSecondaryPeers(settings),
+    blockedPeerUrls: get<readonly EndpointUrl[]>("blocked-peer-urls").map((url) => url.text),
     metrics: get<string>("metrics") === "extensive" ? "extensive" : "basic",
     log,
     tracing: buildTracing(settings),

@@ -96,3 +96,39 @@ export const securityFlags: readonly FlagSpec[] = [
     "bcrypt cost factor for hashing passwords, from 4 to 31. Each increment doubles the time that authentication takes.",
   ),
 ];
+
+/** secondary-peers.ts says what these are for. */
+export const secondaryPeerFlags: readonly FlagSpec[] = [
+  flag(
+    "secondary-listen-peer-urls",
+    "urls",
+    "",
+    "Additional URLs to listen on for peer traffic, with the secondary TLS settings. These settings also apply to connections to other members at the same port numbers.",
+  ),
+  flag(
+    "secondary-peer-urls",
+    "urls",
+    "",
+    "Peer URLs of further members that are contacted with the secondary TLS settings.",
+  ),
+  flag("secondary-peer-cert-file", "string", "", "Path to the TLS certificate for secondary peer traffic."),
+  flag("secondary-peer-key-file", "string", "", "Path to the private key for --secondary-peer-cert-file."),
+  flag(
+    "secondary-peer-trusted-ca-file",
+    "string",
+    "",
+    "Path to the CA bundle that the certificates of secondary peers must be signed by.",
+  ),
+  flag(
+    "secondary-peer-auto-tls",
+    "boolean",
+    "false",
+    "Generate a self-signed certificate for secondary peer traffic, and do not verify the certificates of secondary peers.",
+  ),
+  flag(
+    "blocked-peer-urls",
+    "urls",
+    "",
+    "Reject requests to add a member with one of these peer URLs, such as those of retired members that try to rejoin.",
+  ),
+];

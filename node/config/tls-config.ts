@@ -5,7 +5,7 @@ import { ConfigError, type Settings } from "./sources.ts";
 
 export interface TlsConfig {
   /** The start of the names of this side's flags. */
-  readonly flagPrefix: "" | "peer-";
+  readonly flagPrefix: "" | "peer-" | "secondary-peer-";
   readonly certFile: string;
   readonly keyFile: string;
   /** The certificate and key for connections that this member opens. The pair above is used when they are empty. */
@@ -74,6 +74,25 @@ export function buildPeerTls(settings: Settings): TlsConfig {
     allowedHostnames: get("peer-cert-allowed-hostname"),
     checksClientAddress: !get<boolean>("peer-skip-client-san-verification"),
     isAuto: get("peer-auto-tls"),
+  });
+}
+
+export function buildSecondaryPeerTls(settings: Settings): TlsConfig {
+  const get = reader(settings);
+  return checked({
+    ...common(settings),
+    flagPrefix: "secondary-peer-",
+    certFile: get("secondary-peer-cert-file"),
+    keyFile: get("secondary-peer-key-file"),
+    clientCertFile: "",
+    clientKeyFile: "",
+    trustedCaFile: get("secondary-peer-trusted-ca-file"),
+    requiresClientCert: false,
+    crlFile: "",
+    allowedCns: [],
+    allowedHostnames: [],
+    checksClientAddress: false,
+    isAuto: get("secondary-peer-auto-tls"),
   });
 }
 

@@ -25,6 +25,7 @@ export function vacantAddress(url: EndpointUrl, all: readonly EndpointUrl[]): Li
 export function listenUrlsOf(config: MemberConfig): readonly EndpointUrl[] {
   return [
     ...config.listenPeerUrls,
+    ...config.secondaryPeers.listenUrls,
     ...config.listenClientUrls,
     ...config.listenClientHttpUrls,
     ...config.listenMetricsUrls,

@@ -64,6 +64,7 @@ export function createServices({
       calls,
       isStrict: config.strictReconfigCheck,
       isStrictWithLearners: config.strictLearnerCheck,
+      blockedPeerUrls: config.blockedPeerUrls,
       sha1,
       nowSeconds: () => Date.now() / 1000,
     }),

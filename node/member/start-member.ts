@@ -17,7 +17,6 @@ import type { FatalError } from "../lib/fatal.ts";
 import { hexId, noNode } from "../lib/ids.ts";
 import type { Logger } from "../lib/log.ts";
 import { SeededRandom } from "../lib/random.ts";
-import { connectWith } from "../network/tls/connect.ts";
 import { openTls } from "../network/tls/open.ts";
 import { descriptorLimit } from "../observe/descriptors.ts";
 import { realClock } from "../observe/real-clock.ts";
@@ -44,6 +43,7 @@ import { serverNameOf } from "./peers/find-cluster.ts";
 import { localAddressOf } from "./peers/local-address.ts";
 import { peerAnswers } from "./peers/peer-requests.ts";
 import { PeerSnapshots } from "./peers/peer-snapshots.ts";
+import { connectToPeers, openPeerTls } from "./peers/peer-tls.ts";
 import { Peers, removedError } from "./peers/peers.ts";
 import { VersionMonitor } from "./peers/version-monitor.ts";
 import { createServices } from "./services.ts";
@@ -67,22 +67,16 @@ export interface RunningMember {
 export async function startMember(options: MemberOptions): Promise<RunningMember> {
   const { config, log } = options;
   const dataDir = openDataDir(config.dataDir, log);
-  const fixtures = `${config.dataDir}/fixtures`;
   const tls = {
     client: await openTls({
       config: config.clientTls,
       listenUrls: config.listenClientUrls,
-      fixturesPath: `${fixtures}/client`,
+      fixturesPath: `${config.dataDir}/fixtures/client`,
       log,
     }),
-    peer: await openTls({
-      config: config.peerTls,
-      listenUrls: config.listenPeerUrls,
-      fixturesPath: `${fixtures}/peer`,
-      log,
-    }),
+    peer: await openPeerTls(config, log),
   };
-  const connect = connectWith(tls.peer?.client, {
+  const connect = connectToPeers(config, tls.peer, {
     localAddress: localAddressOf(config),
     serverName: hasData(config, dataDir) ? undefined : serverNameOf(config),
   });

@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { runBackupCommand } from "../../node/commands/backup-command.ts";
+import { runCheckPeers } from "../../node/commands/check-peers-command.ts";
 import { runDefrag, runExport, runInspect } from "../../node/commands/data-dir-command.ts";
 import { runSnapshotCommand } from "../../node/commands/snapshot-command.ts";
 import { runToolCommand } from "../../node/commands/tool-commands.ts";
@@ -38,6 +39,7 @@ export async function helpTexts(): Promise<ReadonlyMap<string, string>> {
       ["list", ...help],
       { log, environment: {} },
     ),
+    "check-peers": await runCheckPeers(help, log),
     inspect: await runInspect(help),
     "export-datadir": await runExport(help, log),
     defrag: await runDefrag(help, log),

@@ -31,7 +31,9 @@ export class HashMonitor {
 
   /** Rejects when this member must not serve. */
   async checkBeforeServing(): Promise<void> {
-    if (this.#options.config.featureGates.InitialCorruptCheck) await this.#check().beforeServing();
+    // A peer that is slow to respond is skipped, so that it does not hold up the start.
+    if (this.#options.config.featureGates.InitialCorruptCheck)
+      await this.#check({ isPatient: false }).beforeServing();
   }
 
   /** Resolves after `stop`. */
@@ -75,7 +77,9 @@ export class HashMonitor {
   #check({
     log = this.#options.log,
     raiseAlarm = (id: NodeId) => this.#raiseAlarm(id),
+    isPatient = true,
   }: {
+    isPatient?: boolean;
     log?: Logger;
     raiseAlarm?: (id: NodeId) => void;
   } = {}): HashCheck {
@@ -88,7 +92,7 @@ export class HashMonitor {
       compactionHashes: () => replica.store.compaction.hashes,
       peerHashes: (revision) => {
         const others = replica.members.list().filter(({ id }) => id !== replica.nodeId);
-        return Promise.all(others.map((member) => this.#hashOf(member, revision, log)));
+        return Promise.all(others.map((member) => this.#hashOf(member, revision, { log, isPatient })));
       },
       readBarrier: () => api.readBarrier(),
       raiseAlarm,
@@ -110,7 +114,11 @@ export class HashMonitor {
     return { ok: true, currentRevision: header?.revision ?? 0, ...hash };
   }
 
-  async #hashOf({ id, peerUrls }: Member, revision: number, log: Logger): Promise<PeerHash> {
+  async #hashOf(
+    { id, peerUrls }: Member,
+    revision: number,
+    { log, isPatient }: { readonly log: Logger; readonly isPatient: boolean },
+  ): Promise<PeerHash> {
     let answer: PeerHash["answer"];
     for (const url of peerUrls) {
       const failed = (error: unknown): void =>
@@ -121,7 +129,7 @@ export class HashMonitor {
           error,
         });
       try {
-        answer = await this.#options.calls.hashKv(new URL(url), revision);
+        answer = await this.#options.calls.hashKv(new URL(url), revision, { isPatient });
         if (answer.ok) break;
         failed(answer.reason);
       } catch (error) {

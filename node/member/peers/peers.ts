@@ -22,6 +22,7 @@ import { realClock } from "../../observe/real-clock.ts";
 import type { ConnectionLimit } from "../clients/connection-limit.ts";
 import { hasTls, isUnix, listenError, listenUrlsOf, vacantAddress } from "../listen-address.ts";
 import type { PeerSnapshots } from "./peer-snapshots.ts";
+import type { PeerTls } from "./peer-tls.ts";
 
 /** A message may be this much longer than the request in it. */
 const raftOverheadBytes = 1024 * 1024;
@@ -34,8 +35,7 @@ export interface PeersOptions {
   readonly snapshots: PeerSnapshots;
   /** Opens connections to other members. */
   readonly connect: Connect;
-  /** The credentials for peers; undefined without a certificate. */
-  readonly tls: TlsPair | undefined;
+  readonly tls: PeerTls;
   readonly connections: ConnectionLimit;
   readonly onFatal: (error: FatalError) => void;
   readonly onUnexpected: (error: unknown) => void;
@@ -67,6 +67,7 @@ export class Peers {
         clusterId: contents.clusterId,
         peerUrls: () =>
           this.#replica?.members.get(contents.nodeId)?.peerUrls ?? config.initialAdvertisePeerUrls,
+        version: () => this.#replica?.compatibleVersion,
       },
       raft: {
         receive: (message) => this.#replica?.receive(message),
@@ -96,7 +97,7 @@ export class Peers {
 
   /** Opens the peer listeners, or none: rejects with the first address that cannot be bound. */
   async listen({ replica, member }: PeersSubject): Promise<void> {
-    const { config, log, connections, onUnexpected } = this.#options;
+    const { config, tls, log, connections, onUnexpected } = this.#options;
     this.#replica = replica;
     const server = new PeerServer({
       transport: this.transport,
@@ -105,24 +106,28 @@ export class Peers {
       prepareListener: (listener) => connections.watch(listener, "member"),
     });
     this.#server = server;
-    for (const url of config.listenPeerUrls) {
-      const port = await this.#bind(server, url);
+    const places = [
+      ...config.listenPeerUrls.map((url) => [url, tls.primary] as const),
+      ...config.secondaryPeers.listenUrls.map((url) => [url, tls.secondary] as const),
+    ];
+    for (const [url, pair] of places) {
+      const port = await this.#bind(server, url, pair);
       log.info("serving peer traffic", { address: url.port === 0 ? url.host : hostPort(url.host, port) });
     }
   }
 
-  async #bind(server: PeerServer, url: EndpointUrl): Promise<number> {
+  async #bind(server: PeerServer, url: EndpointUrl, tls: TlsPair | undefined): Promise<number> {
     try {
       return hasTls(url)
-        ? await this.#bindSecure(server, url)
+        ? await this.#bindSecure(server, url, tls)
         : await server.listen(vacantAddress(url, listenUrlsOf(this.#options.config)));
     } catch (error) {
       throw listenError(url, error);
     }
   }
 
-  async #bindSecure(server: PeerServer, url: EndpointUrl): Promise<number> {
-    const { tls, log, connections } = this.#options;
+  async #bindSecure(server: PeerServer, url: EndpointUrl, tls: TlsPair | undefined): Promise<number> {
+    const { log, connections } = this.#options;
     if (tls === undefined) {
       throw new Error(`cannot listen on TLS for ${url.text}: KeyFile and CertFile are not presented`);
     }

@@ -17,11 +17,15 @@ export const clusterMismatchText = "cluster ID mismatch";
 
 export type Incompatibility = typeof incompatibleVersionText | typeof clusterMismatchText;
 
+export function serverVersionOf(local: LocalMember): string {
+  return local.version?.() ?? compatibleVersion;
+}
+
 /** Returns the headers that every request to a peer carries. */
 export function introduction(local: LocalMember): Record<string, string> {
   return {
     "X-Server-From": hexId(local.nodeId),
-    "X-Server-Version": compatibleVersion,
+    "X-Server-Version": serverVersionOf(local),
     "X-Min-Cluster-Version": minClusterVersion,
     "X-Etcd-Cluster-ID": hexId(local.clusterId),
     "X-PeerURLs": local.peerUrls().join(","),

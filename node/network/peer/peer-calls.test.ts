@@ -1,4 +1,7 @@
 import assert from "node:assert/strict";
+import { once } from "node:events";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
 import { test } from "node:test";
 import { utf8 } from "../../lib/bytes.ts";
 import { leaseId, nodeId } from "../../lib/ids.ts";
@@ -85,4 +88,19 @@ test("a member of another cluster gives no hash, and who is not there gives noth
   const calls = new PeerCalls(two.transport.settings);
   assert.deepEqual(await calls.hashKv(new URL(one.url), 0), { ok: false, reason: "clusterMismatch" });
   await assert.rejects(calls.members(new URL("http://127.0.0.1:1")), /ECONNREFUSED/);
+});
+
+test("a patient caller gets a hash that takes longer than other responses may", async (t) => {
+  const server = createServer((request, response) => {
+    request.resume();
+    setTimeout(() => response.end('{"hash":7}'), 500);
+  }).listen(0, "127.0.0.1");
+  await once(server, "listening");
+  t.after(() => server.close().closeAllConnections());
+  const url = new URL(`http://127.0.0.1:${(server.address() as AddressInfo).port}`);
+  const { settings } = (await startMember(t, 1)).transport;
+  const calls = new PeerCalls({ ...settings, limits: { ...settings.limits, requestAnswerMs: 1 } });
+  await assert.rejects(calls.hashKv(url, 0), /was silent/);
+  const answer = await calls.hashKv(url, 0, { isPatient: true });
+  assert.equal(answer.ok && answer.hash, 7);
 });

@@ -60,12 +60,16 @@ export class PeerCalls {
     return text === "true";
   }
 
+  /** `isPatient`: wait as long as the hash of a very large store takes. */
   async hashKv(
     url: URL,
     revision: number,
+    { isPatient = false } = {},
   ): Promise<HashKvAnswer | { readonly ok: false; readonly reason: "clusterMismatch" }> {
     const body = utf8(JSON.stringify(revision === 0 ? {} : { revision }));
-    const answer = await this.#call(url, { method: "GET", path: "/members/hashkv", body });
+    const { hashAnswerMs, requestAnswerMs } = this.#settings.limits;
+    const answerMs = isPatient ? hashAnswerMs : requestAnswerMs;
+    const answer = await this.#call(url, { method: "GET", path: "/members/hashkv", body, answerMs });
     const text = textOf(answer.body);
     if (answer.status === 412 && text.includes(clusterMismatchText)) {
       return { ok: false, reason: "clusterMismatch" };
@@ -148,13 +152,14 @@ export class PeerCalls {
       readonly path: string;
       readonly headers?: Readonly<Record<string, string>>;
       readonly body?: Uint8Array;
+      readonly answerMs?: number;
     },
   ): Promise<Answer> {
     const { dialer, limits, local } = this.#settings;
-    const { method, path, body } = asked;
+    const { method, path, body, answerMs = limits.requestAnswerMs } = asked;
     const length = body === undefined ? {} : { "Content-Length": body.length };
     const headers = { ...introduction(local), ...length, ...asked.headers };
-    const timeouts = { dialTimeoutMs: limits.dialTimeoutMs, idleTimeoutMs: limits.requestAnswerMs };
+    const timeouts = { dialTimeoutMs: limits.dialTimeoutMs, idleTimeoutMs: answerMs };
     return call(dialer, { url, path, method, headers, lane: "request", ...timeouts }, body, answerBytesMax)
       .answer;
   }

@@ -9,6 +9,8 @@ export interface LocalMember {
   readonly clusterId: bigint;
   /** Returns the peer URLs that this member advertises now. */
   peerUrls(): readonly string[];
+  /** Returns the etcd version that this member reports now. Without it, that is the program's default. */
+  version?(): string | undefined;
 }
 
 export interface RaftPort {

@@ -3,12 +3,11 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { hexId } from "../../lib/ids.ts";
 import { remoteAddressOf } from "../../lib/net/ip-address.ts";
-import { compatibleVersion } from "../../lib/version.ts";
 import { WireError } from "../../wire/error.ts";
 import type { Message } from "../../wire/raft.ts";
 import { raftCodecs } from "../../wire/raft-codec.ts";
 import { answerError, answerTooLarge, readBody, refusesMethod } from "./answers.ts";
-import { headerOf, incompatibilityOf, parseHexId } from "./compatibility.ts";
+import { headerOf, incompatibilityOf, parseHexId, serverVersionOf } from "./compatibility.ts";
 import { counterMax, faultOf, type MessageFault, numbersOf } from "./message-check.ts";
 import { streamKindOf } from "./stream-kind.ts";
 import type { Transport } from "./transport.ts";
@@ -63,7 +62,7 @@ export function serveStream(
 ): void {
   const { local, logger, raft } = transport.settings;
   if (refusesMethod(request, response, "GET")) return;
-  response.setHeader("X-Server-Version", compatibleVersion);
+  response.setHeader("X-Server-Version", serverVersionOf(local));
   if (refusesStranger(transport, request, response)) return;
   const [kindName = "", idText = "", ...rest] = path.split("/").slice(3);
   const kind = streamKindOf(kindName);

@@ -46,6 +46,8 @@ export interface PeerLimits {
   readonly bodyTimeoutMs: number;
   /** How long the answer to a request that is not for Raft may take. */
   readonly requestAnswerMs: number;
+  /** How long a peer may take to hash its store. */
+  readonly hashAnswerMs: number;
 }
 
 /** The size of the pieces in which this member sends and accepts pages. A piece takes one round trip. */
@@ -85,8 +87,10 @@ export const defaultLimits: PeerLimits = {
   requestBytesMax: 64 * 1024,
   // The largest message arrives within this time at 9 Mbit/s.
   bodyTimeoutMs: 60_000,
-  // The hash of a large store takes long. Whoever makes the other requests gives up earlier.
+  // Whoever makes these requests gives up earlier.
   requestAnswerMs: 60_000,
+  // 20 GB take about a minute.
+  hashAnswerMs: 30 * 60_000,
 };
 
 export interface PeerSettings {

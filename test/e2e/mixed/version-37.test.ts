@@ -95,7 +95,7 @@ test("after a downgrade, etcdlike 0.1.0 starts on the data, and etcd 3.6 on an e
   assert.equal(await hashKv(await startOn(t, { kind: "etcd", dataDir, ports })), hash);
 });
 
-test("a snapshot of etcd 3.7 is restored at 3.7, and so is the next one", { timeout }, async (t) => {
+test("a snapshot of etcd 3.7 is restored at 3.7, and ours restores on both", { timeout }, async (t) => {
   const folder = scratchFolder(t);
   let member = await startOn(t, { kind: "etcd", tool: "etcd-3.7", dataDir: join(folder, "etcd") });
   await fill(member);
@@ -114,6 +114,11 @@ test("a snapshot of etcd 3.7 is restored at 3.7, and so is the next one", { time
     await clusterVersionIs(member, "3.7.0");
     assert.equal(await hashKv(member), hash);
   }
+  const stream = await fetch(`http://127.0.0.1:${member.ports.peer}/raft/stream/message/1`);
+  assert.equal(stream.headers.get("x-server-version"), "3.7.1");
+  const dataDir = join(folder, "back");
+  await tool("etcdutl-3.7", "snapshot", "restore", join(folder, "second.db"), "--data-dir", dataDir);
+  assert.equal(await hashKv(await startOn(t, { kind: "etcd", tool: "etcd-3.7", dataDir })), hash);
 });
 
 for (const [version, name, flags] of [

@@ -1,0 +1,132 @@
+// Checks, without joining, that a host and the members of a running cluster can connect to each other's peer URLs.
+//
+// The way back is tested with a pre-vote request of term 1. Every member of a cluster that has had a leader is at a higher
+// term, so it rejects the request without changing any state, and sends that rejection to the URL that the sender named.
+
+import { once } from "node:events";
+import type { IncomingMessage, ServerResponse } from "node:http";
+import { setTimeout as sleep } from "node:timers/promises";
+import type { TlsConfig } from "../../config/tls-config.ts";
+import type { EndpointUrl } from "../../config/values.ts";
+import { bootstrapMemberId } from "../../core/membership/identity.ts";
+import { decodeMembers } from "../../core/membership/member.ts";
+import { hexId, type NodeId } from "../../lib/ids.ts";
+import type { Logger } from "../../lib/log.ts";
+import { createServer } from "../../lib/net/node-http.ts";
+import { sha1 } from "../../lib/sha1.ts";
+import { call } from "../../network/peer/call.ts";
+import { introduction } from "../../network/peer/compatibility.ts";
+import { Dialer } from "../../network/peer/dialer.ts";
+import { connectWith } from "../../network/tls/connect.ts";
+import { openTls, type TlsPair } from "../../network/tls/open.ts";
+import { createTlsServer } from "../../network/tls/server.ts";
+import { newMessage } from "../../wire/new-message.ts";
+import { raftCodecs } from "../../wire/raft-codec.ts";
+import { vacantAddress } from "../listen-address.ts";
+import { strangerCalls } from "./running-cluster.ts";
+
+export interface PeerCheckOptions {
+  /** The peer URLs of the members, as the member list has them. */
+  readonly peerUrls: readonly string[];
+  readonly listenUrl: EndpointUrl;
+  /** The URL by which the members are to reach `listenUrl`. */
+  readonly advertiseUrl: string;
+  readonly tlsConfig: TlsConfig;
+  /** The folder for a self-signed certificate. */
+  readonly fixturesPath: string;
+  /** Attempts are repeated for this long, because DNS may not know a new host yet. */
+  readonly timeoutMs: number;
+  readonly log: Logger;
+}
+
+const requestMs = 5_000;
+const retryMs = 500;
+
+/** Returns one sentence for each member that fails the check. Rejects when `listenUrl` cannot be bound. */
+export async function checkPeers(options: PeerCheckOptions): Promise<readonly string[]> {
+  const { peerUrls, listenUrl, tlsConfig: config, fixturesPath, log } = options;
+  const tls = await openTls({ config, listenUrls: [listenUrl], fixturesPath, log });
+  /** The hexadecimal ids of the members that have connected. */
+  const heard = new Set<string>();
+  const close = await listen(options, tls, (request, response) => {
+    const from = request.headers["x-server-from"];
+    if (typeof from === "string" && heard.size < 1_000) heard.add(from);
+    request.resume();
+    response.writeHead(204).end();
+  });
+  const dialer = new Dialer({ connect: connectWith(tls?.client) });
+  try {
+    const problems = await Promise.all(peerUrls.map((url) => problemOf(url, dialer, heard, options)));
+    return problems.filter((problem) => problem !== undefined);
+  } finally {
+    dialer.close();
+    close();
+  }
+}
+
+/** Resolves with the function that closes the listener. */
+async function listen(
+  { listenUrl, log }: PeerCheckOptions,
+  tls: TlsPair | undefined,
+  serve: (request: IncomingMessage, response: ServerResponse) => void,
+): Promise<() => void> {
+  const server = createServer({});
+  server.on("request", serve);
+  const listener =
+    tls === undefined
+      ? server
+      : createTlsServer({
+          credentials: tls.server,
+          protocols: ["http/1.1"],
+          endpoint: "peer",
+          log,
+          onConnection: (socket) => server.emit("connection", socket),
+          checksClientAddress: false,
+        });
+  await once(listener.listen(vacantAddress(listenUrl, [listenUrl])), "listening");
+  return () => {
+    listener.close();
+    server.closeAllConnections();
+  };
+}
+
+async function problemOf(
+  url: string,
+  dialer: Dialer,
+  heard: ReadonlySet<string>,
+  { advertiseUrl, timeoutMs, log }: PeerCheckOptions,
+): Promise<string | undefined> {
+  const deadline = performance.now() + timeoutMs;
+  let problem: string;
+  do {
+    const asked = await askToConnect(url, advertiseUrl, dialer, log).catch((error: Error) => error);
+    await sleep(retryMs);
+    if (!(asked instanceof Error) && heard.has(hexId(asked))) return undefined;
+    problem =
+      asked instanceof Error
+        ? `cannot connect to ${url}: ${asked.message}`
+        : `the member at ${url} did not connect to ${advertiseUrl}`;
+  } while (performance.now() < deadline);
+  return problem;
+}
+
+/** Resolves with the id of the member at `url`. */
+async function askToConnect(url: string, advertiseUrl: string, dialer: Dialer, log: Logger): Promise<NodeId> {
+  const { clusterId, membersJson } = await strangerCalls(dialer, log, requestMs).members(new URL(url));
+  const member = decodeMembers(membersJson).find(({ peerUrls }) => peerUrls.includes(url));
+  if (member === undefined) throw new Error(`no member of cluster ${hexId(clusterId)} has this peer URL`);
+  // A member remembers one URL for each sender until it restarts, so repeated checks use the same id.
+  const nodeId = bootstrapMemberId([advertiseUrl], "check-peers", sha1);
+  const message = newMessage({ type: "MsgPreVote", from: nodeId, to: member.id, term: 1 });
+  const body = raftCodecs.Message.encode(message);
+  const headers = {
+    ...introduction({ nodeId, clusterId, peerUrls: () => [advertiseUrl] }),
+    "Content-Type": "application/protobuf",
+    "Content-Length": body.length,
+  };
+  const request = { url: new URL(url), path: "/raft", method: "POST", headers, lane: "request" } as const;
+  const timeouts = { dialTimeoutMs: requestMs, idleTimeoutMs: requestMs };
+  const { status } = await call(dialer, { ...request, ...timeouts }, body).answer;
+  if (status !== 204) throw new Error(`a Raft message was rejected with status ${status}`);
+  return member.id;
+}

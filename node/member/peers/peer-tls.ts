@@ -1,0 +1,35 @@
+// Opens the credentials for peer traffic, and chooses between the primary and the secondary ones for each connection.
+
+import type { MemberConfig } from "../../config/member-config.ts";
+import { isSecondaryPeer } from "../../config/secondary-peers.ts";
+import type { Logger } from "../../lib/log.ts";
+import type { Connect } from "../../network/peer/dialer.ts";
+import { type ConnectOptions, connectWith } from "../../network/tls/connect.ts";
+import { openTls, type TlsPair } from "../../network/tls/open.ts";
+
+/** A pair is undefined without a certificate. */
+export interface PeerTls {
+  readonly primary: TlsPair | undefined;
+  readonly secondary: TlsPair | undefined;
+}
+
+/** Rejects when a certificate cannot be used. */
+export async function openPeerTls(config: MemberConfig, log: Logger): Promise<PeerTls> {
+  const fixtures = `${config.dataDir}/fixtures`;
+  const { listenUrls, tls } = config.secondaryPeers;
+  return {
+    primary: await openTls({
+      config: config.peerTls,
+      listenUrls: config.listenPeerUrls,
+      fixturesPath: `${fixtures}/peer`,
+      log,
+    }),
+    secondary: await openTls({ config: tls, listenUrls, fixturesPath: `${fixtures}/secondary-peer`, log }),
+  };
+}
+
+export function connectToPeers(config: MemberConfig, tls: PeerTls, options: ConnectOptions): Connect {
+  const primary = connectWith(tls.primary?.client, options);
+  const secondary = connectWith(tls.secondary?.client, options);
+  return (url) => (isSecondaryPeer(config.secondaryPeers, url) ? secondary(url) : primary(url));
+}

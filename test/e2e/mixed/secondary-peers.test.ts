@@ -1,0 +1,108 @@
+// What a migration needs of a member, against a real etcd with each kind of peer TLS: the check of the peer connections, the
+// second peer listener, and the block of retired peer URLs.
+import assert from "node:assert/strict";
+import { type TestContext, test } from "node:test";
+import { eventually } from "../../../node/lib/testing/eventually.ts";
+import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
+import { Authority } from "../../../node/network/tls/testing/authority.ts";
+import { type Member, type MemberOptions, start } from "../../tools/member.ts";
+import { freePorts } from "../../tools/ports.ts";
+import { etcdctl } from "../snapshot/support.ts";
+import { runCommand } from "../support/command.ts";
+
+/** Returns the flags for a new CA and a certificate of it, without their prefix. */
+async function ownCa(t: TestContext): Promise<readonly string[]> {
+  const authority = await Authority.create(scratchFolder(t));
+  const { certFile, keyFile } = await authority.issue({ name: "peer", hosts: ["127.0.0.1"] });
+  return [`cert-file=${certFile}`, `key-file=${keyFile}`, `trusted-ca-file=${authority.caFile}`];
+}
+
+const prefixed = (prefix: string, flags: readonly string[]) => flags.map((flag) => `--${prefix}${flag}`);
+
+async function raftStateOf(member: Member): Promise<string | undefined> {
+  return /"raftIndex":\d+,"raftTerm":\d+/.exec(
+    await etcdctl(member, "endpoint", "status", "-w", "json"),
+  )?.[0];
+}
+
+const sources: readonly (readonly [string, MemberOptions, (t: TestContext) => Promise<readonly string[]>])[] =
+  [
+    ["etcd 3.5 without peer TLS", { kind: "etcd", tool: "etcd-3.5" }, async () => []],
+    ["etcd 3.6 with its own CA", { kind: "etcd" }, ownCa],
+    ["etcd 3.7 with self-signed certificates", { kind: "etcd", tool: "etcd-3.7" }, async () => ["auto-tls"]],
+    ["etcdlike without peer TLS", { kind: "etcdlike" }, async () => []],
+  ];
+
+for (const [name, options, flagsOf] of sources) {
+  test(`a member with another CA checks, joins and replaces ${name}`, { timeout: 300_000 }, async (t) => {
+    const tls = await flagsOf(t);
+    const urlOf = (port: number, scheme = tls.length === 0 ? "http" : "https") =>
+      `${scheme}://127.0.0.1:${port}`;
+    const [ports, own, spare] = [await freePorts(), await freePorts(), await freePorts()];
+    const [oldUrl, secondUrl, ownUrl] = [urlOf(ports.peer), urlOf(spare.peer), urlOf(own.peer, "https")];
+    const place = [
+      `--listen-peer-urls=${oldUrl}`,
+      `--initial-advertise-peer-urls=${oldUrl}`,
+      `--initial-cluster=default=${oldUrl}`,
+    ];
+    const old = await start({ ...options, ports, flags: [...place, ...prefixed("peer-", tls)] });
+    t.after(() => old.stop());
+    await etcdctl(old, "put", "a", "1");
+
+    const check = (peerUrl: string, advertised: string, seconds: number) =>
+      runCommand([
+        ...["check-peers", peerUrl, `--listen-url=${secondUrl}`, `--advertise-url=${advertised}`],
+        ...[`--timeout-seconds=${seconds}`, ...prefixed("", tls)],
+      ]);
+    const before = await raftStateOf(old);
+    assert.ok(before);
+    const passed = await check(oldUrl, secondUrl, 30);
+    assert.equal(passed.code, 0, passed.stderr);
+    assert.match(
+      (await check(oldUrl, urlOf(spare.client), 1)).stderr,
+      /Error: the member at \S+ did not connect to/,
+    );
+    assert.match(
+      (await check(urlOf(spare.client), secondUrl, 1)).stderr,
+      /Error: cannot connect to \S+ .*ECONNREFUSED/,
+    );
+    assert.equal(await raftStateOf(old), before);
+
+    const added = await etcdctl(old, "member", "add", "new", "--learner", `--peer-urls=${secondUrl}`);
+    const id = /Member +(\w+) added/.exec(added)?.[1] ?? "";
+    const flags = [
+      ...[
+        "--name=new",
+        "--initial-cluster-state=existing",
+        `--initial-cluster=default=${oldUrl},new=${secondUrl}`,
+      ],
+      ...[
+        `--listen-peer-urls=${ownUrl}`,
+        ...prefixed("peer-", await ownCa(t)),
+        `--blocked-peer-urls=${oldUrl}`,
+      ],
+      ...[
+        `--secondary-listen-peer-urls=${secondUrl}`,
+        `--secondary-peer-urls=${oldUrl}`,
+        ...prefixed("secondary-peer-", tls),
+      ],
+    ];
+    const joined = await start({ kind: "etcdlike", ports: own, flags });
+    t.after(() => joined.stop());
+    const succeeds = (...words: Parameters<typeof etcdctl>) =>
+      eventually(words.slice(1).join(" "), () => etcdctl(...words).then(Boolean, () => false), 60_000);
+    await succeeds(old, "member", "promote", id);
+    await succeeds(old, "move-leader", id);
+    // etcd forwards this request to the leader's peer URL.
+    assert.match(await etcdctl(old, "lease", "timetolive", "1"), /already expired/);
+    const oldId = /^(\w+), started, default/m.exec(await etcdctl(old, "member", "list"))?.[1] ?? "";
+    await succeeds(joined, "member", "remove", oldId);
+    await etcdctl(joined, "member", "update", id, `--peer-urls=${ownUrl}`);
+    await assert.rejects(
+      etcdctl(joined, "member", "add", "default", `--peer-urls=${oldUrl}`),
+      /--blocked-peer-urls lists it/,
+    );
+    await etcdctl(joined, "put", "b", "2");
+    assert.equal(await etcdctl(joined, "get", "a", "c", "--print-value-only"), "1\n2\n");
+  });
+}
