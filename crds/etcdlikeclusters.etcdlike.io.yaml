@@ -6,7 +6,7 @@ metadata:
   labels:
     servicebinding.io/provisioned-service: "true"
   annotations:
-    etcdlike.io/schema-revision: "14"
+    etcdlike.io/schema-revision: "15"
 spec:
   group: etcdlike.io
   scope: Namespaced
@@ -30,8 +30,16 @@ spec:
           x-kubernetes-validations:
             - rule: size(self.metadata.name) <= 43 && self.metadata.name.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$')
               message: metadata.name must be a DNS label of at most 43 characters that starts with a letter
-            - rule: "!has(oldSelf.status) || !has(oldSelf.status.clusterId) || (has(self.spec.bootstrap) == has(oldSelf.spec.bootstrap) && (!has(self.spec.bootstrap) || self.spec.bootstrap == oldSelf.spec.bootstrap))"
+            - rule: "!has(oldSelf.status) || !has(oldSelf.status.clusterId) || (has(self.spec.bootstrap) == has(oldSelf.spec.bootstrap) && (!has(self.spec.bootstrap) || self.spec.bootstrap == oldSelf.spec.bootstrap || ((has(self.spec.bootstrap) && has(self.spec.bootstrap.migrateFrom)) && (has(oldSelf.spec.bootstrap) && has(oldSelf.spec.bootstrap.migrateFrom)))))"
               message: spec.bootstrap cannot change once the cluster is formed
+            - rule: "!has(oldSelf.status) || !has(oldSelf.status.clusterId) || !(has(self.spec.bootstrap) && has(self.spec.bootstrap.migrateFrom)) || !(has(oldSelf.spec.bootstrap) && has(oldSelf.spec.bootstrap.migrateFrom)) || (has(self.spec.bootstrap.migrateFrom.peerTls) == has(oldSelf.spec.bootstrap.migrateFrom.peerTls) && (!has(self.spec.bootstrap.migrateFrom.peerTls) || self.spec.bootstrap.migrateFrom.peerTls == oldSelf.spec.bootstrap.migrateFrom.peerTls) && has(self.spec.bootstrap.migrateFrom.clusterDomain) == has(oldSelf.spec.bootstrap.migrateFrom.clusterDomain) && (!has(self.spec.bootstrap.migrateFrom.clusterDomain) || self.spec.bootstrap.migrateFrom.clusterDomain == oldSelf.spec.bootstrap.migrateFrom.clusterDomain))"
+              message: "peerTls and clusterDomain of migrateFrom cannot change once a member has been added: abort first"
+            - rule: "!(has(self.spec.bootstrap) && has(self.spec.bootstrap.migrateFrom)) || self.spec.bootstrap.migrateFrom.goal != 'Abort' || !has(oldSelf.status) || !has(oldSelf.status.migration) || !(oldSelf.status.migration.phase in ['Removing', 'Securing', 'Completed'])"
+              message: the migration cannot be aborted once the source's members are being removed
+            - rule: "!(has(self.spec.bootstrap) && has(self.spec.bootstrap.migrateFrom)) || !has(self.spec.bootstrap.migrateFrom.credentialsSecretRef) || !has(self.spec.auth) || !has(self.spec.auth.credentialsSecretRef) || self.spec.auth.credentialsSecretRef.name == self.spec.bootstrap.migrateFrom.credentialsSecretRef.name"
+              message: auth.credentialsSecretRef and migrateFrom.credentialsSecretRef must not name different Secrets
+            - rule: "!has(self.spec.services.aliases) || self.spec.services.aliases.all(alias, !(alias.name in [self.metadata.name + '-client', self.metadata.name + '-peer']))"
+              message: an alias must not have the name of the cluster's client or peer Service
             - rule: (has(oldSelf.status) && !has(oldSelf.status.clusterId)) || int(self.spec.version.split('.')[0]) == int(oldSelf.spec.version.split('.')[0])
               message: the major version cannot change
               fieldPath: .spec.version
@@ -355,6 +363,79 @@ spec:
                             - Cluster
                             - Local
                           description: Whether the client Service routes external traffic to all members (Cluster) or only to those on the receiving node (Local), as spec.externalTrafficPolicy of a Service does.
+                    aliases:
+                      type: array
+                      description: Further Services that lead to the members, so that applications can keep the names that they use today. Removing an entry deletes its Service.
+                      maxItems: 8
+                      x-kubernetes-list-type: map
+                      x-kubernetes-list-map-keys:
+                        - name
+                      items:
+                        type: object
+                        description: One further Service.
+                        x-kubernetes-validations:
+                          - rule: "!has(self.ordinals) || (self.port == 2379 && !has(self.type))"
+                            message: a Service with ordinals is headless, so it has no type and its port is 2379
+                          - rule: has(self.ordinals) == has(oldSelf.ordinals)
+                            message: "a Service cannot change between headless and not: remove the entry first"
+                        properties:
+                          name:
+                            type: string
+                            description: Name of the Service. The members' client certificates of source Auto include it.
+                            maxLength: 63
+                            pattern: ^[a-z]([-a-z0-9]*[a-z0-9])?$
+                          port:
+                            type: integer
+                            format: int32
+                            description: Port of the Service. Defaults to 2379.
+                            default: 2379
+                            minimum: 1
+                            maximum: 65535
+                          type:
+                            type: string
+                            enum:
+                              - ClusterIP
+                              - NodePort
+                              - LoadBalancer
+                            description: Type of the Service. If unset, it is ClusterIP, or the type that a Service had when it was taken over.
+                          labels:
+                            type: object
+                            description: Additional labels for the Service.
+                            maxProperties: 64
+                            additionalProperties:
+                              type: string
+                              description: Value of the label or annotation.
+                              maxLength: 4096
+                          annotations:
+                            type: object
+                            description: Annotations for the Service.
+                            maxProperties: 64
+                            additionalProperties:
+                              type: string
+                              description: Value of the label or annotation.
+                              maxLength: 4096
+                          ordinals:
+                            type: object
+                            description: Makes the Service headless, with the host names PREFIX-0.SERVICE, PREFIX-1.SERVICE and so on, as a StatefulSet has. Each leads to a ready voter, also while a member is being replaced.
+                            x-kubernetes-validations:
+                              - rule: size(self.prefix) <= 61
+                                message: prefix must have at most 61 characters
+                            properties:
+                              prefix:
+                                type: string
+                                description: Start of the host names, usually the name of the StatefulSet that had them.
+                                maxLength: 63
+                                pattern: ^[a-z]([-a-z0-9]*[a-z0-9])?$
+                              count:
+                                type: integer
+                                format: int32
+                                description: Number of host names. Defaults to spec.replicas.
+                                minimum: 1
+                                maximum: 9
+                            required:
+                              - prefix
+                        required:
+                          - name
                 objectLabels:
                   type: object
                   description: Additional labels for the objects other than Pods that the operator creates for the cluster, for example labels that an admission policy requires. They apply to the Services, the PodDisruptionBudget and the NetworkPolicy, and to PVCs and Secrets created after the change. Keys must not start with etcdlike.io/.
@@ -368,7 +449,7 @@ spec:
                     maxLength: 4096
                 access:
                   type: object
-                  description: Restricts access to the client port with a NetworkPolicy, which takes effect only if the network plugin enforces NetworkPolicies. If unset, access is OwnNamespace, except that it is Anywhere if the client Service is not of type ClusterIP or the cluster was created before this field existed.
+                  description: Restricts access to the client port with a NetworkPolicy, which takes effect only if the network plugin enforces NetworkPolicies. If unset, access is OwnNamespace, except that it is Anywhere if a Service is not of type ClusterIP, or the cluster was migrated from etcd or created before this field existed.
                   x-kubernetes-validations:
                     - rule: has(self.peers) == (self.from == 'Listed')
                       message: peers must be set when from is Listed, and only then
@@ -408,8 +489,52 @@ spec:
                           description: Name of the Secret.
                           maxLength: 253
                           minLength: 1
+                        passwordKey:
+                          type: string
+                          description: Key that holds the password of root, such as etcd-root-password, for a Secret that does not have the keys username and password. It must start with etcd.
+                          maxLength: 253
+                          pattern: ^etcd[-._a-zA-Z0-9]*$
                       required:
                         - name
+                    jwt:
+                      type: object
+                      description: Makes members issue JWTs, which stay valid when a member restarts, instead of simple tokens (--auth-token). Changing it triggers a rolling update.
+                      properties:
+                        secretName:
+                          type: string
+                          description: Name of a Secret in the same namespace with the private key.
+                          maxLength: 253
+                          minLength: 1
+                        key:
+                          type: string
+                          description: Key of the private key in the Secret. It must start with jwt. Defaults to jwt-token.pem.
+                          default: jwt-token.pem
+                          maxLength: 253
+                          pattern: ^jwt[-._a-zA-Z0-9]*$
+                        signMethod:
+                          type: string
+                          enum:
+                            - RS256
+                            - RS384
+                            - RS512
+                            - PS256
+                            - PS384
+                            - PS512
+                            - ES256
+                            - ES384
+                            - ES512
+                            - EdDSA
+                          description: Signing algorithm. Defaults to RS256.
+                          default: RS256
+                        ttlSeconds:
+                          type: integer
+                          format: int32
+                          description: Lifetime of a token, in seconds. Defaults to 600.
+                          default: 600
+                          minimum: 1
+                          maximum: 31536000
+                      required:
+                        - secretName
                     tokenTtlSeconds:
                       type: integer
                       format: int32
@@ -736,10 +861,10 @@ spec:
                       default: PodMonitor
                 bootstrap:
                   type: object
-                  description: Initial data of the cluster. Set exactly one of adoptFrom and restoreFrom. If bootstrap is unset, the cluster starts empty. Immutable once the cluster is formed.
+                  description: Initial data of the cluster. Set exactly one of adoptFrom, migrateFrom and restoreFrom. If bootstrap is unset, the cluster starts empty. Immutable once the cluster is formed, except for the fields of migrateFrom.
                   x-kubernetes-validations:
-                    - rule: has(self.adoptFrom) != has(self.restoreFrom)
-                      message: exactly one of adoptFrom and restoreFrom must be set
+                    - rule: "[has(self.adoptFrom), has(self.migrateFrom), has(self.restoreFrom)].filter(given, given).size() == 1"
+                      message: exactly one of adoptFrom, migrateFrom and restoreFrom must be set
                   properties:
                     adoptFrom:
                       type: object
@@ -753,6 +878,200 @@ spec:
                           pattern: ^[0-9a-f]+$
                       required:
                         - clusterId
+                    migrateFrom:
+                      type: object
+                      description: Takes over a running etcd 3.5, 3.6 or 3.7 cluster (the source) without downtime. New members join it, and its members leave after you confirm. A verified snapshot is stored in snapshotTo before the first change.
+                      properties:
+                        endpoints:
+                          type: array
+                          description: Client URLs of the source. One is enough if the operator can also reach the client URLs that the members advertise.
+                          x-kubernetes-validations:
+                            - rule: size(self) > 0
+                              message: endpoints must not be empty
+                          maxItems: 9
+                          x-kubernetes-list-type: atomic
+                          items:
+                            type: string
+                            description: A client URL, such as http://etcd.apps.svc:2379.
+                            maxLength: 300
+                            pattern: ^https?://([A-Za-z0-9][-A-Za-z0-9.]*|\[[0-9a-fA-F:.]+\]):[0-9]{1,5}$
+                        credentialsSecretRef:
+                          type: object
+                          description: Secret in the same namespace with the credentials of a user that has the root role in the source. The operator keeps using it after the migration, in the place of spec.auth.credentialsSecretRef.
+                          properties:
+                            name:
+                              type: string
+                              description: Name of the Secret.
+                              maxLength: 253
+                              minLength: 1
+                            passwordKey:
+                              type: string
+                              description: Key that holds the password of root, such as etcd-root-password, for a Secret that does not have the keys username and password. It must start with etcd.
+                              maxLength: 253
+                              pattern: ^etcd[-._a-zA-Z0-9]*$
+                          required:
+                            - name
+                        tls:
+                          type: object
+                          description: TLS for the operator's connections to the source's client port. Required for https endpoints.
+                          properties:
+                            mode:
+                              type: string
+                              enum:
+                                - Server
+                                - Mutual
+                              description: "Server (the default): the operator only verifies the source's certificates. Mutual: it also presents a client certificate."
+                              default: Server
+                            secretName:
+                              type: string
+                              description: Name of a Secret in the same namespace with the key ca.crt, plus tls.crt and tls.key for mode Mutual.
+                              maxLength: 253
+                              minLength: 1
+                          required:
+                            - secretName
+                        peerTls:
+                          type: object
+                          description: TLS between the source's members and the new members. Leave it unset if the source's peer URLs use http. Immutable once a member has been added.
+                          x-kubernetes-validations:
+                            - rule: (self.source == 'Secret') == has(self.secretName)
+                              message: secretName must be set when source is Secret, and only then
+                          properties:
+                            source:
+                              type: string
+                              enum:
+                                - SelfSigned
+                                - Secret
+                              description: "SelfSigned: the source runs with --peer-auto-tls. Secret: the source has its own CA, and the new members present the certificate in secretName to it."
+                            secretName:
+                              type: string
+                              description: Name of a Secret in the same namespace with the keys tls.crt, tls.key and ca.crt. The certificate must be signed by the source's peer CA, and be valid for *.NAME-peer.NAMESPACE.svc with and without the cluster domain.
+                              maxLength: 253
+                              minLength: 1
+                          required:
+                            - source
+                        clusterDomain:
+                          type: string
+                          description: Domain of the Kubernetes cluster, such as cluster.local. Set it if the source runs outside Kubernetes, so that the new members' peer URLs are fully qualified. Immutable once a member has been added.
+                          maxLength: 100
+                          pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                        snapshotTo:
+                          type: object
+                          description: Where the snapshot file is stored. Set exactly one of s3 and pvc.
+                          x-kubernetes-validations:
+                            - rule: has(self.s3) != has(self.pvc)
+                              message: exactly one of s3 and pvc must be set
+                          properties:
+                            s3:
+                              type: object
+                              description: A bucket in S3-compatible object storage.
+                              x-kubernetes-validations:
+                                - rule: has(self.credentialsSecretRef) != has(self.serviceAccountName)
+                                  message: exactly one of credentialsSecretRef and serviceAccountName must be set
+                              properties:
+                                bucket:
+                                  type: string
+                                  description: Name of the bucket.
+                                  maxLength: 63
+                                  minLength: 3
+                                  pattern: ^[a-z0-9][a-z0-9.-]*[a-z0-9]$
+                                endpoint:
+                                  type: string
+                                  description: URL of an S3-compatible endpoint, such as https://storage.googleapis.com. If unset, AWS S3 is used.
+                                  maxLength: 512
+                                  pattern: ^https?://[^/ ]+$
+                                region:
+                                  type: string
+                                  description: Region of the bucket. Defaults to us-east-1.
+                                  default: us-east-1
+                                  maxLength: 64
+                                  minLength: 1
+                                forcePathStyle:
+                                  type: boolean
+                                  description: Whether to use path-style URLs (the bucket in the path instead of the host name), which many S3-compatible servers require. Defaults to false.
+                                  default: false
+                                credentialsSecretRef:
+                                  type: object
+                                  description: Secret in the same namespace with the object storage credentials. Set exactly one of credentialsSecretRef and serviceAccountName.
+                                  properties:
+                                    name:
+                                      type: string
+                                      description: Name of a Secret with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, plus AWS_SESSION_TOKEN for temporary credentials.
+                                      maxLength: 253
+                                      minLength: 1
+                                  required:
+                                    - name
+                                serviceAccountName:
+                                  type: string
+                                  description: ServiceAccount in the same namespace that gets access to the bucket through workload identity, such as IRSA or Pod Identity on EKS. It is an alternative to credentialsSecretRef, and must be listed in the chart value snapshotServiceAccounts.
+                                  maxLength: 253
+                                  minLength: 1
+                                caSecretRef:
+                                  type: object
+                                  description: CA certificate for verifying the endpoint's TLS certificate. It is trusted in addition to the default CAs.
+                                  properties:
+                                    name:
+                                      type: string
+                                      description: Name of a Secret in the same namespace with the key ca.crt.
+                                      maxLength: 253
+                                      minLength: 1
+                                  required:
+                                    - name
+                                prefix:
+                                  type: string
+                                  description: Prefix of the object keys in the bucket, such as backups/etcd.
+                                  maxLength: 512
+                                  minLength: 1
+                                  pattern: ^[A-Za-z0-9_-][A-Za-z0-9._-]*(/[A-Za-z0-9_-][A-Za-z0-9._-]*)*$
+                              required:
+                                - bucket
+                            pvc:
+                              type: object
+                              description: A directory on a PersistentVolumeClaim.
+                              properties:
+                                claimName:
+                                  type: string
+                                  description: Name of a PersistentVolumeClaim in the same namespace.
+                                  maxLength: 253
+                                  minLength: 1
+                                subPath:
+                                  type: string
+                                  description: Directory in the volume. Defaults to the root of the volume.
+                                  maxLength: 512
+                                  minLength: 1
+                                  pattern: ^[A-Za-z0-9_-][A-Za-z0-9._-]*(/[A-Za-z0-9_-][A-Za-z0-9._-]*)*$
+                              required:
+                                - claimName
+                        takeOver:
+                          type: object
+                          description: Objects in the same namespace that the operator may change once goal is Complete. It changes no other object of the source.
+                          properties:
+                            statefulSet:
+                              type: string
+                              description: Name of the source's StatefulSet. The operator scales it down as its members leave. It never deletes the StatefulSet or its PVCs.
+                              maxLength: 63
+                              pattern: ^[a-z]([-a-z0-9]*[a-z0-9])?$
+                            services:
+                              type: array
+                              description: Names of the source's Services that the operator points to the new members and then owns. Each must also be listed in spec.services.aliases.
+                              maxItems: 8
+                              x-kubernetes-list-type: atomic
+                              items:
+                                type: string
+                                description: Name of a Service.
+                                maxLength: 63
+                                pattern: ^[a-z]([-a-z0-9]*[a-z0-9])?$
+                        goal:
+                          type: string
+                          enum:
+                            - Check
+                            - Join
+                            - Complete
+                            - Abort
+                          description: "How far the migration goes. Check: a dry run that only reports in status.migration. Join (the default): take a snapshot, add the new members and pause. Complete: remove the source's members, which cannot be undone. Abort: remove the new members again."
+                          default: Join
+                      required:
+                        - endpoints
+                        - snapshotTo
                     restoreFrom:
                       type: object
                       description: Restores the first member from an etcdlike or etcd snapshot. Set exactly one of snapshotRef, source and latest.
@@ -1366,6 +1685,112 @@ spec:
                     - startedAt
                     - holder
                     - reason
+                migration:
+                  type: object
+                  description: Progress of spec.bootstrap.migrateFrom.
+                  properties:
+                    phase:
+                      type: string
+                      enum:
+                        - Checking
+                        - Checked
+                        - Snapshotting
+                        - Joining
+                        - Paused
+                        - Removing
+                        - Securing
+                        - Completed
+                        - Aborting
+                        - Aborted
+                      description: "Checking: not all checks have passed. Checked: the dry run passed. Snapshotting, Joining: the snapshot is taken, then the new members join. Paused: waiting for goal Complete. Removing: the source's members leave. Securing: peer traffic moves to spec.tls.peer. Completed. Aborting, Aborted: the new members leave."
+                    since:
+                      type: string
+                      format: date-time
+                      description: Time when the current phase started.
+                    checks:
+                      type: array
+                      description: Results of the checks that precede the first change.
+                      maxItems: 16
+                      x-kubernetes-list-type: map
+                      x-kubernetes-list-map-keys:
+                        - name
+                      items:
+                        type: object
+                        description: Result of one check.
+                        properties:
+                          name:
+                            type: string
+                            enum:
+                              - Connection
+                              - Versions
+                              - Health
+                              - Alarms
+                              - Size
+                              - FaultTolerance
+                              - Authentication
+                              - HandOver
+                              - Peers
+                            description: Name of the check.
+                          passed:
+                            type: boolean
+                            description: Whether the check passed.
+                          message:
+                            type: string
+                            description: What the check found.
+                            maxLength: 1024
+                        required:
+                          - name
+                          - passed
+                          - message
+                    clusterId:
+                      type: string
+                      description: ID of the source cluster, in hexadecimal.
+                      maxLength: 16
+                    faultTolerance:
+                      type: integer
+                      format: int32
+                      description: Number of members that the source could lose when the migration started.
+                      minimum: 0
+                    snapshot:
+                      type: string
+                      description: Name of the EtcdLikeSnapshot that precedes the first change.
+                      maxLength: 253
+                    members:
+                      type: array
+                      description: Members of the source.
+                      maxItems: 18
+                      x-kubernetes-list-type: atomic
+                      items:
+                        type: object
+                        description: One member of the source.
+                        properties:
+                          name:
+                            type: string
+                            description: Name of the member.
+                            maxLength: 253
+                          peerUrls:
+                            type: array
+                            description: Peer URLs of the member. The new members reject a request to add them again.
+                            maxItems: 4
+                            x-kubernetes-list-type: atomic
+                            items:
+                              type: string
+                              description: A peer URL.
+                              maxLength: 300
+                          clientUrl:
+                            type: string
+                            description: URL at which the operator reaches the member.
+                            maxLength: 300
+                          leftAt:
+                            type: string
+                            format: date-time
+                            description: Time when the member was seen to have left the cluster.
+                        required:
+                          - name
+                          - peerUrls
+                  required:
+                    - phase
+                    - since
                 lastRestore:
                   type: object
                   description: The last in-place restore, whether it completed or was rejected.
@@ -1581,4 +2006,8 @@ spec:
         - name: Last Backup
           type: date
           jsonPath: .status.lastBackup.takenAt
+          priority: 1
+        - name: Migration
+          type: string
+          jsonPath: .status.migration.phase
           priority: 1

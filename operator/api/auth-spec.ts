@@ -1,11 +1,63 @@
 // spec.auth of EtcdLikeCluster: whether clients must authenticate, and the user that the operator authenticates as.
-import { boolean, integer, object, optional, string } from "./schema.ts";
+import { boolean, integer, object, oneOf, optional, string } from "./schema.ts";
 
 export const secretRef = (description: string) =>
   object(
     { name: string({ description: "Name of the Secret.", minLength: 1, maxLength: 253 }) },
     { description },
   );
+
+/** Only keys that are meant for etcd can be named: whoever declares a cluster must not get at other passwords that way. */
+export const credentialsRef = (description: string) =>
+  object(
+    {
+      name: string({ description: "Name of the Secret.", minLength: 1, maxLength: 253 }),
+      passwordKey: optional(
+        string({
+          description:
+            "Key that holds the password of root, such as etcd-root-password, for a Secret that does " +
+            "not have the keys username and password. It must start with etcd.",
+          maxLength: 253,
+          pattern: "^etcd[-._a-zA-Z0-9]*$",
+        }),
+      ),
+    },
+    { description },
+  );
+
+const jwt = object(
+  {
+    secretName: string({
+      description: "Name of a Secret in the same namespace with the private key.",
+      minLength: 1,
+      maxLength: 253,
+    }),
+    key: string({
+      description: "Key of the private key in the Secret. It must start with jwt. Defaults to jwt-token.pem.",
+      maxLength: 253,
+      pattern: "^jwt[-._a-zA-Z0-9]*$",
+      default: "jwt-token.pem",
+    }),
+    signMethod: oneOf(
+      ["RS256", "RS384", "RS512", "PS256", "PS384", "PS512", "ES256", "ES384", "ES512", "EdDSA"],
+      {
+        description: "Signing algorithm. Defaults to RS256.",
+        default: "RS256",
+      },
+    ),
+    ttlSeconds: integer({
+      description: "Lifetime of a token, in seconds. Defaults to 600.",
+      minimum: 1,
+      maximum: 31_536_000,
+      default: 600,
+    }),
+  },
+  {
+    description:
+      "Makes members issue JWTs, which stay valid when a member restarts, instead of simple tokens " +
+      "(--auth-token). Changing it triggers a rolling update.",
+  },
+);
 
 export const authSpec = object(
   {
@@ -17,7 +69,7 @@ export const authSpec = object(
       }),
     ),
     credentialsSecretRef: optional(
-      secretRef(
+      credentialsRef(
         "Secret in the same namespace with the keys username and password of a user that has the root " +
           "role. If enabled is true, the user must be root: the operator sets root's password from this " +
           "Secret and updates it when the Secret changes. If unset and enabled is true, the operator " +
@@ -25,6 +77,7 @@ export const authSpec = object(
           "cluster.",
       ),
     ),
+    jwt: optional(jwt),
     tokenTtlSeconds: optional(
       integer({
         description:

@@ -1,5 +1,7 @@
 // spec.bootstrap of EtcdLikeCluster: the source of a new cluster's initial data.
+
 import { artifactSource, bumpRevision, latestSource } from "./artifact.ts";
+import { migrationSpec } from "./migration-spec.ts";
 import { object, optional, string } from "./schema.ts";
 import { snapshotRef } from "./snapshot.ts";
 
@@ -23,6 +25,7 @@ export const bootstrapSpec = object(
         },
       ),
     ),
+    migrateFrom: optional(migrationSpec),
     restoreFrom: optional(
       object(
         {
@@ -47,12 +50,13 @@ export const bootstrapSpec = object(
   },
   {
     description:
-      "Initial data of the cluster. Set exactly one of adoptFrom and restoreFrom. If bootstrap is " +
-      "unset, the cluster starts empty. Immutable once the cluster is formed.",
+      "Initial data of the cluster. Set exactly one of adoptFrom, migrateFrom and restoreFrom. If " +
+      "bootstrap is unset, the cluster starts empty. Immutable once the cluster is formed, except for " +
+      "the fields of migrateFrom.",
     rules: [
       {
-        rule: "has(self.adoptFrom) != has(self.restoreFrom)",
-        message: "exactly one of adoptFrom and restoreFrom must be set",
+        rule: "[has(self.adoptFrom), has(self.migrateFrom), has(self.restoreFrom)].filter(given, given).size() == 1",
+        message: "exactly one of adoptFrom, migrateFrom and restoreFrom must be set",
       },
     ],
   },

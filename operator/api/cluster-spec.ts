@@ -16,6 +16,7 @@ import {
   quantity,
   string,
 } from "./schema.ts";
+import { servicesSpec } from "./services-spec.ts";
 import { templateSpec } from "./template-spec.ts";
 import { smallText, stringMap } from "./text-fields.ts";
 import { tlsSpec } from "./tls-spec.ts";
@@ -121,46 +122,6 @@ const spread = object(
   },
 );
 
-const services = object(
-  {
-    client: object(
-      {
-        type: oneOf(["ClusterIP", "NodePort", "LoadBalancer"], {
-          description: "Type of the client Service. Defaults to ClusterIP.",
-          default: "ClusterIP",
-        }),
-        labels: optional(stringMap("Additional labels for the client Service.")),
-        annotations: optional(stringMap("Annotations for the client Service.")),
-        ipFamilyPolicy: optional(
-          oneOf(["SingleStack", "PreferDualStack", "RequireDualStack"], {
-            description: "IP family policy of the client Service (spec.ipFamilyPolicy of a Service).",
-          }),
-        ),
-        loadBalancerClass: optional(
-          smallText(
-            "Load balancer implementation for a client Service of type LoadBalancer " +
-              "(spec.loadBalancerClass of a Service).",
-          ),
-        ),
-        externalTrafficPolicy: optional(
-          oneOf(["Cluster", "Local"], {
-            description:
-              "Whether the client Service routes external traffic to all members (Cluster) or only to those " +
-              "on the receiving node (Local), as spec.externalTrafficPolicy of a Service does.",
-          }),
-        ),
-      },
-      {
-        description:
-          "The client Service, NAME-client, where NAME is the name of the cluster. It routes only to " +
-          "voting members.",
-        default: {},
-      },
-    ),
-  },
-  { description: "Settings for the Services that the operator creates for the cluster.", default: {} },
-);
-
 const access = object(
   {
     from: oneOf(["Anywhere", "OwnNamespace", "Listed", "Unmanaged"], {
@@ -188,8 +149,8 @@ const access = object(
     description:
       "Restricts access to the client port with a NetworkPolicy, which takes effect only if the " +
       "network plugin enforces NetworkPolicies. If unset, access is OwnNamespace, except that it is " +
-      "Anywhere if the client Service is not of type ClusterIP or the cluster was created before " +
-      "this field existed.",
+      "Anywhere if a Service is not of type ClusterIP, or the cluster was migrated from etcd or created " +
+      "before this field existed.",
     rules: [
       {
         rule: "has(self.peers) == (self.from == 'Listed')",
@@ -357,7 +318,7 @@ export const clusterSpec = object(
     storage,
     template: templateSpec,
     spread,
-    services,
+    services: servicesSpec,
     objectLabels: optional(
       stringMap(
         "Additional labels for the objects other than Pods that the operator creates for the cluster, " +

@@ -1,6 +1,8 @@
 // The status of EtcdLikeCluster: the state that was observed, and the record of the one operation that is under way.
+
 import { bindingStatus } from "./binding.ts";
 import { conditions } from "./conditions.ts";
+import { migrationStatus } from "./migration-status.ts";
 import { boolean, dateTime, type Infer, integer, list, object, oneOf, optional, string } from "./schema.ts";
 import { certificatesStatus } from "./tls-status.ts";
 
@@ -213,6 +215,7 @@ export const clusterStatus = object(
     certificates: optional(certificatesStatus),
     accounts: optional(accountsRecord),
     operation: optional(operation),
+    migration: optional(migrationStatus),
     lastRestore: optional(
       object(
         {

@@ -49,6 +49,12 @@ const hasNoClientTls =
 const partOf = (version: string, index: number) => `int(${version}.split('.')[${index}])`;
 const isNextMinor = (than: string) => `${partOf("self.spec.version", 1)} - ${partOf(than, 1)} in [0, 1]`;
 
+const migrates = (root: string) => `(has(${root}.spec.bootstrap) && has(${root}.spec.bootstrap.migrateFrom))`;
+const isUnchanged = (field: string) => {
+  const [now, before] = ["self", "oldSelf"].map((root) => `${root}.spec.bootstrap.migrateFrom.${field}`);
+  return `has(${now}) == has(${before}) && (!has(${now}) || ${now} == ${before})`;
+};
+
 /** The name of the Secret with the password is this name with an ending. */
 const userNameMax = 200;
 
@@ -75,8 +81,36 @@ const definitions: readonly Definition[] = [
         rule:
           "!has(oldSelf.status) || !has(oldSelf.status.clusterId) || " +
           "(has(self.spec.bootstrap) == has(oldSelf.spec.bootstrap) && " +
-          "(!has(self.spec.bootstrap) || self.spec.bootstrap == oldSelf.spec.bootstrap))",
+          `(!has(self.spec.bootstrap) || self.spec.bootstrap == oldSelf.spec.bootstrap || ` +
+          `(${migrates("self")} && ${migrates("oldSelf")})))`,
         message: "spec.bootstrap cannot change once the cluster is formed",
+      },
+      {
+        rule:
+          `!has(oldSelf.status) || !has(oldSelf.status.clusterId) || !${migrates("self")} || !${migrates("oldSelf")} || ` +
+          `(${isUnchanged("peerTls")} && ${isUnchanged("clusterDomain")})`,
+        message:
+          "peerTls and clusterDomain of migrateFrom cannot change once a member has been added: abort first",
+      },
+      {
+        rule:
+          `!${migrates("self")} || self.spec.bootstrap.migrateFrom.goal != 'Abort' || !has(oldSelf.status) || ` +
+          "!has(oldSelf.status.migration) || !(oldSelf.status.migration.phase in ['Removing', 'Securing', 'Completed'])",
+        message: "the migration cannot be aborted once the source's members are being removed",
+      },
+      {
+        rule:
+          `!${migrates("self")} || !has(self.spec.bootstrap.migrateFrom.credentialsSecretRef) || !has(self.spec.auth) || ` +
+          "!has(self.spec.auth.credentialsSecretRef) || " +
+          "self.spec.auth.credentialsSecretRef.name == self.spec.bootstrap.migrateFrom.credentialsSecretRef.name",
+        message:
+          "auth.credentialsSecretRef and migrateFrom.credentialsSecretRef must not name different Secrets",
+      },
+      {
+        rule:
+          "!has(self.spec.services.aliases) || self.spec.services.aliases.all(alias, " +
+          "!(alias.name in [self.metadata.name + '-client', self.metadata.name + '-peer']))",
+        message: "an alias must not have the name of the cluster's client or peer Service",
       },
       // Before the cluster is formed there is nothing on the volumes, so a mistake can simply be corrected.
       {
@@ -133,6 +167,7 @@ const definitions: readonly Definition[] = [
       // New columns come last, so that scripts find the others where they were.
       { name: "Release", type: "string", jsonPath: ".status.currentRelease" },
       { name: "Last Backup", type: "date", jsonPath: ".status.lastBackup.takenAt", priority: 1 },
+      { name: "Migration", type: "string", jsonPath: ".status.migration.phase", priority: 1 },
     ],
   },
   {

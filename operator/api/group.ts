@@ -5,7 +5,7 @@ export const version = "v1alpha1";
 export const apiVersion = `${group}/${version}`;
 
 /** This number goes up with every change of a schema. */
-export const schemaRevision = 14;
+export const schemaRevision = 15;
 /**
  * The revision of the first release. The operator refuses to act while the API server has definitions of a lower one.
  * They would prune fields that the operator depends on, such as its record of the operation in flight. It goes on
@@ -73,6 +73,8 @@ export const annotations = {
   restartedAt: `${group}/restarted-at`,
   /** On binding Secrets in other namespaces: the namespace of their cluster. */
   deliveredFrom: `${group}/delivered-from`,
+  /** On Services: an entry of spec.services.aliases asked for it. */
+  alias: `${group}/alias`,
   quarantineReason: `${group}/quarantine-reason`,
   /** On a snapshot: a new value asks for another verification. */
   verify: `${group}/verify`,

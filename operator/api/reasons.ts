@@ -53,6 +53,8 @@ export const clusterReasons = {
     "Adopting",
     "Restoring",
     "Fencing",
+    "Migrating",
+    "MigrationPaused",
     "Waiting",
     "Acting",
     "Idle",

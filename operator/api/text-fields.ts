@@ -8,3 +8,6 @@ export const stringMap = (description: string, rules?: readonly Rule[]) =>
     ...{ description, maxProperties: 64 },
     ...(rules === undefined ? {} : { rules }),
   });
+
+export const dnsLabel = (description: string) =>
+  string({ description, maxLength: 63, pattern: "^[a-z]([-a-z0-9]*[a-z0-9])?$" });

@@ -1,14 +1,15 @@
 // Services, disruption budgets and network policies: only ever those that the operator made.
-import { annotations } from "../api/group.ts";
+
+import { annotations, labels } from "../api/group.ts";
 import type { Json } from "../api/schema.ts";
 import { fieldManager, isAnother, isStatus, type KubeClient, patchTypes } from "../kube/client.ts";
-import { appliedKinds, type KubeObject, resourcePath } from "../kube/objects.ts";
+import { appliedResourceOf, type KubeObject, kinds, resourcePath } from "../kube/objects.ts";
 import { refusalOf } from "../kube/refusal.ts";
-import { must } from "../lib/assert.ts";
 import { secondTime } from "../lib/time.ts";
 import type { Observation } from "../model/observation.ts";
+import { sliceNameOf } from "../render/aliases.ts";
 import { claimOf } from "../render/objects.ts";
-import { done, type Outcome } from "./requests.ts";
+import { done, ifThere, listByName, type Outcome, remove } from "./requests.ts";
 
 type JsonObject = { readonly [key: string]: Json };
 
@@ -65,12 +66,23 @@ export async function applyObject(
   }
 }
 
+/** Deletes the EndpointSlice first, because only the Service tells that there may be one. */
+export async function deleteAlias(
+  client: KubeClient,
+  { cluster }: Observation,
+  { name, uid }: { readonly name: string; readonly uid: string },
+): Promise<Outcome> {
+  const { namespace } = cluster.metadata;
+  const at = { namespace, name: sliceNameOf(name) };
+  const [slice] = await listByName<KubeObject>(client, kinds.endpointSlice, at);
+  if (slice?.metadata.labels?.[labels.cluster] === cluster.metadata.name) {
+    await ifThere(remove(client, resourcePath(kinds.endpointSlice, at), slice.metadata.uid));
+  }
+  return ifThere(remove(client, resourcePath(kinds.service, { namespace, name }), uid));
+}
+
 function placeOf(object: JsonObject) {
   const { kind, metadata } = object as unknown as KubeObject;
-  const resource = must(
-    appliedKinds.find((one) => one.kind === kind),
-    "objects of this kind are applied",
-    { kind },
-  );
+  const resource = appliedResourceOf(kind);
   return { resource, metadata };
 }

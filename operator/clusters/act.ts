@@ -20,7 +20,8 @@ import { memberLabelsOf, ownerOf } from "../model/owner.ts";
 import { volumeClaimOf, volumeOwnersOf } from "../render/volume.ts";
 import { actOnCertificates, type CertificatePorts } from "./act-certificates.ts";
 import { defragment, defragObject, writeDefrag } from "./act-defragment.ts";
-import { applyObject, createObject } from "./act-objects.ts";
+import { actOnMigration } from "./act-migration.ts";
+import { applyObject, createObject, deleteAlias } from "./act-objects.ts";
 import { createPod, tryPod } from "./act-pods.ts";
 import { deleteBinding, writeBinding } from "./bindings.ts";
 import { type Action, isAboutCertificates } from "./decide/action.ts";
@@ -47,6 +48,13 @@ export async function perform(ports: ActPorts, observation: Observation, action:
       return createObject(client, observation, action.object);
     case "ApplyObject":
       return applyObject(client, observation, action.object, action.uid);
+    case "DeleteAlias":
+      return deleteAlias(client, observation, action);
+    case "TakeOverService":
+    case "ScaleStatefulSet":
+    case "CreateCheckPod":
+    case "CreateSnapshot":
+      return actOnMigration(client, observation, action);
     case "OwnObject":
       return own(client, observation, action.object);
     case "LabelObject": {
@@ -149,6 +157,8 @@ export async function perform(ports: ActPorts, observation: Observation, action:
       return ask(() => ports.members.promote(quorumEndpoint(observation), action.id));
     case "RemoveMember":
       return ask(() => ports.members.remove(quorumEndpoint(observation, action.member), action.id));
+    case "UpdatePeerUrl":
+      return ask(() => ports.members.updatePeerUrl(quorumEndpoint(observation), action.id, action.peerUrl));
     case "MoveLeader":
       return ask(() => ports.members.moveLeader(endpointOf(observation, action.from), action.toId));
     case "CreateDefrag":
@@ -272,12 +282,12 @@ async function ask(call: () => Promise<void>): Promise<Outcome> {
 
 /** A member with a quorum behind it, other than the one in question; the leader if it can be. */
 function quorumEndpoint(observation: Observation, not?: string): Endpoint {
-  const participating = observation.pods
-    .map((pod) => ({ pod, probe: observation.probes[pod.name] }))
-    .filter(({ pod, probe }) => probe?.isAnswered === true && probe.isParticipating && pod.name !== not)
+  const participating = Object.entries(observation.probes)
+    .map(([name, probe]) => ({ name, probe }))
+    .filter(({ name, probe }) => probe.isAnswered && probe.isParticipating && name !== not)
     .toSorted((a, b) => leads(b.probe) - leads(a.probe));
   const best = must(participating[0], "a change of members is decided with a quorum in reach");
-  return endpointOf(observation, best.pod.name);
+  return endpointOf(observation, best.name);
 }
 
 function leads(probe: Observation["probes"][string] | undefined): number {

@@ -1,9 +1,11 @@
 // Observe, decide and act in a small world, with the operator stopped at every single change, done or not, and
 // started again. The world throws at the call that forms a second cluster, loses the quorum, changes members
 // without a record, or deletes a copy that matters; every run has to arrive.
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Defrag, Member } from "../model/objects.ts";
+import { migrationScenarios } from "./testing/migration-scenarios.ts";
 import { Run, type RunOptions, snapshotFile } from "./testing/run.ts";
 
 /** Every change instead of some; `npm run test:operator` sets it. */
@@ -72,6 +74,7 @@ const bootstrapChanges = (await play(bootstrap)).changes - 8;
 
 const scenarios: readonly Scenario[] = [
   bootstrap,
+  ...migrationScenarios,
   {
     name: "a bootstrap with certificates for clients, all of them renewed afterwards",
     from: 0,

@@ -1,13 +1,17 @@
 // How a member is reached.
+
 import { must } from "../lib/assert.ts";
 import type { Endpoint } from "../member/port.ts";
+import type { SourceFact } from "../model/migration.ts";
 import { clientPort, hostOf, metricsPort } from "../model/names.ts";
 import type { Observation } from "../model/observation.ts";
 
-export function endpointOf(
-  { cluster, pods, access, logins }: Pick<Observation, "cluster" | "pods" | "access" | "logins">,
-  name: string,
-): Endpoint {
+export type Reach = Pick<Observation, "cluster" | "pods" | "access" | "logins" | "source">;
+
+export function endpointOf(reach: Reach, name: string): Endpoint {
+  const { cluster, pods, access, logins, source } = reach;
+  const url = source?.clientUrls[name];
+  if (source !== undefined && url !== undefined) return sourceEndpointOf({ cluster, logins, source }, url);
   const pod = pods.find((one) => one.name === name);
   const address = must(pod?.address, "a member that is called has an address", { name });
   const host = address.includes(":") ? `[${address}]` : address;
@@ -18,6 +22,24 @@ export function endpointOf(
     ...(access === undefined || pod?.isPlaintext === true
       ? {}
       : { tls: { ...access, serverName: hostOf(cluster, name) } }),
+    ...(logins.length === 0 ? {} : { logins }),
+  };
+}
+
+/** `url` is a client URL of a migration's source. A bare Service name means one of the cluster's namespace. */
+export function sourceEndpointOf(
+  {
+    cluster,
+    logins,
+    source: { access },
+  }: Pick<Observation, "cluster" | "logins"> & { readonly source: Pick<SourceFact, "access"> },
+  url: string,
+): Endpoint {
+  const [, host = "", port] = /^https?:\/\/(.+):(\d+)$/.exec(url) ?? [];
+  const isBare = !/[.:]/.test(host) && host !== "localhost";
+  return {
+    address: `${host}${isBare ? `.${cluster.metadata.namespace}.svc` : ""}:${port}`,
+    ...(access === undefined ? {} : { tls: { ...access, serverName: host.replace(/^\[|\]$/g, "") } }),
     ...(logins.length === 0 ? {} : { logins }),
   };
 }

@@ -9,6 +9,7 @@ import { must } from "../lib/assert.ts";
 import type { Clock } from "../lib/clock.ts";
 import { type Answer, type Endpoint, MemberError, type Members } from "../member/port.ts";
 import { bindingType } from "../model/bindings.ts";
+import { migrationOf } from "../model/migration.ts";
 import type { Cluster, Member } from "../model/objects.ts";
 import type { Observation, PodFact, Probe, Roster, Settings, VolumeFact } from "../model/observation.ts";
 import type { BrokenReference } from "../model/references.ts";
@@ -16,8 +17,10 @@ import { hasTls, operatorSecretNameOf } from "../model/tls-names.ts";
 import { referencesOf } from "../render/artifact.ts";
 import { bindingsOf } from "./bindings.ts";
 import type { CrdRevision } from "./definitions.ts";
-import { endpointOf } from "./endpoint.ts";
+import { endpointOf, type Reach } from "./endpoint.ts";
+import { readJwtKey } from "./jwt.ts";
 import type { Memory } from "./memory.ts";
+import { type ObservedSource, observeSource } from "./observe-source.ts";
 import { orphansOf } from "./orphans.ts";
 import { loginType, readPasswords } from "./passwords.ts";
 import type { SecretReader } from "./secret-reader.ts";
@@ -77,7 +80,16 @@ export async function observe(ports: ObservePorts, state: ClusterState): Promise
   const reachable = pods.filter(
     (pod) => pod.address !== undefined && !isOver(pod.phase) && names.has(pod.name),
   );
-  const answers = await askAll(ports.members, { cluster, pods, access, logins }, reachable);
+  const jwt = await readJwtKey(ports.secrets, cluster);
+  const spec = migrationOf(cluster);
+  const jwtKey = typeof jwt === "object" ? jwt : undefined;
+  const observed = spec && (await observeSource(ports, { cluster, spec, logins, pods: state.pods, jwtKey }));
+  const reach = { cluster, pods, access, logins, ...(observed && { source: observed.source }) };
+  const answers = await askAll(ports.members, reach, reachable, observed?.answers ?? []);
+  const obstacle =
+    spec === undefined
+      ? accountsObstacle
+      : "users and roles are left unchanged until the migration is completed";
   const probes: Record<string, Probe> = Object.fromEntries(
     answers.map(([name, answer]) => [name, answer.probe]),
   );
@@ -123,10 +135,12 @@ export async function observe(ports: ObservePorts, state: ClusterState): Promise
     users,
     roles,
     passwords,
-    ...(accountsObstacle !== undefined
-      ? { auth: undefined, authError: accountsObstacle }
+    ...(observed && { source: observed.source }),
+    ...(typeof jwt === "string" && { jwtProblem: jwt }),
+    ...(obstacle !== undefined
+      ? { auth: undefined, authError: obstacle }
       : hasAccounts && participating !== undefined
-        ? await authOf(ports, endpointOf({ cluster, pods, access, logins }, participating))
+        ? await authOf(ports, endpointOf(reach, participating))
         : { auth: undefined }),
     settings: ports.settings,
     // A changed spec may have a field of CRDs that were applied a moment ago.
@@ -148,16 +162,18 @@ export async function observe(ports: ObservePorts, state: ClusterState): Promise
 /** Asks all members at once. A learner needs a token and issues none, so it is asked again with one from a voter. */
 async function askAll(
   members: Members,
-  reach: Pick<Observation, "cluster" | "pods" | "access" | "logins">,
+  reach: Reach,
   pods: readonly PodFact[],
+  ofSource: ObservedSource["answers"],
 ): Promise<readonly (readonly [string, Answer])[]> {
   const { cluster, access } = reach;
-  const answers = await Promise.all(
+  const own = await Promise.all(
     pods.map(async ({ name, isPlaintext }) => {
       const isLockedOut = access === undefined && hasTls(cluster, "client") && isPlaintext !== true;
       return [name, isLockedOut ? noAccess(cluster) : await members.ask(endpointOf(reach, name))] as const;
     }),
   );
+  const answers = [...own, ...ofSource];
   const [voter] =
     answers.find(
       ([, { roster }]) => roster !== undefined && roster.clusterId === cluster.status?.clusterId,

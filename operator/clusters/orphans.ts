@@ -3,7 +3,13 @@
 // come back from a backup have no owner either, Pods and the Secrets of users included.
 import { clusterLabels } from "../api/group.ts";
 import { type KubeObject, kinds } from "../kube/objects.ts";
-import { operatorPlaceOf, ownSecretNamesOf, placeOf, rootSecretNameOf } from "../model/accounts.ts";
+import {
+  credentialsRefOf,
+  operatorPlaceOf,
+  ownSecretNamesOf,
+  placeOf,
+  rootSecretNameOf,
+} from "../model/accounts.ts";
 import { userBindingNameOf } from "../model/bindings.ts";
 import type { Cluster, User } from "../model/objects.ts";
 import type { Orphan, VolumeFact } from "../model/observation.ts";
@@ -76,7 +82,7 @@ function secretsOf(
   { secrets }: ClusterState,
   volumes: readonly VolumeFact[],
 ): readonly KubeObject[] {
-  const given = [...givenSecretNamesOf(cluster), cluster.spec.auth?.credentialsSecretRef?.name];
+  const given = [...givenSecretNamesOf(cluster), credentialsRefOf(cluster)?.name];
   const logins = [
     operatorPlaceOf(cluster).secret,
     // Root's password has no owner as long as it may outlive the cluster.

@@ -273,7 +273,7 @@ async function writeMemberStatuses(
 
 /** Says whether a problem is new, that is, not yet in the status. */
 function isNews({ status }: Cluster, { reason, message }: Step & { readonly kind: "Wait" }): boolean {
-  if (reason === "Waiting" || reason === "Paused") return false;
+  if (reason === "Waiting" || reason === "Paused" || reason === "MigrationPaused") return false;
   const told = status?.conditions?.find(({ type }) => type === "Progressing")?.message;
   return told !== message;
 }
@@ -288,6 +288,13 @@ function announce(ports: PassPorts, cluster: Cluster, { status, step }: Decision
     const isWarning = isAbandoned === true || step.isUndone === true;
     const reason = `${type}${isWarning ? "Abandoned" : "Finished"}`;
     ports.tell(cluster, { type: isWarning ? "Warning" : "Normal", reason, message: member });
+  } else if (step.kind === "Migrate" && step.migration.phase !== cluster.status?.migration?.phase) {
+    const { phase } = step.migration;
+    ports.tell(cluster, {
+      type: "Normal",
+      reason: `Migration${phase}`,
+      message: `the migration is in phase ${phase}`,
+    });
   } else if (step.kind === "Wait" && isNews(cluster, step)) {
     ports.tell(cluster, { type: "Warning", reason: step.reason, message: step.message });
   }

@@ -3,6 +3,7 @@ import { group, instanceLabel, labels, operatorUser, resources } from "../api/gr
 import { fieldManager, isStatus, type KubeClient } from "../kube/client.ts";
 import { kinds, resourcePath } from "../kube/objects.ts";
 import {
+  credentialsRefOf,
   hasOperatorUser,
   operatorPlaceOf,
   type PasswordFact,
@@ -24,10 +25,10 @@ const passwordBytesMax = 72;
 
 /** Returns the passwords of the users that the operator can sign in as: its own first, once it is known to have its role. */
 function loginPlacesOf(cluster: Cluster): readonly PasswordPlace[] {
-  const { enabled, credentialsSecretRef } = cluster.spec.auth ?? {};
+  const { enabled } = cluster.spec.auth ?? {};
   // Members go on asking for passwords when spec.auth is taken away.
   const hasOwn = hasOperatorUser(cluster);
-  const isRootNamed = hasOwn || enabled !== undefined || credentialsSecretRef !== undefined;
+  const isRootNamed = hasOwn || enabled !== undefined || credentialsRefOf(cluster) !== undefined;
   const own = hasOwn ? [operatorPlaceOf(cluster)] : [];
   const root = isRootNamed ? [rootPlaceOf(cluster)] : [];
   const recorded = cluster.status?.accounts?.users.find(({ name }) => name === operatorUser);
@@ -57,14 +58,15 @@ export async function readPasswords(
  * this may be the operator's only login. Root gets its password only from a Secret that names root.
  */
 function loginOf(secret: Secret, place: PasswordPlace, cluster: Cluster): Login | undefined {
-  const name = place.user === rootUser ? (textOf(secret, loginKeys.name) ?? "") : place.user;
+  const isNamed = place.user === rootUser && place.passwordKey === undefined;
+  const name = isNamed ? (textOf(secret, loginKeys.name) ?? "") : place.user;
   const { problem, password } = passwordFactOf(secret, { ...place, user: name }, cluster);
   return problem === undefined ? { name, password } : undefined;
 }
 
 export function passwordFactOf(
   secret: Secret,
-  { user, owner }: Pick<PasswordPlace, "user" | "owner">,
+  { user, owner, passwordKey }: Pick<PasswordPlace, "user" | "owner" | "passwordKey">,
   cluster: Cluster,
 ): PasswordFact {
   const { uid = "", resourceVersion = "", ownerReferences: owners = [] } = secret.metadata;
@@ -81,15 +83,19 @@ export function passwordFactOf(
     const cure = `use a copy of it without the label ${labels.cluster}`;
     return refused(`it belongs to ${resources.cluster.kind} ${of} and cannot be shared: ${cure}`);
   }
-  const [name, password] = [textOf(secret, loginKeys.name), textOf(secret, loginKeys.password)];
+  const key = passwordKey ?? loginKeys.password;
+  const [name, password] = [
+    passwordKey === undefined ? textOf(secret, loginKeys.name) : user,
+    textOf(secret, key),
+  ];
   // A Secret without the right name is for something else, and its content is not told.
   if (name === undefined || name === "") return refused(`it has no ${loginKeys.name}`);
-  if (password === undefined || password === "") return refused(`it has no ${loginKeys.password}`);
+  if (password === undefined || password === "") return refused(`it has no ${key}`);
   // Where authentication is enabled by hand, the operator may sign in as any user with the role root.
   const isAnybodys = user === rootUser && cluster.spec.auth?.enabled !== true;
   if (name !== user && !isAnybodys) return refused(`its ${loginKeys.name} is not ${user}`);
   if (Buffer.byteLength(password) > passwordBytesMax) {
-    return refused(`its ${loginKeys.password} is longer than ${passwordBytesMax} bytes`);
+    return refused(`its ${key} is longer than ${passwordBytesMax} bytes`);
   }
   return { version, password, ...owned };
 }

@@ -51,11 +51,7 @@ export async function recognize(
   wanted: KubeObject,
 ): Promise<boolean> {
   const { name, labels: marks } = wanted.metadata;
-  const { items } = (await client.request({
-    method: "GET",
-    path: resourcePath(resource, { namespace }),
-    query: { fieldSelector: `metadata.name=${name}` },
-  })) as { readonly items: readonly KubeObject[] };
+  const items = await listByName<KubeObject>(client, resource, { namespace, name });
   if (items.some((found) => !isSame(found, wanted))) throw nameTaken(resource.kind, name);
   if (items.some((found) => isUnlabelled(found, wanted))) {
     await patch(client, resourcePath(resource, { namespace, name }), { metadata: { labels: marks } });
@@ -75,6 +71,20 @@ function isSame({ metadata: found }: KubeObject, { metadata: wanted }: KubeObjec
   }
   const mark = annotations.clusterUid;
   return found.annotations?.[mark] === wanted.annotations?.[mark];
+}
+
+/** Reads an object with a list request, which needs no permission to get. */
+export async function listByName<T>(
+  client: KubeClient,
+  resource: Resource,
+  { namespace, name }: Pick<KubeObject["metadata"], "namespace" | "name">,
+): Promise<readonly T[]> {
+  const { items } = (await client.request({
+    method: "GET",
+    path: resourcePath(resource, { namespace }),
+    query: { fieldSelector: `metadata.name=${name}` },
+  })) as { readonly items: readonly T[] };
+  return items;
 }
 
 export async function patch(client: KubeClient, path: string, body: unknown): Promise<Outcome> {

@@ -1,7 +1,9 @@
 // Secrets with certificates, as the API server has them, and what they say.
+
 import { annotations, group } from "../api/group.ts";
 import type { KubeObject } from "../kube/objects.ts";
 import { authorityPhases, type SecretFact, type SecretNotes } from "../model/certificates.ts";
+import { migrationOf } from "../model/migration.ts";
 import type { Cluster } from "../model/objects.ts";
 import type { MemberAccess } from "../model/observation.ts";
 import { hasTls, operatorSecretNameOf, planes } from "../model/tls-names.ts";
@@ -29,16 +31,20 @@ export function secretFactOf(secret: Secret): SecretFact {
 
 /** One that spec names: its image reads it, so it must be neither another cluster's nor an authority with its key. */
 export function givenSecretFactOf(secret: Secret, cluster: Cluster): SecretFact {
-  const { name, resourceVersion = "", ownerReferences: owners = [] } = secret.metadata;
-  const owner = owners.find((one) => one.apiVersion.startsWith(`${group}/`));
-  const refused = (problem: string) => ({ name, resourceVersion, problem, trusted: [], notes: {} });
+  const { name, resourceVersion = "" } = secret.metadata;
+  const problem = ownerProblemOf(secret, cluster);
+  return problem === undefined
+    ? secretFactOf(secret)
+    : { name, resourceVersion, problem, trusted: [], notes: {} };
+}
+
+export function ownerProblemOf({ metadata }: Secret, cluster: Cluster): string | undefined {
+  const owner = metadata.ownerReferences?.find((one) => one.apiVersion.startsWith(`${group}/`));
   if (owner !== undefined && owner.uid !== cluster.metadata.uid) {
-    return refused(`it belongs to ${owner.kind} ${owner.name} and cannot be shared`);
+    return `it belongs to ${owner.kind} ${owner.name} and cannot be shared`;
   }
-  const isAuthority = secret.metadata.annotations?.[annotations.authorityPhase] !== undefined;
-  return isAuthority
-    ? refused("it holds a CA's private key, which members must not get")
-    : secretFactOf(secret);
+  const isAuthority = metadata.annotations?.[annotations.authorityPhase] !== undefined;
+  return isAuthority ? "it holds a CA's private key, which members must not get" : undefined;
 }
 
 function read(secret: Secret): SecretFact {
@@ -83,8 +89,12 @@ function notesOf({ metadata }: Secret): SecretNotes {
 }
 
 /** Names of Secrets that spec names and somebody else writes. */
-export function givenSecretNamesOf({ spec }: Cluster): readonly string[] {
-  return [...new Set(planes.map((plane) => spec.tls[plane].secretName))].filter((name) => name !== undefined);
+export function givenSecretNamesOf(cluster: Cluster): readonly string[] {
+  const names = [
+    ...planes.map((plane) => cluster.spec.tls[plane].secretName),
+    migrationOf(cluster)?.peerTls?.secretName,
+  ];
+  return [...new Set(names)].filter((name) => name !== undefined);
 }
 
 /** With what the operator speaks to members; undefined in clear text, or while there is nothing for it. */

@@ -1,13 +1,14 @@
 // Finds what the operator made for a cluster and somebody took the labels off by which it is listed: by its name, and only if
 // it still is this cluster's.
+
 import { annotations, labels } from "../api/group.ts";
-import type { KubeClient } from "../kube/client.ts";
-import { appliedKinds, type KubeObject, kinds, type Resource, resourcePath } from "../kube/objects.ts";
-import { must } from "../lib/assert.ts";
+import { isStatus, type KubeClient } from "../kube/client.ts";
+import { appliedResourceOf, type KubeObject, kinds } from "../kube/objects.ts";
 import type { Cluster, Member, User } from "../model/objects.ts";
 import type { ObjectFact, Observation, PodFact, VolumeFact } from "../model/observation.ts";
 import { authoritySecretNameOf, isAuto, planes } from "../model/tls-names.ts";
 import { objectPlacesOf } from "../render/objects.ts";
+import { listByName } from "./requests.ts";
 import type { SecretReader } from "./secret-reader.ts";
 import type { Secret } from "./secrets.ts";
 import {
@@ -66,36 +67,34 @@ export async function unlabelledObjects(
   const found: Record<string, ObjectFact> = {};
   for (const { kind, name } of objectPlacesOf(observation)) {
     if (objects[`${kind}/${name}`] !== undefined) continue;
-    const resource = must(
-      appliedKinds.find((one) => one.kind === kind),
-      "objects of this kind are applied",
-      { kind },
-    );
+    const resource = appliedResourceOf(kind);
     const { namespace, name: formerName } = cluster.metadata;
-    for (const one of [name, formerName]) {
-      // Roles of the first release allow lists of these kinds alone.
-      const [object] = await listByName<KubeObject>(client, resource, { namespace, name: one });
-      const fact = object && objectFactOf({ ...object, kind }, cluster);
+    const [object] = await listByName<KubeObject>(client, resource, { namespace, name }).catch(
+      (error: unknown) => {
+        // Roles of earlier releases do not cover EndpointSlices. The attempt to create one reports that.
+        if (resource === kinds.endpointSlice && isStatus(error, 403)) return [];
+        throw error;
+      },
+    );
+    if (object !== undefined) {
+      // A slice is never listed by its label, so one that a cluster of this name left behind is recognized here.
+      const { ownerReferences = [], labels: marks } = object.metadata;
+      const isLeft =
+        resource === kinds.endpointSlice &&
+        ownerReferences.length === 0 &&
+        marks?.[labels.cluster] === formerName;
+      found[`${kind}/${name}`] = {
+        ...objectFactOf({ ...object, kind }, cluster),
+        ...(isLeft && { owner: "Ours" }),
+      };
+    } else if (resource === kinds.disruptionBudget || resource === kinds.networkPolicy) {
+      const [former] = await listByName<KubeObject>(client, resource, { namespace, name: formerName });
+      const fact = former && objectFactOf({ ...former, kind }, cluster);
       // Under the cluster's own name there often is an application's.
-      if (fact === undefined || (one === formerName && fact.owner !== "Ours")) continue;
-      found[`${kind}/${one}`] = fact;
-      break;
+      if (fact?.owner === "Ours") found[`${kind}/${formerName}`] = fact;
     }
   }
   return found;
-}
-
-async function listByName<T>(
-  client: KubeClient,
-  resource: Resource,
-  { namespace, name }: Pick<KubeObject["metadata"], "namespace" | "name">,
-): Promise<readonly T[]> {
-  const { items } = (await client.request({
-    method: "GET",
-    path: resourcePath(resource, { namespace }),
-    query: { fieldSelector: `metadata.name=${name}` },
-  })) as { readonly items: readonly T[] };
-  return items;
 }
 
 /** Another authority would not be trusted by those who hold certificates of this one. */

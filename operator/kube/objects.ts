@@ -1,4 +1,5 @@
 // Kubernetes objects as plain data, with the parts that the operator reads or writes.
+import { must } from "../lib/assert.ts";
 
 export interface OwnerReference {
   readonly apiVersion: string;
@@ -60,6 +61,8 @@ export const kinds = {
   event: { apiVersion: "v1", kind: "Event", plural: "events" },
   disruptionBudget: { apiVersion: "policy/v1", kind: "PodDisruptionBudget", plural: "poddisruptionbudgets" },
   networkPolicy: { apiVersion: "networking.k8s.io/v1", kind: "NetworkPolicy", plural: "networkpolicies" },
+  endpointSlice: { apiVersion: "discovery.k8s.io/v1", kind: "EndpointSlice", plural: "endpointslices" },
+  statefulSet: { apiVersion: "apps/v1", kind: "StatefulSet", plural: "statefulsets" },
   lease: { apiVersion: "coordination.k8s.io/v1", kind: "Lease", plural: "leases" },
   cluster: { apiVersion: "etcdlike.io/v1alpha1", kind: "EtcdLikeCluster", plural: "etcdlikeclusters" },
   member: { apiVersion: "etcdlike.io/v1alpha1", kind: "EtcdLikeMember", plural: "etcdlikemembers" },
@@ -83,3 +86,9 @@ export const kinds = {
 
 /** The kinds of the objects that a cluster has apart from its members. */
 export const appliedKinds = [kinds.service, kinds.disruptionBudget, kinds.networkPolicy] as const;
+
+/** Returns the resource of such an object, or of an EndpointSlice. Few clusters have slices, so these are not watched. */
+export function appliedResourceOf(kind: string | undefined): Resource {
+  const found = [...appliedKinds, kinds.endpointSlice].find((one) => one.kind === kind);
+  return must(found, "objects of this kind are applied", { kind });
+}

@@ -37,6 +37,8 @@ import {
   MemberPromoteResponseSchema,
   MemberRemoveRequestSchema,
   MemberRemoveResponseSchema,
+  MemberUpdateRequestSchema,
+  MemberUpdateResponseSchema,
   MoveLeaderRequestSchema,
   MoveLeaderResponseSchema,
   StatusRequestSchema,
@@ -76,6 +78,7 @@ const methods = {
   add: method("Cluster/MemberAdd", MemberAddRequestSchema, MemberAddResponseSchema),
   promote: method("Cluster/MemberPromote", MemberPromoteRequestSchema, MemberPromoteResponseSchema),
   remove: method("Cluster/MemberRemove", MemberRemoveRequestSchema, MemberRemoveResponseSchema),
+  update: method("Cluster/MemberUpdate", MemberUpdateRequestSchema, MemberUpdateResponseSchema),
   moveLeader: method("Maintenance/MoveLeader", MoveLeaderRequestSchema, MoveLeaderResponseSchema),
   defragment: method("Maintenance/Defragment", DefragmentRequestSchema, DefragmentResponseSchema),
   hashKv: method("Maintenance/HashKV", HashKVRequestSchema, HashKVResponseSchema),
@@ -126,7 +129,12 @@ export class GrpcMembers implements Members {
         dbQuotaBytes: Number(status.dbSizeQuota),
         ...(history === undefined ? {} : { history }),
       };
-      return { probe, ...(roster === undefined ? {} : { roster }) };
+      const token = this.#connection(at).session?.token;
+      return {
+        probe,
+        ...(roster === undefined ? {} : { roster }),
+        ...(token === undefined ? {} : { token }),
+      };
     } catch (error) {
       const isLoginRefused = isRefusedLogin(error) || isSignedOut(error);
       const needsVoter = error instanceof MemberError && error.isRefusedByLearner;
@@ -148,6 +156,8 @@ export class GrpcMembers implements Members {
           id: hex(member.ID),
           name: member.name,
           peerUrl: member.peerURLs[0] ?? "",
+          ...(member.peerURLs.length > 1 ? { peerUrls: member.peerURLs } : {}),
+          clientUrls: member.clientURLs,
           isLearner: member.isLearner,
         })),
         alarms: alarmsOf(errors),
@@ -168,6 +178,10 @@ export class GrpcMembers implements Members {
 
   async remove(at: Endpoint, id: string): Promise<void> {
     await this.#call(at, methods.remove, { ID: BigInt(`0x${id}`) }, changeTimeoutMs);
+  }
+
+  async updatePeerUrl(at: Endpoint, id: string, peerUrl: string): Promise<void> {
+    await this.#call(at, methods.update, { ID: BigInt(`0x${id}`), peerURLs: [peerUrl] }, changeTimeoutMs);
   }
 
   async moveLeader(at: Endpoint, toId: string): Promise<void> {
@@ -261,6 +275,8 @@ export class GrpcMembers implements Members {
       // Calls fail at once between two attempts, so this is how late a member that has started is noticed.
       "grpc.initial_reconnect_backoff_ms": 200,
       "grpc.max_reconnect_backoff_ms": 500,
+      // The members of a migration's source are reached by name, and their Pods get new addresses.
+      "grpc.dns_min_time_between_resolutions_ms": 2_000,
     }) as unknown as Client;
     const connection = {
       client,
@@ -306,7 +322,7 @@ function unary<I extends DescMessage, O extends DescMessage>(
 
 function credentialsOf({ tls }: Endpoint): ChannelCredentials {
   if (tls === undefined) return credentials.createInsecure();
-  const pair = { key: tls.keyPem, cert: tls.certPem };
+  const pair = tls.certPem === "" ? {} : { key: tls.keyPem, cert: tls.certPem };
   // As in Go, every certificate in ca.crt is a trust anchor, also an intermediate without its root.
   const context = createSecureContext({ ...pair, ca: tls.caPem, allowPartialTrustChain: true });
   return credentials.createFromSecureContext(context);

@@ -6,6 +6,8 @@ import type { Login, MemberAccess, Probe, Roster } from "../model/observation.ts
 export interface Answer {
   readonly probe: Probe;
   readonly roster?: Roster;
+  /** The auth token that the operator got from the member, if it needed one. */
+  readonly token?: string;
 }
 
 /** A member's client address, and how to connect to it. Without `tls` the connection is in clear text. */
@@ -40,6 +42,7 @@ export interface Members {
   addLearner(at: Endpoint, peerUrl: string): Promise<void>;
   promote(at: Endpoint, id: string): Promise<void>;
   remove(at: Endpoint, id: string): Promise<void>;
+  updatePeerUrl(at: Endpoint, id: string, peerUrl: string): Promise<void>;
   /** Only the leader accepts this. */
   moveLeader(at: Endpoint, toId: string): Promise<void>;
   /** Starts a defragmentation, or finds the one that is running, and waits some seconds for its end. */

@@ -31,6 +31,10 @@ export class Session {
     return this.#user;
   }
 
+  get token(): string | undefined {
+    return this.#kept?.get("token")[0]?.toString();
+  }
+
   /** The next call signs in again. */
   signOut(): void {
     this.#kept = undefined;

@@ -49,6 +49,8 @@ export interface PasswordFact {
 export interface PasswordPlace {
   readonly user: string;
   readonly secret: string;
+  /** The key of root's password, in a Secret that has no user name. */
+  readonly passwordKey?: string;
   /** The operator makes it when it is missing. */
   readonly isMade: boolean;
   /** The EtcdLikeUser that it goes with; it goes with the cluster without one. */
@@ -62,11 +64,17 @@ export function passwordKeyOf({ user, secret }: Pick<PasswordPlace, "user" | "se
 
 export const rootUser = "root";
 
-export function rootPlaceOf({ metadata, spec }: Cluster): PasswordPlace {
-  const given = spec.auth?.credentialsSecretRef?.name;
+/** Returns the Secret that spec names for the operator to authenticate with. */
+export function credentialsRefOf({ spec }: Cluster) {
+  return spec.auth?.credentialsSecretRef ?? spec.bootstrap?.migrateFrom?.credentialsSecretRef;
+}
+
+export function rootPlaceOf(cluster: Cluster): PasswordPlace {
+  const { name: given, passwordKey } = credentialsRefOf(cluster) ?? {};
   return {
     user: rootUser,
-    secret: given ?? rootSecretNameOf({ metadata }),
+    secret: given ?? rootSecretNameOf(cluster),
+    ...(passwordKey === undefined ? {} : { passwordKey }),
     isMade: given === undefined,
   };
 }
@@ -111,7 +119,7 @@ export function hasOperatorUser({ spec, status }: Cluster): boolean {
 /** Returns the place of the password of the user that the operator's Jobs sign in as. */
 export function loginPlaceOf(cluster: Cluster): PasswordPlace | undefined {
   if (hasOperatorUser(cluster)) return operatorPlaceOf(cluster);
-  return cluster.spec.auth?.credentialsSecretRef === undefined ? undefined : rootPlaceOf(cluster);
+  return credentialsRefOf(cluster) === undefined ? undefined : rootPlaceOf(cluster);
 }
 
 /** Returns the users that the operator has created in the cluster's current data for these very objects. */

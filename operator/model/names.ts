@@ -1,5 +1,6 @@
 // Names that follow from others. A member, its EtcdLikeMember and its Pod share one name; it is never given out
 // twice, so that nothing of a lost member can be taken for its successor.
+import type { Alias } from "../api/services-spec.ts";
 import { fnv1a } from "../lib/fnv1a.ts";
 import type { Cluster } from "./objects.ts";
 import type { RosterEntry } from "./observation.ts";
@@ -18,6 +19,12 @@ export function peerServiceName(cluster: Cluster): string {
 
 export function clientServiceName(cluster: Cluster): string {
   return `${cluster.metadata.name}-client`;
+}
+
+/** Returns the host names below a headless alias, by ordinal; none for another alias. */
+export function ordinalNamesOf({ spec }: Cluster, { ordinals }: Alias): readonly string[] {
+  if (ordinals === undefined) return [];
+  return Array.from({ length: ordinals.count ?? spec.replicas }, (_, i) => `${ordinals.prefix}-${i}`);
 }
 
 export function volumeNameOf(member: string): string {
@@ -44,7 +51,11 @@ export function schemeOf(cluster: Cluster, plane: Plane): "http" | "https" {
 export function memberOfPeerUrl(cluster: Cluster, peerUrl: string): string | undefined {
   const host = /^https?:\/\/([^/:]+):\d+$/.exec(peerUrl)?.[1];
   const suffix = `.${peerServiceName(cluster)}.${cluster.metadata.namespace}.svc`;
-  return host?.endsWith(suffix) === true ? host.slice(0, -suffix.length) : undefined;
+  const domain = cluster.spec.bootstrap?.migrateFrom?.clusterDomain;
+  const found = [suffix, ...(domain === undefined ? [] : [`${suffix}.${domain}`])].find((one) =>
+    host?.endsWith(one),
+  );
+  return found === undefined ? undefined : host?.slice(0, -found.length);
 }
 
 /** Its name in the namespace of names; certificates carry it. */
@@ -78,12 +89,21 @@ export function isMemberName({ metadata }: Cluster, name: string): boolean {
   return new RegExp(`^\\d+-[${alphabet}]{${incarnationLength}}$`).test(rest);
 }
 
+/** Returns the name by which the operator knows an entry of the member list that it did not add. */
+export function unnamedOf(id: string): string {
+  return `id-${id}`;
+}
+
 /** NAME=URL pairs of all members, by name; an entry that has not started is known by its peer URL. */
 export function initialClusterOf(cluster: Cluster, entries: readonly RosterEntry[]): string {
   return entries
-    .map(({ id, name, peerUrl }) => {
-      const known = name === "" ? (memberOfPeerUrl(cluster, peerUrl) ?? `id-${id}`) : name;
-      return `${known}=${peerUrl}`;
+    .flatMap(({ id, name, peerUrl, peerUrls = [peerUrl] }) => {
+      // The names of other members need not be unique.
+      const known =
+        memberOfPeerUrl(cluster, peerUrl) === undefined
+          ? unnamedOf(id)
+          : name || memberOfPeerUrl(cluster, peerUrl);
+      return peerUrls.map((url) => `${known}=${url}`);
     })
     .sort()
     .join(",");

@@ -1,4 +1,5 @@
 // Everything a decision is made from, read once into plain data.
+
 import type { ProblemReason } from "../api/reasons.ts";
 import type { Json } from "../api/schema.ts";
 import type { OwnerReference } from "../kube/objects.ts";
@@ -7,6 +8,7 @@ import type { AuthState, PasswordFact } from "./accounts.ts";
 import type { Bindings } from "./bindings.ts";
 import type { SecretFact } from "./certificates.ts";
 import type { ExitReason } from "./exits.ts";
+import type { SourceFact } from "./migration.ts";
 import type { Cluster, Defrag, Member, Role, User } from "./objects.ts";
 import type { BrokenReference } from "./references.ts";
 import type { Restore, Snapshot } from "./snapshot-objects.ts";
@@ -61,6 +63,10 @@ export interface Observation {
   readonly hashes?: ReadonlyMap<string, string>;
   /** The binding Secrets that exist, and the certificates that go into them. */
   readonly bindings?: Bindings;
+  /** The cluster that spec.bootstrap.migrateFrom names, until the migration is completed. */
+  readonly source?: SourceFact;
+  /** Why the key that spec.auth.jwt names cannot be used. */
+  readonly jwtProblem?: string;
   readonly settings: Settings;
   /** The schema revision of the installed CRDs; undefined when it could not be read. */
   readonly crdRevision?: number | undefined;
@@ -277,6 +283,10 @@ export interface RosterEntry {
   readonly id: string;
   /** Empty until the member has started. */
   readonly name: string;
+  /** The first of its peer URLs. */
   readonly peerUrl: string;
+  /** All of them, if it has several. */
+  readonly peerUrls?: readonly string[];
+  readonly clientUrls?: readonly string[];
   readonly isLearner: boolean;
 }

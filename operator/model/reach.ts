@@ -8,14 +8,17 @@ type Observed = Pick<Observation, "cluster" | "members" | "objects" | "volumes">
 
 /**
  * Clusters made by operators that knew no limit stay open until their spec says something else: their clients may be
- * anywhere. So do those whose Service is meant for clients outside.
+ * anywhere. So do those that took over an etcd cluster, and those with a Service that is meant for clients outside.
  */
 export function reachOf(observed: Observed): Reach {
   const { spec, status } = observed.cluster;
   if (spec.access !== undefined) return spec.access;
   const isFormed = status?.clusterId !== undefined;
   const isOlder = status?.accessFrom === undefined && (isFormed || isTakenOverOpen(observed));
-  return { from: isOlder || spec.services.client.type !== "ClusterIP" ? "Anywhere" : "OwnNamespace" };
+  const { client, aliases = [] } = spec.services;
+  const isExposed = [client, ...aliases].some(({ type = "ClusterIP" }) => type !== "ClusterIP");
+  const isOpen = isOlder || isExposed || spec.bootstrap?.migrateFrom !== undefined;
+  return { from: isOpen ? "Anywhere" : "OwnNamespace" };
 }
 
 /** Whether a cluster of this name left members or volumes behind that everybody could connect to. */

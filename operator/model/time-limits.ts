@@ -1,6 +1,8 @@
 // Adapts time limits to the size of the store. A limit in a spec applies to a store of up to 8 GiB, and grows in proportion for a
 // larger one, because copying, verifying and defragmenting take time linear in the size.
+
 import type { Operation } from "../api/cluster-status.ts";
+import { isJoined } from "./migration.ts";
 import type { Cluster } from "./objects.ts";
 
 const usualStoreBytes = 8 * 2 ** 30;
@@ -27,7 +29,8 @@ export function isOverdue(
 ): boolean {
   const isRestored =
     type === "Restore" || (type === "Bootstrap" && cluster.spec.bootstrap?.restoreFrom !== undefined);
-  const storeBytes = isRestored || type === "Adopt" ? expectedBytesOf(cluster) : storeBytesOf(cluster);
+  const isUnknown = isRestored || type === "Adopt" || isJoined(cluster);
+  const storeBytes = isUnknown ? expectedBytesOf(cluster) : storeBytesOf(cluster);
   return (
     nowMs - Date.parse(startedAt) > secondsForStore(cluster.spec.progressDeadlineSeconds, storeBytes) * 1000
   );

@@ -1,5 +1,13 @@
 // Names of the Secrets that hold certificates. All have tls.crt, tls.key and ca.crt, as cert-manager writes them.
-import { clientServiceName, hostOf, isMemberName, type Plane, peerServiceName, schemeOf } from "./names.ts";
+import {
+  clientServiceName,
+  hostOf,
+  isMemberName,
+  ordinalNamesOf,
+  type Plane,
+  peerServiceName,
+  schemeOf,
+} from "./names.ts";
 import type { Cluster, User } from "./objects.ts";
 
 export const planes = ["peer", "client"] as const satisfies readonly Plane[];
@@ -65,17 +73,23 @@ export function memberHostsOf(cluster: Cluster, plane: Plane, member: string): r
   const own = hostOf(cluster, member);
   const local = ["localhost", "127.0.0.1", "::1"];
   if (plane === "peer") return [own, `${own}.${clusterDomain}`, peerNameOf(cluster), ...local];
-  const service = clientServiceName(cluster);
   const { namespace } = cluster.metadata;
+  const formsOf = (service: string) => [
+    service,
+    `${service}.${namespace}`,
+    `${service}.${namespace}.svc`,
+    `${service}.${namespace}.svc.${clusterDomain}`,
+  ];
+  const aliases = (cluster.spec.services.aliases ?? []).flatMap((alias) => [
+    alias.name,
+    ...ordinalNamesOf(cluster, alias).map((host) => `${host}.${alias.name}`),
+  ]);
   return [
     own,
     `${own}.${clusterDomain}`,
     peerNameOf(cluster),
     `${peerNameOf(cluster)}.${clusterDomain}`,
-    service,
-    `${service}.${namespace}`,
-    `${service}.${namespace}.svc`,
-    `${service}.${namespace}.svc.${clusterDomain}`,
+    ...[clientServiceName(cluster), ...aliases].flatMap(formsOf),
     ...local,
     ...(cluster.spec.tls.client.hosts ?? []),
   ];

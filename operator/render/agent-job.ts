@@ -1,5 +1,6 @@
 // The Job that works on an artifact: one Pod under the restricted security standard, with no rights in the cluster. The
 // operator itself moves none of the bytes.
+
 import type { ArtifactSource, RestoreOrigin } from "../api/artifact.ts";
 import { annotations, apiVersion, labels } from "../api/group.ts";
 import type { Json } from "../api/schema.ts";
@@ -12,6 +13,7 @@ import { accessTo, latestArgsOf } from "./artifact.ts";
 import { imageOf } from "./image.ts";
 import { loginEnvOf } from "./login.ts";
 import { restrictedContainer, restrictedPodOf } from "./restricted.ts";
+import { tlsItems } from "./tls.ts";
 
 type JsonObject = { readonly [key: string]: Json };
 
@@ -36,6 +38,8 @@ export interface AgentJob {
   readonly endpoints: readonly string[];
   /** The Secret with tls.crt, tls.key and ca.crt for them; undefined without TLS. */
   readonly tlsSecret: string | undefined;
+  /** That Secret has only ca.crt, and the Job presents no certificate. */
+  readonly isCaOnly?: boolean;
   readonly settings: Settings;
 }
 
@@ -44,7 +48,6 @@ export const agentContainer = "agent";
 
 const scratchFolder = "/scratch";
 const tlsFolder = "/etc/etcdlike/client-tls";
-const tlsItems = ["tls.crt", "tls.key", "ca.crt"].map((key) => ({ key, path: key }));
 const retriesMax = 3;
 /** The operator deletes a Job that succeeded once it has the result. One that failed stays this long, for its log. */
 const keptSeconds = 3_600;
@@ -116,6 +119,7 @@ function podSpecOf(job: AgentJob, cluster: Cluster | undefined): JsonObject {
   const access = accessTo(source, { isReadOnly: task === "Verify" && job.recordsAs === undefined });
   // Only one that asks members needs a certificate.
   const isTls = tlsSecret !== undefined && task === "Take";
+  const items = tlsItems.filter(({ key }) => job.isCaOnly !== true || key === "ca.crt");
   return {
     ...podBasicsOf(cluster, settings),
     ...access.identity,
@@ -141,7 +145,7 @@ function podSpecOf(job: AgentJob, cluster: Cluster | undefined): JsonObject {
       { name: "scratch", emptyDir: {} },
       { name: "tmp", emptyDir: { sizeLimit: "64Mi" } },
       ...access.volumes,
-      ...(isTls ? [{ name: "client-tls", secret: { secretName: tlsSecret, items: tlsItems } }] : []),
+      ...(isTls ? [{ name: "client-tls", secret: { secretName: tlsSecret, items } }] : []),
     ],
   };
 }
@@ -183,11 +187,11 @@ export function containerBasicsOf(cluster: Cluster | undefined, settings: Settin
 }
 
 function argsOf(job: AgentJob, location: readonly string[]): readonly string[] {
-  const { task, source, known, endpoints, tlsSecret } = job;
+  const { task, source, known, endpoints } = job;
   const scratch = `--scratch-dir=${scratchFolder}`;
   switch (task) {
     case "Take":
-      return ["upload", ...location, scratch, `--endpoints=${endpoints.join(",")}`, ...tlsArgs(tlsSecret)];
+      return ["upload", ...location, scratch, `--endpoints=${endpoints.join(",")}`, ...tlsArgs(job)];
     case "Verify": {
       const flags = [
         ["sha256", source.sha256],
@@ -201,11 +205,8 @@ function argsOf(job: AgentJob, location: readonly string[]): readonly string[] {
   }
 }
 
-function tlsArgs(secret: string | undefined): readonly string[] {
-  if (secret === undefined) return [];
-  return [
-    `--trusted-ca-file=${tlsFolder}/ca.crt`,
-    `--cert-file=${tlsFolder}/tls.crt`,
-    `--key-file=${tlsFolder}/tls.key`,
-  ];
+function tlsArgs({ tlsSecret, isCaOnly }: AgentJob): readonly string[] {
+  if (tlsSecret === undefined) return [];
+  const pair = [`--cert-file=${tlsFolder}/tls.crt`, `--key-file=${tlsFolder}/tls.key`];
+  return [`--trusted-ca-file=${tlsFolder}/ca.crt`, ...(isCaOnly === true ? [] : pair)];
 }

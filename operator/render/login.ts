@@ -15,9 +15,10 @@ export function loginEnvOf(
   if (place === undefined || passwords?.get(passwordKeyOf(place))?.problem !== undefined) return [];
   // Without the Secret the Pod would not start. With optional keys it starts, and the member's refusal is its result.
   const keyOf = (key: string): JsonObject => ({ secretKeyRef: { name: place.secret, key, optional: true } });
+  const user = place.passwordKey === undefined ? { valueFrom: keyOf(loginKeys.name) } : { value: place.user };
   return [
-    { name: "ETCDCTL_USER", valueFrom: keyOf(loginKeys.name) },
-    { name: "ETCDCTL_PASSWORD", valueFrom: keyOf(loginKeys.password) },
+    { name: "ETCDCTL_USER", ...user },
+    { name: "ETCDCTL_PASSWORD", valueFrom: keyOf(place.passwordKey ?? loginKeys.password) },
   ];
 }
 
@@ -30,6 +31,6 @@ export function rootPasswordEnvOf(
   const fact = passwords.get(passwordKeyOf(place));
   if (cluster.spec.auth?.enabled !== true || fact === undefined || fact.problem !== undefined) return [];
   // The init container also runs when the Pod starts again, and the Secret may be lost by then.
-  const secretKeyRef = { name: place.secret, key: loginKeys.password, optional: true };
+  const secretKeyRef = { name: place.secret, key: place.passwordKey ?? loginKeys.password, optional: true };
   return [{ name: "ETCDLIKE_ROOT_PASSWORD", valueFrom: { secretKeyRef } }];
 }

@@ -1,8 +1,11 @@
 // Settings that members get as variables. Unlike flags, an older image ignores one that it does not know, and
 // spec.template.pod can override them: a flag and a variable for the same setting are rejected.
+
 import type { Json } from "../api/schema.ts";
+import { isJoined } from "../model/migration.ts";
 import type { Cluster } from "../model/objects.ts";
 import { isAtLeast020 } from "../model/releases.ts";
+import { sourcePeerUrlsOf } from "./migration.ts";
 
 type JsonObject = { readonly [key: string]: Json };
 type Variables = Readonly<Record<string, string | undefined>>;
@@ -25,7 +28,7 @@ export function declaredVariablesOf({ spec }: Cluster): Variables {
 }
 
 /** Returns what every new Pod gets. It is not part of the hash, so running members are not restarted for it. */
-export function defaultVariablesOf({ spec }: Cluster): Variables {
+export function defaultVariablesOf(cluster: Cluster): Variables {
   const always = {
     // A member that meets another cluster exits and says so, instead of waiting.
     ETCD_EXIT_ON_CLUSTER_MISMATCH: "true",
@@ -33,8 +36,11 @@ export function defaultVariablesOf({ spec }: Cluster): Variables {
     ETCD_STRICT_LEARNER_CHECK: "false",
     // Also after a rollback: a member of 0.1.0 replays the Raft log with its own limit, not with the one in the entry.
     [learnersVariable]: "2",
+    // The start scripts of some charts add their member again when they find that it was removed.
+    ETCD_BLOCKED_PEER_URLS: sourcePeerUrlsOf(cluster),
   };
-  if (!isAtLeast020(spec.version)) return always;
+  // A new member must not stop the writes of a migration's source with an alarm.
+  if (!isAtLeast020(cluster.spec.version) || isJoined(cluster)) return always;
   return {
     ...always,
     ETCD_CORRUPT_CHECK_TIME: "6h",

@@ -1,15 +1,19 @@
-// The objects of a cluster beside its members: two Services, a disruption budget, a network policy.
+// The objects of a cluster beside its members: Services, a disruption budget, a network policy.
+
 import { createHash } from "node:crypto";
 import type { Reach } from "../api/cluster-spec.ts";
-import { annotations, clusterLabels, labels } from "../api/group.ts";
+import { annotations, clusterLabels, group, labels } from "../api/group.ts";
 import type { Json } from "../api/schema.ts";
+import type { Alias } from "../api/services-spec.ts";
 import { canonical } from "../lib/canonical.ts";
+import { migrationOf } from "../model/migration.ts";
 import { clientPort, clientServiceName, peerPort, peerServiceName } from "../model/names.ts";
 import type { Cluster } from "../model/objects.ts";
 import type { Observation } from "../model/observation.ts";
 import { ownerOf } from "../model/owner.ts";
 import { quorumOf } from "../model/quorum.ts";
 import { reachOf } from "../model/reach.ts";
+import { aliasSpecOf, awaitsHandOver, sliceFieldsOf, sliceNameOf } from "./aliases.ts";
 
 type JsonObject = { readonly [key: string]: Json };
 
@@ -29,6 +33,9 @@ function objectsOf(observation: Observation, voters: number): readonly JsonObjec
     clientService(observation),
     disruptionBudget(observation, voters),
     networkPolicy(observation),
+    ...(observation.cluster.spec.services.aliases ?? []).flatMap((alias) =>
+      aliasObjectsOf(observation, alias),
+    ),
   ];
 }
 
@@ -36,8 +43,15 @@ function objectsOf(observation: Observation, voters: number): readonly JsonObjec
 export function objectPlacesOf(
   observation: Observation,
 ): readonly { readonly kind: string; readonly name: string }[] {
-  return objectsOf(observation, 0).map((object) => {
-    const [kind = "", name = ""] = objectKey(object).split("/");
+  const headless = (observation.cluster.spec.services.aliases ?? []).filter(
+    ({ ordinals }) => ordinals !== undefined,
+  );
+  const keys = [
+    ...objectsOf(observation, 0).map(objectKey),
+    ...headless.map(({ name }) => `EndpointSlice/${sliceNameOf(name)}`),
+  ];
+  return [...new Set(keys)].map((key) => {
+    const [kind = "", name = ""] = key.split("/");
     return { kind, name };
   });
 }
@@ -60,7 +74,9 @@ export function renderedObjects(observation: Observation, voters: number): reado
  */
 export function claimOf(object: JsonObject, { withLabels = false } = {}): JsonObject {
   const { name, namespace, ownerReferences, labels: marks } = object["metadata"] as JsonObject;
-  const spec = object["spec"] as JsonObject;
+  const spec = object["spec"] as JsonObject | undefined;
+  // The lists of an EndpointSlice are replaced as a whole.
+  if (spec === undefined) return object;
   // A headless Service without a selector would become one of two address families. Selectors are replaced as a whole.
   const kept = ["clusterIP", "selector", "ports", "podSelector"].filter((field) => spec[field] !== undefined);
   return {
@@ -146,6 +162,28 @@ function clientService(observation: Observation): JsonObject {
   };
 }
 
+function aliasObjectsOf(observation: Observation, alias: Alias): readonly JsonObject[] {
+  const fields = sliceFieldsOf(observation, alias);
+  const services = awaitsHandOver(observation, alias) ? [] : [aliasServiceOf(observation, alias)];
+  if (fields === undefined) return services;
+  const marks = { "kubernetes.io/service-name": alias.name, "endpointslice.kubernetes.io/managed-by": group };
+  const metadata = metadataOf(observation, sliceNameOf(alias.name), { labels: marks });
+  return [...services, { apiVersion: "discovery.k8s.io/v1", kind: "EndpointSlice", metadata, ...fields }];
+}
+
+export function aliasServiceOf(observation: Observation, alias: Alias): JsonObject {
+  const extra = {
+    labels: alias.labels ?? {},
+    annotations: { ...alias.annotations, [annotations.alias]: "true" },
+  };
+  return {
+    apiVersion: "v1",
+    kind: "Service",
+    metadata: metadataOf(observation, alias.name, extra),
+    spec: aliasSpecOf(alias, selectorOf(observation)),
+  };
+}
+
 /** An application's own often has the cluster's very name, which clusters of operators before have kept. */
 function ruleNameOf({ cluster, objects }: Observation, kind: string): string {
   const { name } = cluster.metadata;
@@ -158,7 +196,8 @@ function newRuleNameOf({ metadata }: Cluster): string {
 
 /** The names of the cluster's objects of a kind, of which there are those with the names `found`. */
 export function objectNamesOf(cluster: Cluster, kind: string, found: readonly string[]): readonly string[] {
-  if (kind === "Service") return [peerServiceName(cluster), clientServiceName(cluster)];
+  const aliases = (cluster.spec.services.aliases ?? []).map(({ name }) => name);
+  if (kind === "Service") return [peerServiceName(cluster), clientServiceName(cluster), ...aliases];
   const name = newRuleNameOf(cluster);
   return [found.includes(name) ? name : cluster.metadata.name];
 }
@@ -206,6 +245,10 @@ function networkPolicy(observation: Observation): JsonObject {
   const nobody = { matchLabels: { ...members.matchLabels, [labels.role]: "none" } };
   const metrics = { port: "metrics", protocol: "TCP" };
   const client = { port: "client", protocol: "TCP" };
+  // The members of a migration's source may be wherever clients may be.
+  const sources =
+    reach.from === "Anywhere" ? {} : { from: [{ podSelector: members }, ...clientsOf(observation, reach)] };
+  const migration = { ...sources, ports: [{ port: "migration", protocol: "TCP" }] };
   return {
     apiVersion: "networking.k8s.io/v1",
     kind: "NetworkPolicy",
@@ -218,6 +261,7 @@ function networkPolicy(observation: Observation): JsonObject {
           ? [{ ports: [client, metrics] }]
           : [{ ports: [metrics] }, { from: clientsOf(observation, reach), ports: [client] }]),
         { from: [{ podSelector: members }], ports: [{ port: "peer", protocol: "TCP" }] },
+        ...(migrationOf(observation.cluster) === undefined ? [] : [migration]),
       ],
     },
   };

@@ -7,6 +7,7 @@ import { annotations, apiVersion, clusterLabels, labels, resources } from "../ap
 import type { Json } from "../api/schema.ts";
 import { must } from "../lib/assert.ts";
 import { canonical } from "../lib/canonical.ts";
+import { isJoined, migrationUrlOf } from "../model/migration.ts";
 import {
   clientPort,
   clientUrlOf,
@@ -23,12 +24,14 @@ import { secondsForStore, storeBytesOf } from "../model/time-limits.ts";
 import { agentResourcesOf } from "./agent-resources.ts";
 import { type Access, accessTo, latestArgsOf } from "./artifact.ts";
 import { imageOf } from "./image.ts";
+import { jwtPartsOf } from "./jwt.ts";
 import { loginEnvOf, rootPasswordEnvOf } from "./login.ts";
 import { declaredVariablesOf, defaultVariablesOf, withVariables } from "./member-env.ts";
+import { migrationListenerOf, sourcePeerUrlsOf } from "./migration.ts";
 import { problemOfTemplate, withTemplate } from "./pod-template.ts";
 import { restrictedContainer, restrictedPodOf } from "./restricted.ts";
 import { spreadOf, withPlacement } from "./spread.ts";
-import { tlsFlagsOf, tlsMountsOf, tlsVolumesOf } from "./tls.ts";
+import { tlsFlagsOf, tlsItems, tlsMountsOf, tlsVolumesOf } from "./tls.ts";
 
 /** A new member answers its probes only after it has received the store. */
 const startSecondsMax = 600;
@@ -99,11 +102,10 @@ export function podOf(
 
 /** Mounts only the named keys of Secrets with certificates. This is not part of the hash: running members need no restart. */
 function withNamedKeys(spec: JsonObject): JsonObject {
-  const items = ["tls.crt", "tls.key", "ca.crt"].map((key) => ({ key, path: key }));
   const volumes = (spec["volumes"] as readonly JsonObject[]).map((volume) =>
-    volume["secret"] === undefined
+    volume["secret"] === undefined || volume["name"] === "jwt"
       ? volume
-      : { ...volume, secret: { ...(volume["secret"] as JsonObject), items } },
+      : { ...volume, secret: { ...(volume["secret"] as JsonObject), items: tlsItems } },
   );
   return { ...spec, volumes };
 }
@@ -263,6 +265,7 @@ function plainSpecOf(
   const { spec } = cluster;
   const { template, image } = spec;
   const name = member.metadata.name;
+  const [jwt, migration] = [jwtPartsOf(cluster), listenerOf(cluster, member, settings)];
   return {
     hostname: name,
     subdomain: peerServiceName(cluster),
@@ -295,6 +298,7 @@ function plainSpecOf(
           { name: "client", containerPort: clientPort, protocol: "TCP" },
           { name: "peer", containerPort: peerPort, protocol: "TCP" },
           { name: "metrics", containerPort: metricsPort, protocol: "TCP" },
+          ...(migration?.ports ?? []),
         ],
         ...(template.resources === undefined ? {} : { resources: template.resources as unknown as Json }),
         securityContext: restrictedContainer,
@@ -322,6 +326,8 @@ function plainSpecOf(
           { name: "data", mountPath: dataFolder },
           { name: "tmp", mountPath: "/tmp" },
           ...tlsMountsOf(cluster),
+          ...jwt.mounts,
+          ...(migration?.mounts ?? []),
         ],
       },
     ],
@@ -329,8 +335,15 @@ function plainSpecOf(
       { name: "data", persistentVolumeClaim: { claimName: member.spec.volumeName } },
       { name: "tmp", emptyDir: { sizeLimit: "64Mi" } },
       ...tlsVolumesOf(cluster, name),
+      ...jwt.volumes,
+      ...(migration?.volumes ?? []),
     ],
   };
+}
+
+/** The first member of a restore never meets the source of a migration. */
+function listenerOf(cluster: Observation["cluster"], { spec }: Member, settings: Observation["settings"]) {
+  return isJoined(cluster) && spec.role !== "Seed" ? migrationListenerOf(cluster, settings) : undefined;
 }
 
 function fromAnnotation(name: string, annotation: string): JsonObject {
@@ -340,10 +353,11 @@ function fromAnnotation(name: string, annotation: string): JsonObject {
 function argsOf(
   cluster: Observation["cluster"],
   member: Member,
-  { isIpv6 }: Observation["settings"],
+  settings: Observation["settings"],
 ): readonly string[] {
+  const migration = listenerOf(cluster, member, settings);
   // All addresses of the Pod: where the first family is IPv6, this one takes both.
-  const any = isIpv6 === true ? "[::]" : "0.0.0.0";
+  const any = settings.isIpv6 === true ? "[::]" : "0.0.0.0";
   const name = member.metadata.name;
   const { options } = cluster.spec;
   const quotaBytes = options.quotaBackendBytes ?? cluster.status?.quotaBackendBytes;
@@ -356,7 +370,7 @@ function argsOf(
     ["listen-client-urls", [...schemes].map((scheme) => `${scheme}://${any}:${clientPort}`).join()],
     ["advertise-client-urls", clientUrlOf(cluster, name)],
     ["listen-peer-urls", `${schemeOf(cluster, "peer")}://${any}:${peerPort}`],
-    ["initial-advertise-peer-urls", peerUrlOf(cluster, name)],
+    ["initial-advertise-peer-urls", (migration === undefined ? peerUrlOf : migrationUrlOf)(cluster, name)],
     ["listen-metrics-urls", `http://${any}:${metricsPort}`],
     ...tlsFlagsOf(cluster),
     ["quota-backend-bytes", quotaBytes],
@@ -367,6 +381,10 @@ function argsOf(
     ["auto-compaction-mode", options.autoCompaction?.mode],
     ["auto-compaction-retention", options.autoCompaction?.retention],
     ["auth-token-ttl", cluster.spec.auth?.tokenTtlSeconds],
+    ["auth-token", jwtPartsOf(cluster).authToken],
+    ["secondary-listen-peer-urls", migration?.listenUrl],
+    ["secondary-peer-urls", migration && sourcePeerUrlsOf(cluster)],
+    ...(migration?.tlsFlags ?? []).map(([flag, value]) => [`secondary-peer-${flag}`, value] as const),
   ];
   return given.flatMap(([flag, value]) => (value === undefined ? [] : [`--${flag}=${value}`]));
 }

@@ -9,7 +9,9 @@ type JsonObject = { readonly [key: string]: Json };
 
 const folderOf = (plane: Plane) => `/etc/etcdlike/${plane}`;
 /** Readable by the member's group, which fsGroup gives to the files. */
-const fileMode = 0o440;
+export const fileMode = 0o440;
+/** Only these keys of a Secret with certificates are mounted. */
+export const tlsItems = ["tls.crt", "tls.key", "ca.crt"].map((key) => ({ key, path: key }));
 
 export function tlsVolumesOf(cluster: Cluster, member: string): readonly JsonObject[] {
   return planesOf(cluster).map((plane) => ({

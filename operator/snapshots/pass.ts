@@ -12,13 +12,14 @@ import { lastWarningOf } from "../kube/warnings.ts";
 import { canonical } from "../lib/canonical.ts";
 import type { Clock } from "../lib/clock.ts";
 import { loginPlaceOf } from "../model/accounts.ts";
+import { isInPhase } from "../model/migration.ts";
 import type { Cluster } from "../model/objects.ts";
 import type { Settings } from "../model/observation.ts";
 import { restoreOriginToWrite, snapshotOriginToWrite } from "../model/origin.ts";
 import type { JobFact, Restore, Schedule, Snapshot } from "../model/snapshot-objects.ts";
 import { expectedBytesOf, secondsForStore, storeBytesOf } from "../model/time-limits.ts";
 import { clientSecretNameOf, hasTls } from "../model/tls-names.ts";
-import { agentJobOf, jobNameOf, restoreJobNameOf } from "../render/agent-job.ts";
+import { type AgentJob, agentJobOf, jobNameOf, restoreJobNameOf } from "../render/agent-job.ts";
 import { problemOfIdentity, referencesOf, sourceOf, uriOf } from "../render/artifact.ts";
 import { problemOfImage } from "../render/image.ts";
 import { inspectJobOf } from "../render/inspect-job.ts";
@@ -195,6 +196,16 @@ async function leaveBehind(ports: SnapshotPorts, observation: SnapshotObservatio
   await actOnSnapshot(ports, observation, { kind: "RemoveFinalizer" });
 }
 
+/** Before a migration's first change, the snapshot is one of the source. */
+function tlsOf(cluster: Cluster | undefined): Pick<AgentJob, "tlsSecret" | "isCaOnly"> {
+  if (cluster === undefined) return { tlsSecret: undefined };
+  if (!isInPhase(cluster, "Snapshotting")) {
+    return { tlsSecret: hasTls(cluster, "client") ? clientSecretNameOf(cluster) : undefined };
+  }
+  const tls = cluster.spec.bootstrap?.migrateFrom?.tls;
+  return { tlsSecret: tls?.secretName, isCaOnly: tls?.mode === "Server" };
+}
+
 async function actOnSnapshot(
   { client, settings }: SnapshotPorts,
   observation: SnapshotObservation,
@@ -223,8 +234,6 @@ async function actOnSnapshot(
     }
     case "CreateJob": {
       const { task, endpoints } = action;
-      const isSecret = cluster !== undefined && hasTls(cluster, "client");
-      const tlsSecret = isSecret ? clientSecretNameOf(cluster) : undefined;
       const { revision, hash } = snapshot.status ?? {};
       const body = agentJobOf({
         name: jobNameOf(snapshot, task),
@@ -239,9 +248,9 @@ async function actOnSnapshot(
         },
         activeDeadlineSeconds: secondsForStore(
           snapshot.spec.activeDeadlineSeconds,
-          snapshot.status?.artifact?.sizeBytes ?? storeBytesOf(cluster),
+          snapshot.status?.artifact?.sizeBytes ?? (storeBytesOf(cluster) || expectedBytesOf(cluster)),
         ),
-        ...{ cluster, endpoints, tlsSecret, settings },
+        ...{ cluster, endpoints, ...tlsOf(cluster), settings },
       });
       await createJob(client, body, snapshot);
       return;

@@ -18,6 +18,17 @@ export type Action = { readonly why: string } & (
   | { readonly kind: "CreateObject"; readonly object: { readonly [key: string]: Json } }
   /** `uid`: of the one that was seen, and no other. */
   | { readonly kind: "ApplyObject"; readonly object: { readonly [key: string]: Json }; readonly uid: string }
+  /** Deletes a Service of spec.services.aliases, with its EndpointSlice. */
+  | { readonly kind: "DeleteAlias"; readonly name: string; readonly uid: string }
+  /** Points a Service of a migration's source to the members, and makes the cluster its owner. */
+  | { readonly kind: "TakeOverService"; readonly name: string; readonly uid: string }
+  | {
+      readonly kind: "ScaleStatefulSet";
+      readonly name: string;
+      readonly uid: string;
+      readonly replicas: number;
+    }
+  | { readonly kind: "CreateCheckPod" | "CreateSnapshot"; readonly name: string }
   /** Makes the cluster the owner of what one of its name left behind. */
   | { readonly kind: "OwnObject"; readonly object: Orphan }
   /** Puts back the labels by which it is found. */
@@ -67,6 +78,7 @@ export type Action = { readonly why: string } & (
   | { readonly kind: "AddLearner"; readonly member: string; readonly peerUrl: string }
   | { readonly kind: "PromoteMember"; readonly member: string; readonly id: string }
   | { readonly kind: "RemoveMember"; readonly member: string; readonly id: string }
+  | { readonly kind: "UpdatePeerUrl"; readonly member: string; readonly id: string; readonly peerUrl: string }
   | { readonly kind: "MoveLeader"; readonly from: string; readonly to: string; readonly toId: string }
   | { readonly kind: "CreateDefrag"; readonly name: string; readonly spec: DefragSpec }
   | {
@@ -166,6 +178,7 @@ export function subjectOf(action: Action): string {
     case "AddLearner":
     case "PromoteMember":
     case "RemoveMember":
+    case "UpdatePeerUrl":
     case "Defragment":
       return `${action.kind} ${action.member}`;
     case "MoveLeader":
@@ -215,6 +228,10 @@ export function memberOf(action: Action): string | undefined {
 export function isGrave(action: Action): boolean {
   switch (action.kind) {
     case "OwnObject":
+    case "DeleteAlias":
+    case "TakeOverService":
+    case "ScaleStatefulSet":
+    case "UpdatePeerUrl":
     case "DeleteMember":
     case "QuarantineVolume":
     case "DeleteVolume":

@@ -1,6 +1,6 @@
 // The next change of users, roles and authentication, and what the cluster's status says of them.
 import type { ClusterVerdictOf } from "../../api/reasons.ts";
-import { passwordKeyOf, rootPlaceOf, rootUser } from "../../model/accounts.ts";
+import { credentialsRefOf, passwordKeyOf, rootPlaceOf, rootUser } from "../../model/accounts.ts";
 import type { Observation } from "../../model/observation.ts";
 import { isAtLeast020 } from "../../model/releases.ts";
 import { accountsPlanOf } from "./accounts.ts";
@@ -75,14 +75,15 @@ export function lockOutOf({ probes, roster, cluster, passwords }: Observation): 
   const { auth } = cluster.spec;
   const whose = auth?.enabled === true ? "root" : "a user with the root role";
   const place = rootPlaceOf(cluster);
-  const unfit = auth && passwords.get(passwordKeyOf(place))?.problem;
+  const isNamed = auth !== undefined || credentialsRefOf(cluster) !== undefined;
+  const unfit = !isNamed ? undefined : passwords.get(passwordKeyOf(place))?.problem;
   if (unfit !== undefined) {
     return (
       `the operator cannot authenticate to the members (${refused.error}), and Secret ` +
       `${place.secret} is not usable: ${unfit}`
     );
   }
-  const cure = auth
+  const cure = isNamed
     ? `put the username and password of ${whose} into Secret ${place.secret}`
     : "set spec.auth.credentialsSecretRef to a Secret with a username and password";
   return `the operator cannot authenticate to the members (${refused.error}): ${cure}`;

@@ -1,12 +1,14 @@
 // Which certificates have to be made, renewed or replaced. Secrets come before the Pods that mount them; what is
 // there is never overwritten unless its time has come, and a Secret that cannot be used is reported and left alone.
 // Tested by tables (certificates.test.ts) and by lives in the small world (reconcile/certificates.test.ts).
+
 import { annotations } from "../../api/group.ts";
 import type { PlaneStatus } from "../../api/tls-status.ts";
 import { plainLine } from "../../lib/plain-text.ts";
 import { secondTime } from "../../lib/time.ts";
 import { appliedUsersOf, userNameOf } from "../../model/accounts.ts";
 import { namesNoteOf, noteOf, type SecretFact } from "../../model/certificates.ts";
+import { migrationOf } from "../../model/migration.ts";
 import type { Plane } from "../../model/names.ts";
 import type { Cluster } from "../../model/objects.ts";
 import type { Observation } from "../../model/observation.ts";
@@ -223,7 +225,16 @@ export function problemToStart(observation: Observation, member: string): string
     if (fact === undefined) return `Secret ${name} does not exist`;
     if (fact.problem !== undefined) return `Secret ${name}: ${fact.problem}`;
   }
-  return undefined;
+  return observation.jwtProblem ?? problemOfSourceCertificate(observation);
+}
+
+/** Why the certificate for the members of a migration's source cannot be used. */
+export function problemOfSourceCertificate(observation: Observation): string | undefined {
+  const name = migrationOf(observation.cluster)?.peerTls?.secretName;
+  if (name === undefined) return undefined;
+  const fact = factOf(observation, name);
+  if (fact === undefined) return `Secret ${name} does not exist`;
+  return fact.problem === undefined ? undefined : `Secret ${name}: ${fact.problem}`;
 }
 
 export interface CertificatesReport {

@@ -5,6 +5,7 @@ import type { Condition } from "../../api/conditions.ts";
 import type { ClusterVerdict, ClusterVerdictOf } from "../../api/reasons.ts";
 import { plainLine } from "../../lib/plain-text.ts";
 import { secondTime } from "../../lib/time.ts";
+import { isHibernating, migrationOf } from "../../model/migration.ts";
 import { isOverdue } from "../../model/time-limits.ts";
 import { isQuiet } from "./action.ts";
 import { authVerdict, lockOutOf } from "./auth.ts";
@@ -46,6 +47,7 @@ function verdictsOf(
   const degraded = degradedOf(view, report);
   const isComplete =
     status.clusterId !== undefined &&
+    migrationOf(cluster) === undefined &&
     view.members.length === cluster.spec.replicas &&
     view.learners.length === 0;
   const updated = updatedOf(view, status);
@@ -71,6 +73,7 @@ function verdictsOf(
     (isComplete || cluster.spec.paused);
   const firstProblem = [
     !versions.holds && versions,
+    migrationOf(cluster) !== undefined && (status.clusterId === undefined || available.holds) && progressing,
     !available.holds && available,
     progressing.holds && progressing,
     degraded.holds && degraded,
@@ -123,7 +126,7 @@ function availableOf(view: View, step: Step, status: ClusterStatus): ClusterVerd
     const why = problem === undefined ? "" : `: ${problem.message}`;
     return { type, holds: false, reason: "Bootstrapping", message: `the cluster is not formed yet${why}` };
   }
-  if (cluster.spec.replicas === 0) {
+  if (isHibernating(cluster)) {
     return {
       type,
       holds: false,
@@ -147,7 +150,7 @@ function availableOf(view: View, step: Step, status: ClusterStatus): ClusterVerd
     };
   }
   const isWhole = view.voters.every((entry) =>
-    view.members.some((one) => one.entry === entry && isHealthyVoter(one)),
+    [...view.members, ...view.sources].some((one) => one.entry === entry && isHealthyVoter(one)),
   );
   return {
     type,
@@ -181,8 +184,17 @@ function progressingOf(view: View, step: Step, status: ClusterStatus): ClusterVe
       return { type, holds: false, reason: "DeadlineExceeded", message };
     return { type, holds: true, reason: operationReasons[operation.type], message };
   }
+  if (step.kind === "Migrate") {
+    return {
+      type,
+      holds: true,
+      reason: "Migrating",
+      message: `the migration is in phase ${step.migration.phase}`,
+    };
+  }
   if (step.kind === "Wait" && step.reason === "Waiting") {
-    return { type, holds: true, reason: "Waiting", message: step.message };
+    const reason = migrationOf(view.observation.cluster) === undefined ? "Waiting" : "Migrating";
+    return { type, holds: true, reason, message: step.message };
   }
   // The next reconcile follows at once, and may begin the next operation.
   if (step.kind === "Finish")
@@ -204,6 +216,7 @@ function problemOf(
     return { reason: refused.reason, message: `${step.action.why}: ${refused.message}` };
   }
   if (step.kind !== "Wait" || step.reason === "Paused") return undefined;
+  if (step.reason === "MigrationPaused") return { reason: step.reason, message: step.message };
   if (step.reason !== "Waiting") return { reason: "Blocked", message: step.message };
   const stuck = view.members.find(({ problem }) => problem !== undefined);
   if (stuck?.problem === undefined) return undefined;
@@ -228,8 +241,7 @@ function degradedOf(view: View, { problems }: CertificatesReport): ClusterVerdic
     const reason = refusingAlarms.get(alarm.alarm) ?? "Alarm";
     return { type, holds: true, reason, message: `${whoRaised(alarm)} raised ${alarm.alarm}` };
   }
-  const isHibernated = view.observation.cluster.spec.replicas === 0;
-  const ill = isHibernated
+  const ill = isHibernating(view.observation.cluster)
     ? []
     : view.members.filter((one) => one.health !== "Healthy" && !isBeingMade(view, one));
   const [first] = ill;

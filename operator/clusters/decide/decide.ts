@@ -5,6 +5,7 @@
 import type { Operation } from "../../api/cluster-status.ts";
 import { instanceLabel, labels } from "../../api/group.ts";
 import { isWithin } from "../../lib/time.ts";
+import { isHibernating, migrationOf } from "../../model/migration.ts";
 import { initialClusterOf, memberOfPeerUrl, schemeOf } from "../../model/names.ts";
 import type { Observation } from "../../model/observation.ts";
 import { withLastCreation } from "../../model/restore-order.ts";
@@ -22,6 +23,8 @@ import { stepAtIgnoredFence, stepToFence } from "./fence.ts";
 import { stepToGrow } from "./grow.ts";
 import { reasonToReplace } from "./healing.ts";
 import { learnersOf, newName } from "./joining.ts";
+import { holdsRestores, stepOfMigration, stepToTurn } from "./migration.ts";
+import { stepBeforeJoining } from "./migration-start.ts";
 import { selectsByOther, stepBeforePeerService, stepsToObjects } from "./objects.ts";
 import { stepOf } from "./operations.ts";
 import { stepsToOwn } from "./orphans.ts";
@@ -88,7 +91,9 @@ function* stepsBeside(view: View): Generator<Step | undefined> {
 
 function mainStep(view: View, rendered: Rendered, postponed: Postponed): Step {
   const { observation } = view;
-  const { spec, status = {} } = observation.cluster;
+  const { status = {} } = observation.cluster;
+  const turned = stepToTurn(view);
+  if (turned !== undefined) return turned;
   const corrected = postponed.firstOf(stepsToCorrect(view, rendered));
   if (corrected !== undefined) return corrected;
 
@@ -98,7 +103,8 @@ function mainStep(view: View, rendered: Rendered, postponed: Postponed): Step {
     const step = stepOf(view, operation, rendered);
     return postponed.firstOf([stepWhilePreparing(view, operation, step)]) ?? step;
   }
-  const restore = status.clusterId === undefined ? undefined : stepToRestore(view, newName(view, 0));
+  const restore =
+    status.clusterId === undefined || holdsRestores(view) ? undefined : stepToRestore(view, newName(view, 0));
   if (restore !== undefined) return restore;
   if (status.clusterId === undefined) {
     if (operation !== undefined) return stepOf(view, operation, rendered);
@@ -106,7 +112,7 @@ function mainStep(view: View, rendered: Rendered, postponed: Postponed): Step {
   }
   const grown = postponed.firstOf([stepToGrow(view)]);
   if (grown !== undefined) return grown;
-  if (spec.replicas === 0) return stepToHibernate(view);
+  if (isHibernating(observation.cluster)) return stepToHibernate(view);
 
   // A member without a Pod is not there whatever else is planned.
   const missing = stepToPods(view, operation);
@@ -118,6 +124,8 @@ function mainStep(view: View, rendered: Rendered, postponed: Postponed): Step {
   if (lockOut !== undefined) return wait(lockOut, "LoginRefused");
   if (!view.hasQuorum)
     return wait(`cannot make changes without quorum: ${lostQuorumText(view)}`, "QuorumLost");
+  const migration = migrationOf(observation.cluster);
+  if (migration !== undefined) return stepToMark(view) ?? stepOfMigration(view, migration);
   return (
     stepToMark(view) ??
     stepToFence(view) ??
@@ -143,6 +151,7 @@ function* stepsOfHealthy(view: View, rendered: Rendered): Generator<Step | undef
 
 /** Members are known by peer URLs: under another scheme than spec's nothing the operator made would find another. */
 function schemeMismatch({ observation: { cluster, roster } }: View): string | undefined {
+  if (migrationOf(cluster) !== undefined) return undefined;
   const scheme = schemeOf(cluster, "peer");
   const other = roster?.members.find(
     ({ peerUrl }) => memberOfPeerUrl(cluster, peerUrl) !== undefined && !peerUrl.startsWith(`${scheme}://`),
@@ -169,6 +178,8 @@ function stepBeforeBootstrap(view: View): Step {
   if (tooLarge !== undefined) return tooLarge;
   const kept = stepBeforeAdopting(view);
   if (kept !== undefined) return kept;
+  const { migrateFrom } = cluster.spec.bootstrap ?? {};
+  if (migrateFrom !== undefined) return stepBeforeJoining(observation, migrateFrom);
   if (seed === undefined && cluster.spec.replicas === 0) return { kind: "Rest" };
   const found = originOf(observation);
   if (seed === undefined && !found.ok) return wait(found.message, "RestoreRefused");

@@ -1,5 +1,7 @@
 // Declares a decision, and small helpers to write one down.
+
 import { type ClusterStatus, type Operation, operationReasonMax } from "../../api/cluster-status.ts";
+import type { Migration } from "../../api/migration-status.ts";
 import { plainLine } from "../../lib/plain-text.ts";
 import { secondTime } from "../../lib/time.ts";
 import type { Observation } from "../../model/observation.ts";
@@ -33,6 +35,8 @@ export type Step =
   | { readonly kind: "Amend"; readonly operation: Operation }
   /** Latch the id of the formed cluster. */
   | { readonly kind: "Latch"; readonly clusterId: string; readonly clusterToken?: string }
+  /** The migration goes on under this record. Its phase says whether the source's cluster ID is latched. */
+  | { readonly kind: "Migrate"; readonly migration: Migration }
   /** This restore is never begun. */
   | { readonly kind: "RefuseRestore"; readonly name: string; readonly uid: string; readonly message: string }
   /** Nothing can be done now. */
@@ -44,6 +48,8 @@ export type Step =
 export type WaitReason =
   | "Waiting"
   | "Paused"
+  | "MigrationPaused"
+  | "MigrationBlocked"
   | "QuorumLost"
   | "VolumesExist"
   | "NameTaken"

@@ -2,6 +2,7 @@
 
 import type { MemberSpec } from "../../api/member.ts";
 import { amountOf } from "../../lib/quantity.ts";
+import { isInPhase, joinUrlOf, migrationOf } from "../../model/migration.ts";
 import {
   clusterTokenOf,
   initialClusterOf,
@@ -10,6 +11,7 @@ import {
   volumeNameOf,
 } from "../../model/names.ts";
 import type { Observation } from "../../model/observation.ts";
+import { quorumOf } from "../../model/quorum.ts";
 import { isAtLeast020 } from "../../model/releases.ts";
 import { act, type Step, wait } from "./decision.ts";
 import { releaseOf } from "./versions.ts";
@@ -24,7 +26,7 @@ export function stepToLearner(view: View, name: string, slot: number, why: strin
     return act({ kind: "CreateMember", name, spec: memberSpecOf(observation, name, slot, "Joiner"), why });
   }
   if (roster === undefined) return wait("adding a member requires quorum", "QuorumLost");
-  const peerUrl = peerUrlOf(cluster, name);
+  const peerUrl = joinUrlOf(cluster, name);
   if (joiner.entry === undefined) {
     const other = view.learners[needsTwoLearners(view) ? 1 : 0];
     if (other !== undefined) return wait(`another learner is in the member list: ${other.peerUrl}`);
@@ -76,6 +78,15 @@ export function needsTwoLearners(view: View): boolean {
   const voter = view.members.find(({ entry }) => entry?.isLearner === false);
   if (view.voters.length !== 1 || replicas < 3 || voter?.pod?.takesTwoLearners !== true) return false;
   return isAtLeast020(version) && isAtLeast020(releaseOf(view, voter) ?? version);
+}
+
+/**
+ * Whether a migration keeps a further member from voting. Until the user confirms it, the source's members must be a
+ * quorum on their own, so that they outlive the loss of all new members, such as by the deletion of the EtcdLikeCluster.
+ */
+export function holdsPromotion({ observation: { cluster }, voters, sources }: View): boolean {
+  if (!isInPhase(cluster, "Joining", "Paused") || migrationOf(cluster)?.goal === "Complete") return false;
+  return sources.filter(({ entry }) => entry?.isLearner === false).length < quorumOf(voters.length + 1);
 }
 
 export function learnersOf({ members }: View): readonly MemberView[] {

@@ -1,8 +1,10 @@
 // The Services, the disruption budget and the network policy: made where they are missing, put right where somebody
 // changed them, and never touched where the name is another's.
-import { labels } from "../../api/group.ts";
+
+import { annotations, labels } from "../../api/group.ts";
 import type { ClusterVerdictOf } from "../../api/reasons.ts";
 import type { Json } from "../../api/schema.ts";
+import type { KubeObject } from "../../kube/objects.ts";
 import type { ObjectFact } from "../../model/observation.ts";
 import { objectKey, peerServiceKey, renderedObjects } from "../../render/objects.ts";
 import { act, type Step, wait } from "./decision.ts";
@@ -37,7 +39,8 @@ function compare({ observation, voters }: View): readonly Compared[] {
   return renderedObjects(observation, voters.length).map(({ object, hash }) => {
     const key = objectKey(object);
     const fact = observation.objects[key];
-    const difference = fact === undefined ? undefined : differenceOf(comparedPartOf(object), fact.content);
+    const difference =
+      fact && (differenceOf(comparedPartOf(object), fact.content) ?? selectorDifferenceOf(object, fact));
     return { key, object, fact, difference, isChanged: fact?.hash === hash };
   });
 }
@@ -50,6 +53,24 @@ export function* stepsToObjects(view: View): Generator<Step> {
     if (isChanged && Math.abs(nowMs - (fact.writtenAtMs ?? 0)) < correctionMs) continue;
     yield act({ kind: "ApplyObject", object, uid: fact.uid, why: `${key} differs: ${difference}` });
   }
+  yield* stepsToDeleteAliases(view);
+}
+
+function* stepsToDeleteAliases({ observation: { cluster, objects } }: View): Generator<Step> {
+  for (const [key, { uid, owner, content }] of Object.entries(objects)) {
+    if (owner !== "Ours" || !key.startsWith("Service/")) continue;
+    const { name, annotations: notes, deletionTimestamp } = (content as unknown as KubeObject).metadata;
+    if (notes?.[annotations.alias] === undefined || deletionTimestamp !== undefined) continue;
+    if (cluster.spec.services.aliases?.some((alias) => alias.name === name) === true) continue;
+    yield act({ kind: "DeleteAlias", name, uid, why: `spec.services.aliases does not list Service ${name}` });
+  }
+}
+
+/** With a further label, such as one that an upgrade of the source's chart puts back, a Service selects no member. */
+function selectorDifferenceOf(object: JsonObject, { content }: ObjectFact): string | undefined {
+  const countOf = (one: JsonObject) =>
+    Object.keys((one["spec"] as JsonObject | undefined)?.["selector"] ?? {}).length;
+  return object["kind"] === "Service" && countOf(content) > countOf(object) ? "spec.selector" : undefined;
 }
 
 /** Whether a Service of the cluster still selects Pods by the uid of one before. */
@@ -105,12 +126,15 @@ export function objectsVerdict(view: View): ClusterVerdictOf<"ObjectsReady"> {
 /** Lists leave out what kind their items are, and whose an object is decides whether it is compared at all. */
 function comparedPartOf(object: JsonObject): JsonObject {
   const { labels = {}, annotations = {} } = object["metadata"] as JsonObject;
-  return { metadata: { labels, annotations }, spec: object["spec"] ?? {} };
+  const { apiVersion: _version, kind: _kind, ...fields } = object;
+  return { ...fields, metadata: { labels, annotations } };
 }
 
 /** The path of the first field that is not as wanted. What the API server or others add beside is theirs. */
 export function differenceOf(wanted: Json, found: Json | undefined, path = ""): string | undefined {
   if (Array.isArray(wanted)) {
+    // The API server returns an empty list as null.
+    if (wanted.length === 0 && (found ?? null) === null) return undefined;
     if (!Array.isArray(found) || found.length !== wanted.length) return path;
     return first(wanted.map((one, i) => () => differenceOf(one, found[i], `${path}[${i}]`)));
   }

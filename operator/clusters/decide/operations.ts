@@ -18,6 +18,7 @@ import { hasOtherClass } from "./grow.ts";
 import { reasonToReplace } from "./healing.ts";
 import {
   freeSlot,
+  holdsPromotion,
   isStuck,
   learnersOf,
   memberSpecOf,
@@ -126,6 +127,9 @@ function stepOfAdd(view: View, operation: Operation): Step {
     }
     const joining = stepToSoundLeader(view, why) ?? stepToStart(view, name, why) ?? stepToPair(view);
     if (joining !== undefined) return joining;
+    if (joiner !== undefined && holdsPromotion(view)) {
+      return hasCaughtUp(view, joiner) ? { kind: "Finish" } : wait(`waiting for ${name} to catch up`);
+    }
   }
   // The second promotion follows the first at once.
   const second =
@@ -234,9 +238,15 @@ function stepToSoundLeader(view: View, why: string): Step | undefined {
   return leader === undefined || mayBeCopied(view, leader) ? undefined : stepToMoveLeader(view, leader, why);
 }
 
-function stepToMoveLeader(view: View, from: MemberView, why: string): Step | undefined {
+/** Moves the leadership to the most advanced of `candidates` if `from` has it. */
+export function stepToMoveLeader(
+  view: View,
+  from: MemberView,
+  why: string,
+  candidates: readonly MemberView[] = [...view.members, ...view.sources],
+): Step | undefined {
   if (!mustHandOver(view, from)) return undefined;
-  const best = view.members
+  const best = candidates
     .filter((one) => one.name !== from.name && isHealthyVoter(one) && !isGivenUp(one) && !one.isFenced)
     .filter((one) => mayBeCopied(view, one))
     .toSorted((a, b) => (b.probe?.raftIndex ?? 0) - (a.probe?.raftIndex ?? 0))[0];

@@ -38,6 +38,9 @@ export function quotaRecordOf(view: View, step: Step): Pick<ClusterStatus, "quot
   const { cluster } = view.observation;
   const { quotaBackendBytes: before, operation } = cluster.status ?? {};
   const wantedBytes = amountOf(cluster.spec.storage.size);
+  if (step.kind === "Migrate" && cluster.status?.clusterId === undefined) {
+    return { quotaBackendBytes: quotaBytesFor(wantedBytes) };
+  }
   const [record] = recordsOf(view.observation.volumes);
   if (record !== undefined && step.kind === "Latch" && cluster.status?.clusterId === undefined) {
     const { quotaBackendBytes } = record;

@@ -61,7 +61,7 @@ export function stepToScale(view: View): Step | undefined {
   });
 }
 
-function stepToAdd(view: View): Step {
+export function stepToAdd(view: View): Step {
   const reason =
     `spec.replicas is ${view.observation.cluster.spec.replicas} and the member count is ` +
     `${view.members.length}`;

@@ -1,9 +1,11 @@
 // The status that goes with a decision. It is written before anything is done, so what is in flight is on record,
 // and it tells the truth while members are down.
+
 import type { ClusterStatus, MemberStatus } from "../../api/cluster-status.ts";
 import { labels } from "../../api/group.ts";
 import { plainLine } from "../../lib/plain-text.ts";
 import { isWithin, secondTime } from "../../lib/time.ts";
+import { isJoined, joinedPhases } from "../../model/migration.ts";
 import { clusterTokenOf } from "../../model/names.ts";
 import { creationOf } from "../../model/restore-order.ts";
 import { hasTls } from "../../model/tls-names.ts";
@@ -15,10 +17,11 @@ import { conditionsOf } from "./conditions.ts";
 import type { Decision, Step } from "./decision.ts";
 import { hasOtherClass, storageRecordOf } from "./grow.ts";
 import { compactionRecordOf } from "./history.ts";
+import { migrationRecordOf } from "./migration-start.ts";
 import { quotaRecordOf } from "./quota.ts";
 import { reachRecordOf } from "./reach.ts";
 import { lowestVersionsOf, releaseOf } from "./versions.ts";
-import { isHealthyVoter, type MemberView, quorumText, type View } from "./view.ts";
+import { isHealthyVoter, knownNameOf, type MemberView, quorumText, type View } from "./view.ts";
 
 const waitMs = 2_000;
 /** No Kubernetes event tells that a new member serves, so it is asked more often while its operation is young. */
@@ -49,7 +52,9 @@ export function statusOf(
     updatedReplicas: updated,
     ...(view.hasQuorum
       ? { votingMembers: view.voters.length, learners: view.learners.length, quorum: quorumText(view) }
-      : lastKnownQuorum(before, view)),
+      : recorded.clusterId === undefined
+        ? {}
+        : lastKnownQuorum(before, view)),
     selector: `${labels.cluster}=${cluster.metadata.name}`,
     operator: view.observation.settings.operator,
     clusterToken:
@@ -59,13 +64,14 @@ export function statusOf(
     ...storageRecordOf(view),
     ...quotaRecordOf(view, step),
     ...reachRecordOf(view, step),
-    ...(view.leader === undefined ? {} : { leader: view.leader.name }),
+    ...(view.leader === undefined ? {} : { leader: knownNameOf(view.leader).slice(0, 253) }),
     ...lowestVersionsOf(members, before),
     ...settledVersionOf(view, updated),
     ...probeTimeOf(before, nowMs),
     members,
     ...(report.certificates === undefined ? {} : { certificates: report.certificates }),
     ...recorded,
+    ...migrationRecordOf(view.observation, step),
     ...backupStatusOf(view.observation),
     ...bindingStatusOf(view.observation),
     ...compactionRecordOf(view),
@@ -78,7 +84,7 @@ export function statusOf(
     action: step.kind === "Act" ? step.action : undefined,
     step,
     accounts: accounts.reports,
-    requeueAfterMs: step.kind === "Rest" ? restMs : step.kind === "Wait" ? waitMsOf(view) : 0,
+    requeueAfterMs: step.kind === "Rest" ? restMs : step.kind === "Wait" ? waitMsOf(view, step) : 0,
   };
 }
 
@@ -86,7 +92,7 @@ export function statusOf(
 function recordOf(view: View, step: Step): Partial<ClusterStatus> {
   const { cluster, nowMs } = view.observation;
   const before = cluster.status ?? {};
-  const clusterId = step.kind === "Latch" ? step.clusterId : before.clusterId;
+  const clusterId = clusterIdOf(before, step);
   const operation =
     step.kind === "Begin" || step.kind === "Amend"
       ? step.operation
@@ -117,8 +123,17 @@ function recordOf(view: View, step: Step): Partial<ClusterStatus> {
   };
 }
 
+/** A migration latches the source's ID with its first change, and gives it up when it is aborted. */
+function clusterIdOf({ clusterId }: ClusterStatus, step: Step): string | undefined {
+  if (step.kind === "Latch") return step.clusterId;
+  if (step.kind !== "Migrate" || step.migration.phase === "Completed") return clusterId;
+  return joinedPhases.includes(step.migration.phase) ? step.migration.clusterId : undefined;
+}
+
 /** A move to another storage class does not use up the replacements that healing may make. */
 function isHealing(view: View, step: Step): boolean {
+  // During a migration, a member that has failed is removed before another one joins.
+  if (step.kind === "Begin" && step.operation.type === "Remove") return isJoined(view.observation.cluster);
   if (step.kind !== "Begin" || step.operation.type !== "Replace") return false;
   const old = view.members.find(({ name }) => name === step.operation.member);
   return old === undefined || old.health !== "Healthy" || !hasOtherClass(view, old);
@@ -251,7 +266,11 @@ function probeTimeOf(before: ClusterStatus, nowMs: number): Partial<ClusterStatu
   return { lastProbeTime: secondTime(nowMs) };
 }
 
-function waitMsOf({ observation: { cluster, nowMs } }: View): number {
+function waitMsOf(
+  { observation: { cluster, nowMs } }: View,
+  { reason }: Step & { readonly kind: "Wait" },
+): number {
+  if (reason === "MigrationPaused") return restMs;
   const { type = "", startedAt = "" } = cluster.status?.operation ?? {};
   return joining.types.includes(type) && isWithin(joining.youngMs, startedAt, nowMs)
     ? joining.waitMs

@@ -1,8 +1,10 @@
 // An observation, joined: every member with its Pod, volume, entry in the live list and health.
+
 import type { MemberStatus } from "../../api/cluster-status.ts";
 import { secondTime } from "../../lib/time.ts";
 import { type ExitReason, remedies } from "../../model/exits.ts";
-import { memberOfPeerUrl, peerUrlOf } from "../../model/names.ts";
+import { migrationOf, migrationUrlOf, sourceEntriesOf } from "../../model/migration.ts";
+import { memberOfPeerUrl, peerUrlOf, unnamedOf } from "../../model/names.ts";
 import type { Member } from "../../model/objects.ts";
 import type {
   Observation,
@@ -40,6 +42,8 @@ export interface View {
   readonly observation: Observation;
   /** By slot; entries of the live list without a member come last. */
   readonly members: readonly MemberView[];
+  /** The members of a migration's source. They count for the quorum, and are not among `members`. */
+  readonly sources: readonly MemberView[];
   readonly hasQuorum: boolean;
   readonly voters: readonly RosterEntry[];
   readonly learners: readonly RosterEntry[];
@@ -52,8 +56,11 @@ export function viewOf(observation: Observation): View {
   const names = observation.members
     .toSorted((a, b) => a.spec.slot - b.spec.slot || compare(a.metadata.name, b.metadata.name))
     .map((member) => member.metadata.name);
+  const sourceEntries = sourceEntriesOf(cluster, roster);
+  const sources = sourceEntries.map((entry) => sourceView(observation, entry));
   const strays = (roster?.members ?? [])
-    .map((entry) => memberOfPeerUrl(cluster, entry.peerUrl) ?? `id-${entry.id}`)
+    .filter((entry) => !sourceEntries.includes(entry))
+    .map((entry) => memberOfPeerUrl(cluster, entry.peerUrl) ?? unnamedOf(entry.id))
     .filter((name) => !names.includes(name));
   const members = [...names, ...strays].map((name) => memberView(observation, name));
   const entries = roster?.members ?? [];
@@ -61,11 +68,23 @@ export function viewOf(observation: Observation): View {
   return {
     observation,
     members,
+    sources,
     hasQuorum: roster !== undefined,
     voters,
     learners: entries.filter((entry) => entry.isLearner),
-    healthyVoters: members.filter((view) => isHealthyVoter(view)).length,
-    leader: members.find((view) => view.isLeader),
+    healthyVoters: [...members, ...sources].filter((view) => isHealthyVoter(view)).length,
+    leader: [...members, ...sources].find((view) => view.isLeader),
+  };
+}
+
+/** A member of the source has no Pod that the operator knows of, so only its probe tells its health. */
+function sourceView(observation: Observation, { id }: RosterEntry): MemberView {
+  const view = memberView(observation, unnamedOf(id));
+  if (view.probe?.isParticipating === true) return { ...view, health: "Healthy", reason: "" };
+  return {
+    ...view,
+    health: "Unreachable",
+    reason: view.probe === undefined ? "it does not respond" : "it has no quorum",
   };
 }
 
@@ -74,8 +93,11 @@ function memberView(observation: Observation, name: string): MemberView {
   const member = observation.members.find((one) => one.metadata.name === name);
   const pod = observation.pods.find((one) => one.name === name);
   const volume = observation.volumes.find((one) => one.name === member?.spec.volumeName);
-  const url = peerUrlOf(cluster, name);
-  const entry = roster?.members.find((one) => one.peerUrl === url || `id-${one.id}` === name);
+  const urls = [
+    peerUrlOf(cluster, name),
+    ...(migrationOf(cluster) === undefined ? [] : [migrationUrlOf(cluster, name)]),
+  ];
+  const entry = roster?.members.find((one) => urls.includes(one.peerUrl) || unnamedOf(one.id) === name);
   const given = observation.probes[name];
   const probe = given?.isAnswered === true ? given : undefined;
   const exitReason = pod?.exit?.reason;
@@ -198,7 +220,9 @@ export function hasLostVolume(view: MemberView): boolean {
 function votesWithout(view: View, of: MemberView): Votes {
   return {
     voters: view.voters.length,
-    healthyOthers: view.members.filter((one) => one.name !== of.name && isHealthyVoter(one)).length,
+    healthyOthers: [...view.members, ...view.sources].filter(
+      (one) => one.name !== of.name && isHealthyVoter(one),
+    ).length,
   };
 }
 
@@ -219,6 +243,11 @@ export function mayRemove(view: View, of: MemberView): boolean {
 /** Whether another has to lead before this member stops. */
 export function mustHandOver(view: View, { isLeader }: MemberView): boolean {
   return isLeader && view.voters.length > 1;
+}
+
+/** Returns the name under which people know a member. That of a source's member is the one in the member list. */
+export function knownNameOf({ name, member, entry }: MemberView): string {
+  return member === undefined ? entry?.name || entry?.peerUrl || name : name;
 }
 
 /** Names a member with its node, for messages. */

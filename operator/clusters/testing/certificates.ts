@@ -131,6 +131,8 @@ function secretsOf(pod: StoredObject): readonly { readonly plane: string; readon
     volumes: { name: string; secret?: { secretName: string } }[];
   };
   return volumes.flatMap(({ name, secret }) =>
-    secret === undefined ? [] : [{ plane: name.replace(/-tls$/, ""), name: secret.secretName }],
+    secret === undefined || name === "jwt"
+      ? []
+      : [{ plane: name.replace(/-tls$/, ""), name: secret.secretName }],
   );
 }

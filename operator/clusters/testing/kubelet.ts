@@ -63,6 +63,18 @@ export function setContainer(api: MemoryApi, { metadata: { name } }: StoredObjec
   api.edit("pods", name, { status: { containerStatuses: [{ name: "etcdlike", restartCount, state }] } });
 }
 
+export function failToPull(api: MemoryApi, { metadata: { name } }: StoredObject, image: string): void {
+  const waiting = { reason: "ImagePullBackOff", message: `Back-off pulling image "${image}"` };
+  const containerStatuses = [{ name: "etcdlike", image, restartCount: 0, state: { waiting } }];
+  api.edit("pods", name, { status: { phase: "Pending", containerStatuses } });
+}
+
+export function failToRestore(api: MemoryApi, { metadata: { name } }: StoredObject, error: string): void {
+  const terminated = { exitCode: 1, message: JSON.stringify({ error }) };
+  const initContainerStatuses = [{ name: "restore", restartCount: 0, state: { terminated } }];
+  api.edit("pods", name, { status: { phase: "Pending", initContainerStatuses } });
+}
+
 /** Binds a claim of a storage class that exists, and lets it grow with what it asks for. */
 export function provide(api: MemoryApi, { metadata, ...claim }: StoredObject, bytesMax: number): void {
   const { resources, storageClassName } = claim["spec"] as {

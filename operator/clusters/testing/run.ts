@@ -289,6 +289,7 @@ export class Run {
         addLearner: (at, peerUrl) => guard(() => world.addLearner(at, peerUrl)),
         promote: (at, id) => guard(() => world.promote(at, id)),
         remove: (at, id) => guard(() => world.remove(at, id)),
+        updatePeerUrl: (at, id, peerUrl) => guard(() => world.updatePeerUrl(at, id, peerUrl)),
         moveLeader: (at, toId) => guard(() => world.moveLeader(at, toId)),
         defragment: (at) => guard(() => world.defragment(at)),
         disarm: (at, id, alarm) => guard(() => world.disarm(at, id, alarm)),

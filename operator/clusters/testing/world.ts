@@ -1,44 +1,36 @@
 // A small world for the operator: kubelets that start and stop members, disks that can be wiped or damaged, and
 // members that form a cluster by etcd's rules. It throws Violation at the very call that the operator must never make.
+
 import type { Operation } from "../../api/cluster-status.ts";
 import { annotations } from "../../api/group.ts";
 import { must } from "../../lib/assert.ts";
-import {
-  type Answer,
-  codes,
-  type Defragmentation,
-  type Endpoint,
-  MemberError,
-  type Members,
-} from "../../member/port.ts";
+import { type Answer, codes, type Defragmentation, type Endpoint, type Members } from "../../member/port.ts";
 import type { Roster, RosterEntry } from "../../model/observation.ts";
 import { Accounts } from "./accounts.ts";
 import { Certificates } from "./certificates.ts";
-import { claimOf, containerOf, isFirst, peerUrlOf, provide, setContainer, variableOf } from "./kubelet.ts";
+import {
+  claimOf,
+  containerOf,
+  failToPull,
+  failToRestore,
+  isFirst,
+  peerUrlOf,
+  provide,
+  setContainer,
+  variableOf,
+} from "./kubelet.ts";
+import {
+  catchUpTicks,
+  type Disk,
+  dbInUseBytes,
+  dbQuotaBytes,
+  defragmentTicks,
+  type Running,
+  refusal,
+  type Source,
+} from "./member-model.ts";
 import { MemoryApi, type StoredObject } from "./memory-api.ts";
 import { Violation } from "./violation.ts";
-
-interface Disk {
-  /** Undefined until a member has started on it. */
-  memberId?: string;
-  isDamaged: boolean;
-  dbSizeBytes: number;
-}
-
-interface Running {
-  readonly memberId: string;
-  /** When its defragmentation began, if one is under way. */
-  defragmentingSince?: number;
-  readonly startedTick: number;
-}
-
-const dbInUseBytes = 500_000;
-const dbQuotaBytes = 1_050_000;
-/** Ticks that a defragmentation takes. */
-const defragmentTicks = 2;
-
-/** Ticks after which a learner has the leader's log. */
-const catchUpTicks = 3;
 
 export class World implements Omit<Members, "readAuth" | "changeAuth"> {
   readonly api = new MemoryApi();
@@ -76,6 +68,8 @@ export class World implements Omit<Members, "readAuth" | "changeAuth"> {
   readonly accounts = new Accounts();
   beforeCall: (what: string) => void = () => {};
   readonly history: string[] = [];
+  /** The etcd cluster that was there first. Its members count as running under their addresses. */
+  source: Source | undefined;
 
   constructor() {
     this.api.wallMs = () => this.nowMs;
@@ -87,6 +81,19 @@ export class World implements Omit<Members, "readAuth" | "changeAuth"> {
 
   get formations(): number {
     return this.#formations;
+  }
+
+  /** Adds a voter that no operator has added. The first one forms the cluster. */
+  addForeign(entry: Omit<RosterEntry, "id" | "isLearner">, address?: string): void {
+    const id = this.#newId();
+    if (this.#entries.length === 0) [this.#clusterId, this.#leaderId, this.#formations] = ["e7cd", id, 1];
+    this.#entries = [...this.#entries, { ...entry, id, isLearner: false }];
+    if (address !== undefined) this.#running.set(address, { memberId: id, startedTick: 0 });
+  }
+
+  /** How many more voters may fail. */
+  get tolerance(): number {
+    return this.#voters.filter(({ id }) => this.#runs(id)).length - Math.floor(this.#voters.length / 2) - 1;
   }
 
   /** The cluster was deleted: another may be formed while members of it still run. */
@@ -111,6 +118,7 @@ export class World implements Omit<Members, "readAuth" | "changeAuth"> {
         this.api.erase("persistentvolumeclaims", volume.metadata.name);
       }
     }
+    this.source?.tick();
     this.#elect();
     const running = this.api.all("pods").filter((pod) => this.#running.has(pod.metadata.uid));
     this.certificates.tick(running, this.nowMs);
@@ -127,9 +135,7 @@ export class World implements Omit<Members, "readAuth" | "changeAuth"> {
     if (!this.certificates.mount(pod, this.nowMs)) return;
     const { image = "" } = containerOf(pod) ?? {};
     if (this.missingImages.has(image)) {
-      const waiting = { reason: "ImagePullBackOff", message: `Back-off pulling image "${image}"` };
-      const containerStatuses = [{ name: "etcdlike", image, restartCount: 0, state: { waiting } }];
-      this.api.edit("pods", pod.metadata.name, { status: { phase: "Pending", containerStatuses } });
+      failToPull(this.api, pod, image);
       return;
     }
     const uid = pod.metadata.uid;
@@ -143,10 +149,7 @@ export class World implements Omit<Members, "readAuth" | "changeAuth"> {
     this.#disks.set(claim.metadata.uid, disk);
     const damaged = [...this.damagedFiles].find((file) => JSON.stringify(pod["spec"]).includes(`/${file}"`));
     if (damaged !== undefined) {
-      const message = JSON.stringify({ error: `${damaged} is damaged` });
-      const terminated = { exitCode: 1, message };
-      const initContainerStatuses = [{ name: "restore", restartCount: 0, state: { terminated } }];
-      this.api.edit("pods", pod.metadata.name, { status: { phase: "Pending", initContainerStatuses } });
+      failToRestore(this.api, pod, `${damaged} is damaged`);
       return;
     }
     const outcome = this.#boot(pod, disk);
@@ -237,10 +240,10 @@ export class World implements Omit<Members, "readAuth" | "changeAuth"> {
 
   // ---- Faults ----
 
-  /** The process ends and starts again at the next tick. */
+  /** The process ends and starts again at the next tick. One that is named by its address stays down. */
   kill(podName: string): void {
     const pod = this.api.get("pods", podName);
-    if (pod !== undefined) this.#running.delete(pod.metadata.uid);
+    this.#running.delete(pod?.metadata.uid ?? podName);
     this.#elect();
   }
 
@@ -311,6 +314,7 @@ export class World implements Omit<Members, "readAuth" | "changeAuth"> {
     const other = this.api
       .all("pods")
       .find((one) => one.metadata.name !== pod.metadata.name && !isGivenUp(one));
+    this.source?.checkPodCreation(pod);
     if (isFirst(pod) && this.#formations > 0 && other !== undefined) {
       throw new Violation(`${pod.metadata.name} is to form a cluster while ${other.metadata.name} may run`);
     }
@@ -327,7 +331,8 @@ export class World implements Omit<Members, "readAuth" | "changeAuth"> {
     const good = [...this.#disks.values()].filter(
       (one) => one !== disk && !one.isDamaged && this.#voters.some((entry) => entry.id === one.memberId),
     );
-    if (good.length === 0) throw new Violation(`volume ${name} may be the last good copy`);
+    if (good.length === 0 && this.source?.hasMembers !== true)
+      throw new Violation(`volume ${name} may be the last good copy`);
   }
 
   // ---- Members, as the operator calls them ----
@@ -353,7 +358,7 @@ export class World implements Omit<Members, "readAuth" | "changeAuth"> {
       isLearner: entry.isLearner,
       isParticipating,
       raftIndex: hasCaughtUp ? 1_000 : 10,
-      version: "0.1.0",
+      version: this.source?.version ?? "0.1.0",
       dbSizeBytes: this.#diskOf(entry.id)?.dbSizeBytes ?? 0,
       dbInUseBytes,
       dbQuotaBytes,
@@ -366,7 +371,9 @@ export class World implements Omit<Members, "readAuth" | "changeAuth"> {
         ...[...this.corruptMembers].map((memberId) => ({ memberId, alarm: "CORRUPT" })),
       ],
     };
-    return isParticipating ? { probe, roster } : { probe };
+    return isParticipating
+      ? { probe, roster, ...(this.accounts.isEnabled && { token: "simple.1" }) }
+      : { probe };
   }
 
   async addLearner(at: Endpoint, peerUrl: string): Promise<void> {
@@ -374,8 +381,8 @@ export class World implements Omit<Members, "readAuth" | "changeAuth"> {
     if (this.#entries.some((entry) => entry.peerUrl === peerUrl)) {
       throw refusal("etcdserver: Peer URLs already exists");
     }
-    const pod = must(this.#podAt(at), "a member whose call was answered has a Pod");
-    const learnersMax = Number(variableOf(this.api, containerOf(pod), "ETCD_MAX_LEARNERS") ?? 1);
+    const pod = this.#podAt(at);
+    const learnersMax = Number(variableOf(this.api, pod && containerOf(pod), "ETCD_MAX_LEARNERS") ?? 1);
     if (this.#entries.length - this.#voters.length >= learnersMax)
       throw refusal("etcdserver: too many learner members in cluster");
     if (this.isStrict && this.#voters.some((entry) => !this.#runs(entry.id))) {
@@ -395,6 +402,7 @@ export class World implements Omit<Members, "readAuth" | "changeAuth"> {
     }
     this.#entries = this.#entries.map((one) => (one.id === id ? { ...one, isLearner: false } : one));
     if (!this.hasQuorum) throw new Violation(`promoting ${id} loses the quorum`);
+    this.source?.checkMembers();
   }
 
   async remove(at: Endpoint, id: string): Promise<void> {
@@ -405,6 +413,13 @@ export class World implements Omit<Members, "readAuth" | "changeAuth"> {
     this.#entries = this.#entries.filter((one) => one.id !== id);
     if (!this.hasQuorum) throw new Violation(`removing ${id} loses the quorum`);
     for (const [uid, running] of this.#running) if (running.memberId === id) this.#running.delete(uid);
+    this.source?.checkMembers();
+  }
+
+  async updatePeerUrl(at: Endpoint, id: string, peerUrl: string): Promise<void> {
+    this.#change(at, `update ${id}`);
+    if (this.source?.hasMembers === true) throw new Violation(`the source's members cannot reach ${peerUrl}`);
+    this.#entries = this.#entries.map((one) => (one.id === id ? { ...one, peerUrl } : one));
   }
 
   async moveLeader(at: Endpoint, toId: string): Promise<void> {
@@ -456,7 +471,8 @@ export class World implements Omit<Members, "readAuth" | "changeAuth"> {
     this.history.push(what);
     const running = this.#at(at);
     if (running === undefined || !this.hasQuorum) throw refusal("etcdserver: no leader", codes.unavailable);
-    if (this.#operation() === undefined) throw new Violation(`${what} without an operation on record`);
+    if (this.source?.permits(what) !== true && this.#operation() === undefined)
+      throw new Violation(`${what} without an operation on record`);
   }
 
   /** What is on record as being in flight. */
@@ -475,10 +491,6 @@ export class World implements Omit<Members, "readAuth" | "changeAuth"> {
     const pod = this.#podAt(at);
     return pod !== undefined && this.certificates.admits(pod, at)
       ? this.#running.get(pod.metadata.uid)
-      : undefined;
+      : this.#running.get(at.address);
   }
-}
-
-function refusal(text: string, code: number = codes.failedPrecondition): MemberError {
-  return new MemberError(code, text, "refused");
 }

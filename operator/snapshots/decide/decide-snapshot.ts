@@ -314,7 +314,9 @@ function jobOf({ jobs, snapshot }: SnapshotObservation, task: Task): JobFact | "
 
 /** Returns the URLs of the voters that were healthy when they were last asked. The agent chooses among them. */
 function endpointsOf(cluster: Cluster): readonly string[] {
-  const { members = [], plaintextMembers = [] } = cluster.status ?? {};
+  const { members = [], plaintextMembers = [], migration } = cluster.status ?? {};
+  if (migration?.phase === "Snapshotting")
+    return (migration.members ?? []).flatMap(({ clientUrl }) => clientUrl ?? []);
   return members
     .filter(({ health, role }) => health === "Healthy" && role !== "Learner")
     .map(({ name }) => clientUrlOf(cluster, name, plaintextMembers.includes(name) ? "http" : undefined));

@@ -1,0 +1,95 @@
+// status.migration of EtcdLikeCluster: the record of spec.bootstrap.migrateFrom.
+import { boolean, dateTime, type Infer, integer, list, object, oneOf, optional, string } from "./schema.ts";
+
+/** A source with more members fails the checks. */
+export const sourceMembersMax = 9;
+export const sourceUrlMax = 300;
+
+const sourceMember = object(
+  {
+    name: string({ description: "Name of the member.", maxLength: 253 }),
+    peerUrls: list(string({ description: "A peer URL.", maxLength: sourceUrlMax }), {
+      description: "Peer URLs of the member. The new members reject a request to add them again.",
+      maxItems: 4,
+    }),
+    clientUrl: optional(
+      string({ description: "URL at which the operator reaches the member.", maxLength: sourceUrlMax }),
+    ),
+    leftAt: optional(dateTime("Time when the member was seen to have left the cluster.")),
+  },
+  { description: "One member of the source." },
+);
+
+const check = object(
+  {
+    name: oneOf(
+      [
+        "Connection",
+        "Versions",
+        "Health",
+        "Alarms",
+        "Size",
+        "FaultTolerance",
+        "Authentication",
+        "HandOver",
+        "Peers",
+      ],
+      { description: "Name of the check." },
+    ),
+    passed: boolean({ description: "Whether the check passed." }),
+    message: string({ description: "What the check found.", maxLength: 1024 }),
+  },
+  { description: "Result of one check." },
+);
+
+export const migrationStatus = object(
+  {
+    phase: oneOf(
+      [
+        "Checking",
+        "Checked",
+        "Snapshotting",
+        "Joining",
+        "Paused",
+        "Removing",
+        "Securing",
+        "Completed",
+        "Aborting",
+        "Aborted",
+      ],
+      {
+        description:
+          "Checking: not all checks have passed. Checked: the dry run passed. Snapshotting, Joining: the " +
+          "snapshot is taken, then the new members join. Paused: waiting for goal Complete. Removing: " +
+          "the source's members leave. Securing: peer traffic moves to spec.tls.peer. Completed. " +
+          "Aborting, Aborted: the new members leave.",
+      },
+    ),
+    since: dateTime("Time when the current phase started."),
+    checks: optional(
+      list(check, {
+        description: "Results of the checks that precede the first change.",
+        maxItems: 16,
+        keys: ["name"],
+      }),
+    ),
+    clusterId: optional(string({ description: "ID of the source cluster, in hexadecimal.", maxLength: 16 })),
+    faultTolerance: optional(
+      integer({
+        description: "Number of members that the source could lose when the migration started.",
+        minimum: 0,
+      }),
+    ),
+    snapshot: optional(
+      string({ description: "Name of the EtcdLikeSnapshot that precedes the first change.", maxLength: 253 }),
+    ),
+    members: optional(
+      list(sourceMember, { description: "Members of the source.", maxItems: 2 * sourceMembersMax }),
+    ),
+  },
+  { description: "Progress of spec.bootstrap.migrateFrom." },
+);
+
+export type Migration = Infer<typeof migrationStatus>;
+export type MigrationCheck = Infer<typeof check>;
+export type SourceMember = Infer<typeof sourceMember>;

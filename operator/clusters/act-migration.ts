@@ -1,0 +1,96 @@
+// Performs the actions that only a migration needs.
+import type { Json } from "../api/schema.ts";
+import { fieldManager, isAnother, isStatus, type KubeClient } from "../kube/client.ts";
+import { type KubeObject, kinds, resourcePath } from "../kube/objects.ts";
+import { must, never } from "../lib/assert.ts";
+import type { Observation } from "../model/observation.ts";
+import { ownerOf } from "../model/owner.ts";
+import { checkPodOf, sourceSnapshotOf } from "../render/migration.ts";
+import { aliasServiceOf } from "../render/objects.ts";
+import type { Action } from "./decide/action.ts";
+import { create, done, type Outcome, patch } from "./requests.ts";
+
+type JsonObject = { readonly [key: string]: Json };
+
+export async function actOnMigration(
+  client: KubeClient,
+  observation: Observation,
+  action: Action & {
+    readonly kind: "TakeOverService" | "ScaleStatefulSet" | "CreateCheckPod" | "CreateSnapshot";
+  },
+): Promise<Outcome> {
+  const { namespace } = observation.cluster.metadata;
+  const { name } = action;
+  switch (action.kind) {
+    case "CreateCheckPod":
+      return create(client, kinds.pod, namespace, checkPodOf(observation).pod);
+    case "CreateSnapshot": {
+      const path = resourcePath(kinds.snapshot, { namespace });
+      const body = sourceSnapshotOf(observation.cluster, name);
+      await client
+        .request({ method: "POST", path, query: { fieldManager }, body })
+        .catch((error: unknown) => {
+          if (!isStatus(error, 409)) throw error;
+        });
+      return done;
+    }
+    case "ScaleStatefulSet": {
+      const path = resourcePath(kinds.statefulSet, { namespace, name, subresource: "scale" });
+      return ifSame(
+        patch(client, path, { metadata: { uid: action.uid }, spec: { replicas: action.replicas } }),
+      );
+    }
+    case "TakeOverService":
+      return ifSame(
+        patch(client, resourcePath(kinds.service, { namespace, name }), takeOverOf(observation, action)),
+      );
+    default:
+      return never(action);
+  }
+}
+
+/** Returns the merge patch. The Service keeps its cluster IP, its type, and the labels and annotations that it has. */
+function takeOverOf(
+  observation: Observation,
+  { name, uid }: { readonly name: string; readonly uid: string },
+) {
+  const { cluster, objects } = observation;
+  const alias = cluster.spec.services.aliases?.find((one) => one.name === name);
+  const wanted = aliasServiceOf(
+    observation,
+    must(alias, "a Service that is taken over is an alias", { name }),
+  );
+  const { selector, ports } = wanted["spec"] as JsonObject;
+  const found = must(objects[`Service/${name}`], "a Service that is taken over was observed", {
+    name,
+  }).content;
+  const before = Object.keys((found["spec"] as JsonObject)["selector"] ?? {});
+  const { labels, annotations } = (wanted as unknown as KubeObject).metadata;
+  return {
+    metadata: {
+      uid,
+      labels,
+      // Helm and Argo CD would otherwise delete the Service together with the source's chart.
+      annotations: {
+        ...annotations,
+        "helm.sh/resource-policy": "keep",
+        "argocd.argoproj.io/sync-options": "Prune=false,Delete=false",
+      },
+      ownerReferences: [ownerOf(cluster)],
+    },
+    spec: {
+      selector: { ...Object.fromEntries(before.map((key) => [key, null])), ...(selector as JsonObject) },
+      ports,
+    },
+  };
+}
+
+/** With the uid, the API server rejects a change of an object that has replaced the one that was observed. */
+async function ifSame(attempt: Promise<Outcome>): Promise<Outcome> {
+  try {
+    return await attempt;
+  } catch (error) {
+    if (!isAnother(error)) throw error;
+    return { kind: "NotYet", message: "the object was deleted or replaced" };
+  }
+}

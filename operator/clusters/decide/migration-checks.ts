@@ -1,0 +1,274 @@
+// The checks that precede the first change of a migration's source. Their messages stay the same while nothing changes, because
+// they are part of the status.
+import type { MigrationSpec } from "../../api/migration-spec.ts";
+import { type MigrationCheck, sourceMembersMax } from "../../api/migration-status.ts";
+import type { Json } from "../../api/schema.ts";
+import { plainLine } from "../../lib/plain-text.ts";
+import { amountOf } from "../../lib/quantity.ts";
+import { credentialsRefOf, passwordKeyOf, rootPlaceOf } from "../../model/accounts.ts";
+import { quotaBytesFor } from "../../model/disk-space.ts";
+import { checkPodNameOf, isEndpointUrl, migrationSchemeOf, sourceEntriesOf } from "../../model/migration.ts";
+import { ordinalNamesOf, unnamedOf } from "../../model/names.ts";
+import type { Observation, Probe, RosterEntry } from "../../model/observation.ts";
+import { quorumOf } from "../../model/quorum.ts";
+import { isAtLeast020 } from "../../model/releases.ts";
+import { hasTls } from "../../model/tls-names.ts";
+import { problemOfImage } from "../../render/image.ts";
+import { checkPodOf } from "../../render/migration.ts";
+import { problemOfSourceCertificate } from "./certificates.ts";
+
+type Result = Pick<MigrationCheck, "passed" | "message">;
+
+const passed = (message: string): Result => ({ passed: true, message });
+const failed = (message: string): Result => ({ passed: false, message });
+
+/** The store also indexes the keys, so it can be larger than etcd's. A member over its quota would stop the source's writes. */
+const sizeFactor = 2;
+const mebibyte = 2 ** 20;
+
+/** Returns all checks but that of the peer connections. Without a connection there is only that one. */
+export function sourceChecksOf(observation: Observation, spec: MigrationSpec): readonly MigrationCheck[] {
+  const { cluster, source, probes } = observation;
+  if (source?.roster === undefined) {
+    return [checkOf("Connection", failed(loginProblemOf(observation) ?? source?.problem ?? "no response"))];
+  }
+  const entries = sourceEntriesOf(cluster, source.roster);
+  const answers = entries.flatMap(({ id }) => {
+    const probe = probes[unnamedOf(id)];
+    return probe?.isAnswered === true ? [probe] : [];
+  });
+  const alarms = [...new Set(source.roster.alarms.map(({ alarm }) => alarm))];
+  return [
+    checkOf("Connection", passed(`the source is cluster ${source.roster.clusterId}`)),
+    checkOf("Versions", versionsOf(observation, answers)),
+    checkOf("Health", healthOf(observation, entries)),
+    checkOf(
+      "Alarms",
+      alarms.length === 0 ? passed("no alarm is active") : failed(`active alarms: ${alarms.join(", ")}`),
+    ),
+    checkOf("Size", sizeOf(observation, answers)),
+    checkOf("FaultTolerance", toleranceCheckOf(observation, toleranceOf(entries.length))),
+    checkOf("Authentication", authenticationOf(observation)),
+    checkOf("HandOver", handOverOf(observation, spec, entries)),
+  ];
+}
+
+/** Returns the checks that are repeated before the first member of the source is removed, because the spec may have changed. */
+export function finalChecksOf(observation: Observation, spec: MigrationSpec): readonly MigrationCheck[] {
+  const { cluster, roster } = observation;
+  return [
+    checkOf("FaultTolerance", toleranceCheckOf(observation, cluster.status?.migration?.faultTolerance ?? 0)),
+    checkOf("HandOver", handOverOf(observation, spec, sourceEntriesOf(cluster, roster))),
+  ];
+}
+
+function checkOf(name: MigrationCheck["name"], result: Result): MigrationCheck {
+  return { name, passed: result.passed, message: plainLine(result.message).slice(0, 1_024) };
+}
+
+/** Returns how many of so many healthy voters may fail. */
+export function toleranceOf(voters: number): number {
+  return Math.max(0, voters - quorumOf(voters));
+}
+
+function loginProblemOf({ cluster, passwords }: Observation): string | undefined {
+  if (credentialsRefOf(cluster) === undefined) return undefined;
+  const place = rootPlaceOf(cluster);
+  const fact = passwords.get(passwordKeyOf(place));
+  if (fact === undefined) return `Secret ${place.secret} does not exist`;
+  return fact.problem === undefined ? undefined : `Secret ${place.secret}: ${fact.problem}`;
+}
+
+type Answered = Probe & { readonly isAnswered: true };
+
+function versionsOf({ cluster: { spec } }: Observation, answers: readonly Answered[]): Result {
+  if (!isAtLeast020(spec.version))
+    return failed(`a migration needs spec.version 0.2.0 or newer, not ${spec.version}`);
+  const versions = [...new Set(answers.map(({ version }) => version))].toSorted();
+  const text = `the source runs etcd ${versions.join(" and ")}`;
+  const minors = new Set(versions.map((version) => /^3\.[5-7](?=\.)/.exec(version)?.[0]));
+  if (minors.has(undefined)) return failed(`${text}, but only 3.5, 3.6 and 3.7 are supported`);
+  return minors.size > 1 ? failed(`${text}: finish its upgrade first`) : passed(text);
+}
+
+function healthOf({ source, probes }: Observation, entries: readonly RosterEntry[]): Result {
+  if (entries.length < (source?.roster?.members.length ?? 0)) {
+    return failed(
+      "the source still lists members of an earlier attempt: remove them with etcdctl member remove",
+    );
+  }
+  if (entries.length > sourceMembersMax) {
+    return failed(`the source has ${entries.length} members, but at most ${sourceMembersMax} are supported`);
+  }
+  for (const { id, name, peerUrl, isLearner } of entries) {
+    const probe = probes[unnamedOf(id)];
+    const who = `member ${name || peerUrl}`;
+    if (isLearner) return failed(`${who} is a learner: promote or remove it`);
+    if (probe?.isAnswered !== true) {
+      return failed(
+        `${who} does not respond: repair it, or add a URL at which the operator reaches it to endpoints`,
+      );
+    }
+    if (!probe.isParticipating) return failed(`${who} does not serve linearizable reads`);
+  }
+  return passed(`all ${entries.length} members are healthy`);
+}
+
+function sizeOf({ cluster: { spec } }: Observation, answers: readonly Answered[]): Result {
+  const quotaBytes = spec.options.quotaBackendBytes ?? quotaBytesFor(amountOf(spec.storage.size));
+  const neededBytes = Math.max(
+    0,
+    ...answers.flatMap((one) => [one.dbSizeBytes, sizeFactor * one.dbInUseBytes]),
+  );
+  // Rounded up to a power of two, so that writes to the source rarely change the message.
+  const neededMib = 2 ** Math.ceil(Math.log2(Math.max(1, neededBytes / mebibyte)));
+  const text = `the data needs up to ${neededMib} MiB, and the quota is ${Math.floor(quotaBytes / mebibyte)} MiB`;
+  return neededBytes <= quotaBytes
+    ? passed(text)
+    : failed(`${text}: raise spec.storage.size or spec.options.quotaBackendBytes`);
+}
+
+function toleranceCheckOf({ cluster: { spec } }: Observation, tolerance: number): Result {
+  const least = 2 * tolerance + 1;
+  return spec.replicas >= least
+    ? passed(`the cluster keeps tolerating the loss of ${tolerance} of its members`)
+    : failed(
+        `spec.replicas is ${spec.replicas}, but must be at least ${least} to keep the source's fault tolerance`,
+      );
+}
+
+function authenticationOf(observation: Observation): Result {
+  const { cluster, source, jwtProblem } = observation;
+  const problem = loginProblemOf(observation) ?? jwtProblem;
+  if (problem !== undefined) return failed(problem);
+  const { auth } = source ?? {};
+  const wanted = cluster.spec.auth?.jwt?.signMethod;
+  switch (auth?.kind) {
+    case undefined:
+      return failed("no member of the source responds at a URL of its own");
+    case "Disabled":
+      return passed("the source has authentication disabled");
+    case "Unusable":
+      return failed(`${auth.problem}: set migrateFrom.credentialsSecretRef to a user with the root role`);
+    case "SimpleToken":
+      return wanted === undefined
+        ? passed("the source issues simple tokens")
+        : failed("the source issues simple tokens: set spec.auth.jwt only after the migration");
+    case "Jwt":
+      if (wanted !== auth.signMethod) {
+        return failed(
+          `the source issues JWTs: set spec.auth.jwt to its key, with signMethod ${auth.signMethod}`,
+        );
+      }
+      return auth.isVerified
+        ? passed("the key of spec.auth.jwt verifies the source's JWTs")
+        : failed("the key of spec.auth.jwt does not verify the source's JWTs");
+  }
+}
+
+function handOverOf(observation: Observation, spec: MigrationSpec, entries: readonly RosterEntry[]): Result {
+  const { statefulSet, services = [] } = spec.takeOver ?? {};
+  const problem =
+    (statefulSet === undefined ? undefined : statefulSetProblemOf(observation, statefulSet, entries)) ??
+    servicesProblemOf(observation, spec, entries);
+  if (problem !== undefined) return failed(problem);
+  const names = [
+    ...(statefulSet === undefined ? [] : [`StatefulSet ${statefulSet}`]),
+    ...services.map((one) => `Service ${one}`),
+  ];
+  return passed(
+    names.length === 0 ? "no object of the source is changed" : `to be taken over: ${names.join(", ")}`,
+  );
+}
+
+/** Returns the ordinal of the Pod of a StatefulSet that has this name; undefined for another name. */
+export function ordinalOf(statefulSet: string, name: string): number | undefined {
+  const rest = name.startsWith(`${statefulSet}-`) ? name.slice(statefulSet.length + 1) : "";
+  return /^\d{1,4}$/.test(rest) ? Number(rest) : undefined;
+}
+
+function statefulSetProblemOf(
+  { source }: Observation,
+  name: string,
+  entries: readonly RosterEntry[],
+): string | undefined {
+  const found = source?.statefulSet;
+  if (typeof found !== "object") return found;
+  if (found.deletesVolumes) {
+    return `StatefulSet ${name} would delete its PVCs: set its persistentVolumeClaimRetentionPolicy.whenScaled to Retain`;
+  }
+  if (found.controller !== undefined) {
+    return `${found.controller} controls StatefulSet ${name}: stop that operator and remove the owner reference`;
+  }
+  const other = entries.find((entry) => (ordinalOf(name, entry.name) ?? found.replicas) >= found.replicas);
+  return other && `member ${other.name || other.peerUrl} is not named after a Pod of StatefulSet ${name}`;
+}
+
+function servicesProblemOf(
+  { cluster, objects }: Observation,
+  { takeOver, tls }: MigrationSpec,
+  entries: readonly RosterEntry[],
+): string | undefined {
+  const { aliases = [] } = cluster.spec.services;
+  const named = takeOver?.services ?? [];
+  const unlisted = named.find((name) => !aliases.some((alias) => alias.name === name));
+  if (unlisted !== undefined)
+    return `takeOver.services names ${unlisted}, which spec.services.aliases does not list`;
+  for (const alias of aliases) {
+    const fact = objects[`Service/${alias.name}`];
+    if (fact?.owner !== "Other") continue;
+    const what = `Service ${alias.name}`;
+    if (!named.includes(alias.name))
+      return `${what} exists: name it in takeOver.services to let the operator change it`;
+    const { clusterIP, ports = [] } = fact.content["spec"] as {
+      clusterIP?: string;
+      ports?: readonly { port: Json }[];
+    };
+    if ((clusterIP === "None") !== (alias.ordinals !== undefined)) {
+      return `the alias of ${what} must have ordinals if the Service is headless, and only then`;
+    }
+    if (!ports.some(({ port }) => port === alias.port)) return `${what} has no port ${alias.port}`;
+    const hosts = entries.flatMap(
+      ({ peerUrl }) => peerUrl.split("://")[1]?.split(`.${alias.name}.`, 2).slice(0, -1) ?? [],
+    );
+    const lost = alias.ordinals && hosts.find((host) => !ordinalNamesOf(cluster, alias).includes(host));
+    if (lost !== undefined)
+      return `the ordinals of the alias of ${what} do not include the host name ${lost}`;
+    const servesPlaintext = !hasTls(cluster, "client") || cluster.spec.tls.client.allowPlaintext === true;
+    if (tls === undefined ? !servesPlaintext : !hasTls(cluster, "client")) {
+      return `the clients of ${what} connect ${tls === undefined ? "without" : "with"} TLS, which spec.tls.client does not allow`;
+    }
+  }
+  return undefined;
+}
+
+/** Why the Pod that checks the peer connections cannot be created. */
+export function obstacleToPeerCheck(observation: Observation): string | undefined {
+  const { cluster, source, settings } = observation;
+  const scheme = migrationSchemeOf(cluster);
+  const lists = sourceEntriesOf(cluster, source?.roster).map(({ peerUrl, peerUrls = [peerUrl] }) => peerUrls);
+  const odd = lists.find((urls) => urls.length > 4 || !urls.every(isEndpointUrl));
+  if (odd !== undefined)
+    return `a member must have at most 4 peer URLs of the form SCHEME://HOST:PORT, not ${odd.join()}`;
+  const other = lists.flat().find((url) => !url.startsWith(`${scheme}://`));
+  if (other !== undefined)
+    return `the source has the peer URL ${other}: set migrateFrom.peerTls for https, and only then`;
+  return problemOfImage(cluster, settings) ?? problemOfSourceCertificate(observation);
+}
+
+/** `undefined` while the Pod has no result yet, and nothing keeps it from running. */
+export function peerCheckOf(observation: Observation): MigrationCheck | undefined {
+  const obstacle = obstacleToPeerCheck(observation);
+  if (obstacle !== undefined) return checkOf("Peers", failed(obstacle));
+  const pod = observation.source?.checkPod;
+  if (pod === undefined || pod.hash !== checkPodOf(observation).hash) return undefined;
+  if (pod.outcome === "Passed") {
+    return checkOf(
+      "Peers",
+      passed("a Pod and all members of the source can connect to each other's peer ports"),
+    );
+  }
+  if (pod.message === undefined) return undefined;
+  const prefix = pod.outcome === "Running" ? `Pod ${checkPodNameOf(observation.cluster)}: ` : "";
+  return checkOf("Peers", failed(`${prefix}${pod.message}`));
+}

@@ -1,0 +1,145 @@
+// The part of a migration that changes nothing in the source: the checks and the snapshot.
+import type { ClusterStatus } from "../../api/cluster-status.ts";
+import type { MigrationSpec } from "../../api/migration-spec.ts";
+import { type Migration, type MigrationCheck, sourceMembersMax } from "../../api/migration-status.ts";
+import { secondTime } from "../../lib/time.ts";
+import { noteOf } from "../../model/certificates.ts";
+import {
+  checkPodNameOf,
+  isEndpointUrl,
+  isInPhase,
+  type MigrationPhase,
+  migrationOf,
+  sourceEntriesOf,
+} from "../../model/migration.ts";
+import { unnamedOf } from "../../model/names.ts";
+import type { Observation, Roster } from "../../model/observation.ts";
+import { checkPodOf } from "../../render/migration.ts";
+import { act, type Step, wait } from "./decision.ts";
+import { obstacleToPeerCheck, peerCheckOf, sourceChecksOf, toleranceOf } from "./migration-checks.ts";
+
+/** A check of the peer connections that has failed is repeated when its Pod is this old. */
+const peerRetryMs = 90_000;
+
+/** Records a phase. The other fields stay unless `fields` has them. */
+export function enter(
+  { cluster, nowMs }: Observation,
+  phase: MigrationPhase,
+  fields: Partial<Migration> = {},
+): Step {
+  const kept = phase === "Checking" ? {} : cluster.status?.migration;
+  return { kind: "Migrate", migration: { ...kept, ...fields, phase, since: secondTime(nowMs) } };
+}
+
+export function sourceRecordOf(
+  { cluster, source }: Observation,
+  roster: Roster | undefined,
+): Required<Pick<Migration, "faultTolerance" | "members">> {
+  const entries = sourceEntriesOf(cluster, roster).slice(0, 2 * sourceMembersMax);
+  const members = entries.map(({ id, name, peerUrl, peerUrls = [peerUrl] }) => {
+    const clientUrl = source?.clientUrls[unnamedOf(id)];
+    return {
+      name: name.slice(0, 253),
+      peerUrls: peerUrls.filter(isEndpointUrl).slice(0, 4),
+      ...(clientUrl && { clientUrl }),
+    };
+  });
+  return { faultTolerance: toleranceOf(entries.length), members };
+}
+
+/** Returns the next step while the cluster has no ID. */
+export function stepBeforeJoining(observation: Observation, spec: MigrationSpec): Step {
+  const { cluster, source, nowMs } = observation;
+  const { phase, clusterId } = cluster.status?.migration ?? {};
+  if (spec.goal === "Abort") {
+    if (phase !== "Aborted") return enter(observation, "Aborted");
+    const message =
+      "the migration is aborted: delete this cluster, or set spec.bootstrap.migrateFrom.goal to start again";
+    return stepToDeleteCheckPod(observation) ?? wait(message, "MigrationPaused");
+  }
+  const isOther = source?.roster !== undefined && source.roster.clusterId !== clusterId;
+  const isSnapshotting = phase === "Snapshotting" && spec.goal !== "Check" && !isOther;
+  if (!isSnapshotting && phase !== "Checking" && phase !== "Checked") return enter(observation, "Checking");
+  const failed = sourceChecksOf(observation, spec).find(({ passed }) => !passed);
+  if (isSnapshotting) return failed === undefined ? stepOfSnapshot(observation) : stepAtFailure(failed);
+  const unfinished = failed === undefined ? stepToCheckPeers(observation) : stepAtFailure(failed);
+  if (unfinished !== undefined) return phase === "Checked" ? enter(observation, "Checking") : unfinished;
+  if (spec.goal !== "Check") {
+    const snapshot = `${cluster.metadata.name}-${noteOf(`${cluster.metadata.uid}/${nowMs}`).slice(0, 8)}`;
+    const record = {
+      snapshot,
+      clusterId: source?.roster?.clusterId ?? "",
+      ...sourceRecordOf(observation, source?.roster),
+    };
+    return enter(observation, "Snapshotting", { ...record, checks: checksOf(observation, spec) });
+  }
+  if (phase !== "Checked") return enter(observation, "Checked");
+  return wait(
+    "all checks passed: set spec.bootstrap.migrateFrom.goal to Join to start the migration",
+    "MigrationPaused",
+  );
+}
+
+function stepAtFailure({ name, message }: MigrationCheck): Step {
+  return wait(`migration check ${name} failed: ${message}`, "MigrationBlocked");
+}
+
+function stepToCheckPeers(observation: Observation): Step | undefined {
+  const name = checkPodNameOf(observation.cluster);
+  const [pod, result] = [observation.source?.checkPod, peerCheckOf(observation)];
+  if (result?.passed === true) return undefined;
+  if (obstacleToPeerCheck(observation) === undefined) {
+    if (pod === undefined)
+      return act({ kind: "CreateCheckPod", name, why: "checking the peer connections to the source" });
+    const isDue = pod.outcome === "Failed" && observation.nowMs - pod.createdMs > peerRetryMs;
+    const deleted =
+      isDue || pod.hash !== checkPodOf(observation).hash ? stepToDeleteCheckPod(observation) : undefined;
+    if (deleted !== undefined) return deleted;
+  }
+  return result === undefined
+    ? wait(`Pod ${name} is checking the peer connections to the source`)
+    : stepAtFailure(result);
+}
+
+export function stepToDeleteCheckPod({ cluster, source }: Observation): Step | undefined {
+  const pod = source?.checkPod;
+  if (pod === undefined || pod.isTerminating) return undefined;
+  return act({ kind: "DeletePod", name: checkPodNameOf(cluster), uid: pod.uid, why: "its check is over" });
+}
+
+function stepOfSnapshot(observation: Observation): Step {
+  const { cluster, snapshots, source } = observation;
+  const { snapshot: name = "", clusterId } = cluster.status?.migration ?? {};
+  const found = snapshots.find(({ metadata }) => metadata.name === name);
+  if (found === undefined)
+    return act({ kind: "CreateSnapshot", name, why: "a snapshot precedes the first change of the source" });
+  const { phase, conditions = [], clusterId: takenOf = clusterId } = found.status ?? {};
+  const verified = conditions.find(({ type }) => type === "Verified");
+  if (phase === "Succeeded" && verified?.status === "True" && takenOf === clusterId) {
+    return enter(observation, "Joining", sourceRecordOf(observation, source?.roster));
+  }
+  const message = (verified ?? conditions[0])?.message ?? "it has not started";
+  return phase === "Failed" || phase === "Succeeded"
+    ? wait(
+        `EtcdLikeSnapshot ${name} is not a verified snapshot of the source (${message}): delete it to try again`,
+        "MigrationBlocked",
+      )
+    : wait(`waiting for EtcdLikeSnapshot ${name}: ${message}`);
+}
+
+function checksOf(observation: Observation, spec: MigrationSpec): readonly MigrationCheck[] {
+  const checks = sourceChecksOf(observation, spec);
+  const peers = observation.source?.roster === undefined ? undefined : peerCheckOf(observation);
+  return peers === undefined ? checks : [...checks, peers];
+}
+
+/** Returns status.migration as it is after the step. */
+export function migrationRecordOf(observation: Observation, step: Step): Pick<ClusterStatus, "migration"> {
+  const { cluster } = observation;
+  const migration = step.kind === "Migrate" ? step.migration : cluster.status?.migration;
+  if (migration === undefined || cluster.spec.bootstrap?.migrateFrom === undefined) return {};
+  const spec = migrationOf(cluster);
+  const isChecking =
+    spec !== undefined && isInPhase({ ...cluster, status: { migration } }, "Checking", "Checked");
+  return { migration: isChecking ? { ...migration, checks: checksOf(observation, spec) } : migration };
+}

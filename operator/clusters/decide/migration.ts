@@ -1,0 +1,270 @@
+// Takes over a running etcd cluster, the source. status.migration records the phase before its first step, and each step
+// follows from what is observed, so another operator continues after a crash. New members join and leave by the usual
+// operations. migration-start.ts has what precedes the first change. Tested by migration.test.ts and crash-safety.test.ts.
+//
+// Until the phase Removing, nothing of the source is changed but its member list and its leader, and an abort undoes both.
+import type { MigrationSpec } from "../../api/migration-spec.ts";
+import type { Migration, SourceMember } from "../../api/migration-status.ts";
+import { must } from "../../lib/assert.ts";
+import { isWithin, secondTime } from "../../lib/time.ts";
+import { isInPhase, isJoined, joinedPhases, migrationOf } from "../../model/migration.ts";
+import { peerUrlOf } from "../../model/names.ts";
+import { quorumOf } from "../../model/quorum.ts";
+import { awaitsHandOver } from "../../render/aliases.ts";
+import { act, begin, type Step, wait } from "./decision.ts";
+import { reasonToReplace } from "./healing.ts";
+import { holdsPromotion, learnersOf, stepBack } from "./joining.ts";
+import { finalChecksOf, ordinalOf } from "./migration-checks.ts";
+import { enter, sourceRecordOf, stepToDeleteCheckPod } from "./migration-start.ts";
+import { stepToMoveLeader } from "./operations.ts";
+import { stepToAdd, stepToTidy } from "./scaling.ts";
+import { isHealthyVoter, knownNameOf, type MemberView, mayRemove, type View } from "./view.ts";
+
+/** kube-proxy needs a moment to follow a Service that was taken over. */
+const serviceSettleMs = 5_000;
+/** Clients may cache the address of a member's host name this long. They can use the other names meanwhile. */
+const nameSettleMs = 30_000;
+const hourMs = 3_600_000;
+
+/** Returns a change of the record that precedes everything else, also an operation in progress. */
+export function stepToTurn(view: View): Step | undefined {
+  const { observation, sources, members, hasQuorum } = view;
+  const { cluster, roster } = observation;
+  const spec = migrationOf(cluster);
+  const { clusterId, migration, operation } = cluster.status ?? {};
+  if (spec === undefined || clusterId === undefined) return undefined;
+  if (!isInPhase(cluster, ...joinedPhases)) {
+    // The status was lost, and the members told the cluster ID again.
+    if (!hasQuorum) return undefined;
+    const isOver = sources.length === 0 && members.every((one) => !hasMigrationUrl(view, one));
+    return enter(observation, isOver ? "Completed" : "Joining", {
+      clusterId,
+      ...sourceRecordOf(observation, roster),
+    });
+  }
+  // A restore has formed another cluster.
+  if (migration?.clusterId !== clusterId) return enter(observation, "Completed");
+  if (spec.goal !== "Abort" || !isInPhase(cluster, "Joining", "Paused")) return undefined;
+  // The user has removed them by hand, and an abort would leave nothing.
+  if (!hasQuorum || sources.length === 0) return undefined;
+  return operation === undefined ? enter(observation, "Aborting") : { kind: "Finish", isUndone: true };
+}
+
+/** Whether a restore has to wait: it would stop members that the source counts on. */
+export function holdsRestores({ observation: { cluster } }: View): boolean {
+  return isJoined(cluster) && isInPhase(cluster, "Joining", "Paused", "Aborting");
+}
+
+/** Returns the next step of a migration whose cluster has a quorum and no operation in progress. */
+export function stepOfMigration(view: View, spec: MigrationSpec): Step {
+  const migration = must(
+    view.observation.cluster.status?.migration,
+    "a migration with a quorum is on record",
+  );
+  const cleared = stepToDeleteCheckPod(view.observation);
+  if (cleared !== undefined) return cleared;
+  switch (migration.phase) {
+    case "Aborting":
+      return stepOfAborting(view);
+    case "Removing":
+      return stepOfRemoving(view, spec, migration);
+    case "Securing":
+      return stepOfSecuring(view);
+    default:
+      return stepOfJoining(view, spec, migration);
+  }
+}
+
+function stepOfJoining(view: View, spec: MigrationSpec, { phase }: Migration): Step {
+  const { observation, sources, members } = view;
+  const joining = stepToJoin(view);
+  const isConfirmed = spec.goal === "Complete" || sources.length === 0;
+  if (phase === "Paused") {
+    if (isConfirmed || (joining !== undefined && joining.kind !== "Wait"))
+      return enter(observation, "Joining");
+    const message = "the new members have joined: set spec.bootstrap.migrateFrom.goal to Complete or Abort";
+    return joining ?? wait(message, "MigrationPaused");
+  }
+  const leading = members.some(isHealthyVoter) ? stepToLead(view) : undefined;
+  const next = joining ?? leading;
+  if (next !== undefined) return next;
+  if (!isConfirmed) return enter(observation, "Paused");
+  const failed = finalChecksOf(observation, spec).find(({ passed }) => !passed);
+  if (failed !== undefined)
+    return wait(`not removing the source's members: ${failed.message}`, "MigrationBlocked");
+  // The source may have gained or replaced members since the start.
+  return enter(observation, "Removing", { members: sourceRecordOf(observation, observation.roster).members });
+}
+
+/** Steps until there are spec.replicas healthy new members, of which as many vote as may. */
+function stepToJoin(view: View): Step | undefined {
+  const { observation, members, sources } = view;
+  const { cluster, nowMs, roster } = observation;
+  const broken = stepToDrop(view);
+  if (broken !== undefined) return broken;
+  const [learner] = learnersOf(view);
+  const isHeld = learner?.health === "Healthy" && holdsPromotion(view);
+  const unfinished =
+    isHeld && members.every(({ entry }) => entry !== undefined) ? undefined : stepToTidy(view);
+  if (unfinished !== undefined && (!isHeld || members.some(hasLeft))) return unfinished;
+  const ill = members.find(({ health, entry }) => entry !== undefined && health !== "Healthy");
+  if (ill !== undefined) return wait(`${ill.name} is not healthy: ${ill.reason}`);
+  if (isHeld || members.length >= cluster.spec.replicas) return undefined;
+  const alarm = roster?.alarms[0]?.alarm;
+  if (alarm !== undefined)
+    return wait(`not adding a member while the ${alarm} alarm is active`, "MigrationBlocked");
+  const silent = sources.find((one) => !isHealthyVoter(one));
+  if (silent !== undefined) {
+    return wait(
+      `not adding a member while ${knownNameOf(silent)} of the source is not a healthy voter`,
+      "MigrationBlocked",
+    );
+  }
+  const count = (cluster.status?.replacedAt ?? []).filter((at) => isWithin(hourMs, at, nowMs)).length;
+  if (count > cluster.spec.healing.maxReplacementsPerHour) {
+    return wait(
+      `not adding a member: ${count} new members failed in the last hour (healing.maxReplacementsPerHour)`,
+      "RateLimited",
+    );
+  }
+  return stepToAdd(view);
+}
+
+function hasLeft({ entry, pod, member }: MemberView): boolean {
+  return entry === undefined && (pod !== undefined || member?.spec.initialCluster !== undefined);
+}
+
+/** A new member that is past healing leaves at once, because it lowers the fault tolerance. Another joins afterwards. */
+function stepToDrop(view: View): Step | undefined {
+  for (const one of view.members) {
+    const reason = one.entry === undefined ? undefined : reasonToReplace(view, one);
+    if (reason === undefined || !mayRemove(view, one)) continue;
+    return begin(view.observation, { type: "Remove", member: one.name, reason });
+  }
+  return undefined;
+}
+
+function stepToLead(view: View): Step | undefined {
+  const leader = view.sources.find(({ isLeader }) => isLeader);
+  return leader && stepToMoveLeader(view, leader, "the new members take over the leadership", view.members);
+}
+
+function stepOfAborting(view: View): Step {
+  const why = "spec.bootstrap.migrateFrom.goal is Abort";
+  // Those that cannot vote go first.
+  const [next] = view.members.toSorted((a, b) => Number(isHealthyVoter(a)) - Number(isHealthyVoter(b)));
+  if (next === undefined) return enter(view.observation, "Aborted");
+  const leader = view.members.find(({ isLeader }) => isLeader);
+  if (leader !== undefined)
+    return must(stepToMoveLeader(view, leader, why, view.sources), "the source has voters");
+  if (!mayRemove(view, next)) return wait(`removing ${next.name} would lose quorum`, "NotSafe");
+  return must(stepBack(view, next.name, why), "a member that is listed has something to remove");
+}
+
+function stepOfRemoving(view: View, spec: MigrationSpec, migration: Migration): Step {
+  const { observation, sources } = view;
+  const why = "spec.bootstrap.migrateFrom.goal is Complete";
+  const handOver =
+    stepToTakeServices(view, { isHeadless: false }) ??
+    stepToRecordLeft(view, migration) ??
+    stepToScaleDown(view, spec, migration);
+  if (handOver !== undefined) return handOver;
+  // The last Pod of a StatefulSet leaves first. One that is down, or that has added itself again, only lowers the fault tolerance.
+  const placeOf = ({ entry }: MemberView) =>
+    ordinalOf(spec.takeOver?.statefulSet ?? "", entry?.name ?? "") ?? 0;
+  const [next] = sources.toSorted(
+    (a, b) => Number(isHealthyVoter(a)) - Number(isHealthyVoter(b)) || placeOf(b) - placeOf(a),
+  );
+  if (next === undefined) return enter(observation, "Securing");
+  const id = must(next.entry, "a member of the source is in the member list").id;
+  const removal = act({
+    kind: "RemoveMember",
+    member: next.name,
+    id,
+    why: `${knownNameOf(next)} leaves: ${why}`,
+  });
+  if (!isHealthyVoter(next)) return removal;
+  const joining = stepToJoin(view) ?? stepToLead(view);
+  if (joining !== undefined) return joining;
+  if (view.healthyVoters - 1 - quorumOf(view.voters.length - 1) < (migration.faultTolerance ?? 0)) {
+    return wait(
+      `removing ${knownNameOf(next)} would lower the fault tolerance: raise spec.replicas`,
+      "NotSafe",
+    );
+  }
+  const { nowMs } = observation;
+  const isSettling =
+    isWithin(serviceSettleMs, migration.since, nowMs) ||
+    migration.members?.some(({ leftAt }) => leftAt !== undefined && isWithin(nameSettleMs, leftAt, nowMs)) ===
+      true;
+  return isSettling ? wait(`giving clients time to follow before ${knownNameOf(next)} leaves`) : removal;
+}
+
+/** The source's members find each other through the headless Services, so these are taken over last. */
+function stepToTakeServices(
+  { observation }: View,
+  { isHeadless }: { readonly isHeadless: boolean },
+): Step | undefined {
+  const alias = observation.cluster.spec.services.aliases?.find(
+    (one) => awaitsHandOver(observation, one) && (isHeadless || one.ordinals === undefined),
+  );
+  const uid = alias && observation.objects[`Service/${alias.name}`]?.uid;
+  if (alias === undefined || uid === undefined) return undefined;
+  return act({
+    kind: "TakeOverService",
+    name: alias.name,
+    uid,
+    why: `takeOver.services names Service ${alias.name}`,
+  });
+}
+
+function stepToRecordLeft({ observation, sources }: View, migration: Migration): Step | undefined {
+  const isGone = ({ peerUrls, leftAt }: SourceMember) =>
+    leftAt === undefined && !sources.some(({ entry }) => peerUrls.includes(entry?.peerUrl ?? ""));
+  if (migration.members?.some(isGone) !== true) return undefined;
+  const leftAt = secondTime(observation.nowMs);
+  const members = migration.members.map((one) => (isGone(one) ? { ...one, leftAt } : one));
+  return { kind: "Migrate", migration: { ...migration, members } };
+}
+
+/** Stops the Pods of members that have left, before their start scripts try to rejoin. */
+function stepToScaleDown(
+  { observation: { source } }: View,
+  { takeOver }: MigrationSpec,
+  { members = [] }: Migration,
+): Step | undefined {
+  const [name, found] = [takeOver?.statefulSet, source?.statefulSet];
+  if (
+    name === undefined ||
+    typeof found !== "object" ||
+    found.deletesVolumes ||
+    found.controller !== undefined
+  )
+    return undefined;
+  const staying = members.filter(({ leftAt }) => leftAt === undefined);
+  const replicas = Math.max(0, ...staying.map((one) => (ordinalOf(name, one.name) ?? found.replicas) + 1));
+  if (found.replicas <= replicas) return undefined;
+  return act({
+    kind: "ScaleStatefulSet",
+    name,
+    uid: found.uid,
+    replicas,
+    why: "a member of the source has left",
+  });
+}
+
+/** Members listen at both URLs, so none has to restart for its URL to change. */
+function stepOfSecuring(view: View): Step {
+  const { observation } = view;
+  const handOver = stepToTakeServices(view, { isHeadless: true });
+  if (handOver !== undefined) return handOver;
+  const next = view.members.find((one) => hasMigrationUrl(view, one));
+  if (next?.entry === undefined) return enter(observation, "Completed");
+  const peerUrl = peerUrlOf(observation.cluster, next.name);
+  const why = "peer traffic moves to the settings of spec.tls.peer";
+  return act({ kind: "UpdatePeerUrl", member: next.name, id: next.entry.id, peerUrl, why });
+}
+
+function hasMigrationUrl({ observation: { cluster } }: View, { name, entry }: MemberView): boolean {
+  return entry !== undefined && entry.peerUrl !== peerUrlOf(cluster, name);
+}

@@ -1,0 +1,47 @@
+// The key that spec.auth.jwt names, and whether it verifies a token.
+import { constants, createPrivateKey, createPublicKey, type KeyObject, verify } from "node:crypto";
+import type { Cluster } from "../model/objects.ts";
+import type { SecretReader } from "./secret-reader.ts";
+import { type Secret, textOf } from "./secrets.ts";
+
+/** Returns the public key, or why there is none; undefined without spec.auth.jwt. */
+export async function readJwtKey(
+  secrets: SecretReader,
+  cluster: Cluster,
+): Promise<KeyObject | string | undefined> {
+  if (cluster.spec.auth?.jwt === undefined) return undefined;
+  const { secretName, key } = cluster.spec.auth.jwt;
+  const secret = await secrets.read(cluster.metadata.namespace, secretName);
+  return secret === undefined ? `Secret ${secretName} does not exist` : publicKeyIn(secret, key);
+}
+
+function publicKeyIn(secret: Secret, key: string): KeyObject | string {
+  const pem = textOf(secret, key);
+  if (pem === undefined) return `Secret ${secret.metadata.name} has no ${key}`;
+  try {
+    return createPublicKey(createPrivateKey(pem));
+  } catch {
+    return `${key} of Secret ${secret.metadata.name} contains no valid private key`;
+  }
+}
+
+/** Returns the signing method of a JWT, and whether `key` verifies its signature. Undefined for another kind of token. */
+export function readJwt(
+  token: string,
+  key: KeyObject | undefined,
+): { readonly signMethod: string; readonly isVerified: boolean } | undefined {
+  const [header = "", payload, signature] = token.split(".");
+  const signMethod = /"alg":"(\w{1,16})"/.exec(Buffer.from(header, "base64url").toString())?.[1];
+  if (signature === undefined || signMethod === undefined) return undefined;
+  if (key === undefined) return { signMethod, isVerified: false };
+  const digest = signMethod === "EdDSA" ? null : `sha${signMethod.slice(2)}`;
+  const padding = signMethod.startsWith("PS") ? { padding: constants.RSA_PKCS1_PSS_PADDING } : {};
+  const options = { key, dsaEncoding: "ieee-p1363", ...padding } as const;
+  try {
+    const signed = Buffer.from(`${header}.${payload}`);
+    return { signMethod, isVerified: verify(digest, signed, options, Buffer.from(signature, "base64url")) };
+  } catch {
+    // The key is of another type than the method needs.
+    return { signMethod, isVerified: false };
+  }
+}

@@ -1,0 +1,245 @@
+// A migration from etcd in the simulated world, which throws at a change that precedes the snapshot, lowers the fault
+// tolerance or removes a member of the source without a confirmation. crash-safety.test.ts adds the crashes.
+import assert from "node:assert/strict";
+import { generateKeyPairSync, sign } from "node:crypto";
+import { test } from "node:test";
+import { readJwt } from "./jwt.ts";
+import { aborted, completed } from "./testing/migration-scenarios.ts";
+import { Run } from "./testing/run.ts";
+import { addressOfOld, OldCluster, peerUrlOfOld } from "./testing/source.ts";
+
+function begin(count = 3, spec: object = {}): readonly [Run, OldCluster] {
+  const run = new Run({ spec });
+  return [run, new OldCluster(run, count)];
+}
+
+const migrateFrom = (fields: object) => ({ bootstrap: { migrateFrom: fields } });
+
+test("a dry run reports every check and changes nothing", async () => {
+  const [run, old] = begin();
+  const before = old.state;
+  old.setGoal("Check");
+  await old.reach("Checked");
+  await run.passFor(120);
+  assert.equal(old.migration?.checks?.filter(({ passed }) => passed).length, 9);
+  assert.match(run.condition("Ready")?.message ?? "", /all checks passed/);
+  assert.deepEqual([old.state, run.world.history, run.world.api.all("etcdlikesnapshots")], [before, [], []]);
+  assert.ok(await run.isAtRest());
+});
+
+const problems: readonly (readonly [string, RegExp, (run: Run, old: OldCluster) => unknown])[] = [
+  [
+    "Connection",
+    /wrong password/,
+    (run) => run.world.accounts.users.set("root", { password: "other", roles: ["root"] }),
+  ],
+  ["Connection", /Secret old does not exist/, (run) => run.world.api.erase("secrets", "old")],
+  ["Connection", /must be set for https/, (run) => run.set(migrateFrom({ endpoints: ["https://old:2379"] }))],
+  ["Versions", /3.4.37, but only/, (_, old) => Object.assign(old, { version: "3.4.37" })],
+  ["Health", /old-2 does not respond/, (run) => run.world.kill(addressOfOld(2))],
+  ["Alarms", /NOSPACE/, (run) => run.world.fullMembers.add("a001")],
+  ["Size", /raise spec.storage.size/, (run) => run.set({ options: { quotaBackendBytes: 900_000 } })],
+  ["FaultTolerance", /at least 3/, (run) => run.set({ replicas: 1 })],
+  ["Authentication", /Secret key does not exist/, (run) => run.set({ auth: { jwt: { secretName: "key" } } })],
+  [
+    "HandOver",
+    /Service old exists/,
+    (run) => run.set(migrateFrom({ takeOver: { services: ["old-headless"] } })),
+  ],
+  ["HandOver", /does not list/, (run) => run.set({ services: { aliases: [] } })],
+  ["HandOver", /StatefulSet old does not exist/, (run) => run.world.api.erase("statefulsets", "old")],
+  [
+    "HandOver",
+    /would delete its PVCs/,
+    (run) =>
+      run.world.api.edit("statefulsets", "old", {
+        spec: { persistentVolumeClaimRetentionPolicy: { whenScaled: "Delete" } },
+      }),
+  ],
+  ["HandOver", /connect without TLS/, (run) => run.set({ tls: { client: { mode: "Server" } } })],
+  [
+    "Peers",
+    /set migrateFrom.peerTls for https/,
+    (run) => run.set(migrateFrom({ peerTls: { source: "SelfSigned" } })),
+  ],
+  ["Peers", /did not connect/, (_, old) => Object.assign(old, { peerProblem: "the member did not connect" })],
+];
+
+for (const [name, text, spoil] of problems) {
+  test(`the check ${name} holds a migration back: ${text.source}`, async () => {
+    const [run, old] = begin();
+    spoil(run, old);
+    await run.passFor(10);
+    const failed = old.migration?.checks?.find(({ passed }) => !passed);
+    assert.deepEqual([old.migration?.phase, failed?.name, run.world.history], ["Checking", name, []]);
+    assert.match(failed?.message ?? "", text);
+    assert.match(run.condition("Ready")?.message ?? "", text);
+    assert.ok(await run.isAtRest());
+  });
+}
+
+test("a failed check of the peers is repeated, and a snapshot that is not sound has to be taken again", async () => {
+  const [run, old] = begin();
+  Object.assign(old, { peerProblem: "no route", isSnapshotSound: false });
+  await run.passFor(10);
+  old.peerProblem = undefined;
+  await run.until(() => /not a verified snapshot/.test(run.condition("Ready")?.message ?? ""));
+  old.isSnapshotSound = true;
+  run.world.api.erase("etcdlikesnapshots", old.migration?.snapshot ?? "");
+  await old.reach("Paused");
+});
+
+for (const [count, replicas, votersAtPause] of [
+  [1, 1, 0],
+  [1, 3, 0],
+  [2, 3, 1],
+  [3, 3, 2],
+  [3, 5, 2],
+  [4, 3, 3],
+  [5, 5, 4],
+] as const) {
+  test(`from ${count} members to ${replicas}: ${votersAtPause} new members vote until the user confirms`, async () => {
+    const [run, old] = begin(count, { replicas });
+    await old.reach("Paused");
+    await run.passFor(30);
+    assert.equal(run.world.entries.filter(({ isLearner }) => !isLearner).length, count + votersAtPause);
+    assert.equal(run.world.leaderName()?.startsWith("c-"), votersAtPause > 0);
+    assert.deepEqual(
+      [run.condition("Ready")?.reason, run.condition("Available")?.reason],
+      ["MigrationPaused", "QuorumHealthy"],
+    );
+    assert.deepEqual([old.replicas, old.hostNames, run.warnings], [count, [], []]);
+    assert.ok(await run.isAtRest());
+    old.setGoal("Complete");
+    await completed(run, old);
+  });
+}
+
+test("an abort at any moment before the first removal leaves the source as it was", async () => {
+  for (let changes = 0, isOver = false; !isOver; changes += 2) {
+    // The goal changes in the middle of a reconcile, as it does when a user edits the object.
+    const run: Run = new Run({
+      spec: {},
+      crash: () => {
+        if (run.changes === changes + 1) old.setGoal("Abort");
+        return "no";
+      },
+    });
+    const old = new OldCluster(run);
+    const before = old.state;
+    old.setGoal("Complete");
+    await run.until(() => old.migration?.phase === "Aborted" || old.migration?.phase === "Removing");
+    isOver = old.migration?.phase === "Removing";
+    if (isOver) assert.ok(changes > 40);
+    else await aborted(run, old, before);
+  }
+});
+
+test("an aborted migration starts again with a new snapshot", async () => {
+  const [run, old] = begin();
+  const before = old.state;
+  await old.reach("Paused");
+  await aborted(run, old, before);
+  old.setGoal("Complete");
+  await completed(run, old);
+  assert.equal(run.world.api.all("etcdlikesnapshots").length, 2);
+});
+
+test("a new member that loses its data during the pause is replaced, and neither scaling to 0 nor a restore stops the others", async () => {
+  const [run, old] = begin();
+  await old.reach("Paused");
+  const lost = run.world.leaderName() ?? "";
+  run.world.wipe(lost);
+  await run.until(() => !run.world.podNames().includes(lost));
+  await run.until(() => old.migration?.phase === "Paused" && run.world.entries.length === 6);
+  const pods = run.world.podNames();
+  await run.restore("back");
+  run.set({ replicas: 0 });
+  await run.passFor(30);
+  assert.deepEqual(run.world.podNames(), pods);
+  old.setGoal("Complete");
+  await run.passFor(30);
+  assert.match(
+    run.condition("Ready")?.message ?? "",
+    /not removing the source's members: spec.replicas is 0/,
+  );
+});
+
+test("a member of the source that is down, or that adds itself again, leaves first", async () => {
+  const [run, old] = begin();
+  await old.reach("Paused");
+  old.setGoal("Complete");
+  await old.reach("Removing");
+  run.world.kill(addressOfOld(0));
+  await run.until(() => !old.names.includes("old-0"));
+  assert.deepEqual([old.names, old.replicas], [["old-1", "old-2"], 3]);
+  run.world.addForeign({ name: "", peerUrl: peerUrlOfOld(0) });
+  await completed(run, old);
+  assert.match(
+    JSON.stringify(run.world.api.all("pods")),
+    /"ETCD_BLOCKED_PEER_URLS","value":"http:\/\/old-0\./,
+  );
+});
+
+test("a cluster whose status is lost during the pause stays paused, and a completed one stays completed", async () => {
+  const [run, old] = begin();
+  await old.reach("Paused");
+  await run.replaceAlone();
+  await old.reach("Paused");
+  assert.equal(old.names.length, 3);
+  old.setGoal("Complete");
+  await completed(run, old);
+  const uids = () => run.world.api.all("pods").map(({ metadata }) => metadata.uid);
+  const before = uids();
+  await run.replaceAlone();
+  await completed(run, old);
+  assert.deepEqual(uids(), before);
+});
+
+test("users stay as they are until the migration is completed, and root keeps its password", async () => {
+  const [run, old] = begin(3, { auth: { enabled: true } });
+  await old.reach("Paused");
+  assert.deepEqual([...run.world.accounts.users.keys()], ["root"]);
+  old.setGoal("Complete");
+  await completed(run, old);
+  assert.deepEqual([...run.world.accounts.users.keys()], ["root", "etcdlike-operator"]);
+  assert.equal(run.world.accounts.users.get("root")?.password, "secret");
+});
+
+test("ordinal names follow a replacement, and an alias that is removed from the spec is deleted", async () => {
+  const run = new Run({ spec: {} });
+  run.set({ services: { aliases: [{ name: "all", port: 2379, ordinals: { prefix: "p", count: 4 } }] } });
+  const { api } = run.world;
+  const published = () =>
+    (api.get("endpointslices", "all-etcdlike")?.["endpoints"] ?? []) as { addresses: string[] }[];
+  const leadsToAllPods = () => {
+    const addresses = api.all("pods").map((pod) => (pod["status"] as { podIP: string } | undefined)?.podIP);
+    assert.deepEqual(new Set(published().flatMap((one) => one.addresses)), new Set(addresses));
+    assert.equal(published().length, 4);
+  };
+  await run.until(() => run.isReady());
+  leadsToAllPods();
+  const [lost = ""] = run.world.podNames();
+  run.world.wipe(lost);
+  await run.until(() => !run.world.podNames().includes(lost) && run.isReady());
+  leadsToAllPods();
+  run.set({ services: { aliases: null } });
+  await run.until(() => run.isReady());
+  assert.deepEqual([api.get("services", "all"), api.all("endpointslices")], [undefined, []]);
+});
+
+test("a JWT is verified by its own key alone, and a simple token is no JWT", () => {
+  const [own, other] = [1, 2].map(() => generateKeyPairSync("ec", { namedCurve: "P-256" }));
+  assert.ok(own && other);
+  const signed = [{ alg: "ES256" }, { username: "root" }]
+    .map((part) => Buffer.from(JSON.stringify(part)).toString("base64url"))
+    .join(".");
+  const signature = sign("sha256", Buffer.from(signed), { key: own.privateKey, dsaEncoding: "ieee-p1363" });
+  const token = `${signed}.${signature.toString("base64url")}`;
+  const keys = [own.publicKey, other.publicKey, generateKeyPairSync("ed25519").publicKey, undefined];
+  assert.deepEqual(
+    keys.map((key) => readJwt(token, key)?.isVerified),
+    [true, false, false, false],
+  );
+  assert.equal(readJwt("sOmEtOkEn.17", own.publicKey), undefined);
+});

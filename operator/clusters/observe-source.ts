@@ -1,0 +1,228 @@
+// Reads the source of a migration: its members, its StatefulSet, and the Pod that checks the peer connections.
+import type { KeyObject } from "node:crypto";
+import { annotations } from "../api/group.ts";
+import type { MigrationSpec } from "../api/migration-spec.ts";
+import { sourceMembersMax } from "../api/migration-status.ts";
+import { isStatus, type KubeClient } from "../kube/client.ts";
+import { type KubeObject, kinds, resourcePath } from "../kube/objects.ts";
+import { type Answer, MemberError, type Members } from "../member/port.ts";
+import {
+  type CheckPodFact,
+  checkPodNameOf,
+  isEndpointUrl,
+  type SourceAuth,
+  type SourceFact,
+  type StatefulSetFact,
+  sourceEntriesOf,
+} from "../model/migration.ts";
+import { unnamedOf } from "../model/names.ts";
+import type { Cluster } from "../model/objects.ts";
+import type { Login, Roster } from "../model/observation.ts";
+import { problemOfContainer, unschedulableText } from "../model/pod-problems.ts";
+import { agentContainer } from "../render/agent-job.ts";
+import { sourceEndpointOf } from "./endpoint.ts";
+import { readJwt } from "./jwt.ts";
+import type { SecretReader } from "./secret-reader.ts";
+import { ownerProblemOf, secretFactOf, textOf } from "./secrets.ts";
+import type { Pod } from "./state.ts";
+
+interface Ports {
+  readonly client: KubeClient;
+  readonly members: Members;
+  readonly secrets: SecretReader;
+}
+
+interface Given {
+  readonly cluster: Cluster;
+  readonly spec: MigrationSpec;
+  readonly logins: readonly Login[];
+  readonly pods: readonly Pod[];
+  readonly jwtKey: KeyObject | undefined;
+}
+
+export interface ObservedSource {
+  readonly source: SourceFact;
+  /** The answers of the source's members, by the names that the operator knows them by. */
+  readonly answers: readonly (readonly [string, Answer])[];
+}
+
+export async function observeSource(ports: Ports, given: Given): Promise<ObservedSource> {
+  const { cluster, spec, pods, logins } = given;
+  const checkPod = pods.find(({ metadata }) => metadata.name === checkPodNameOf(cluster));
+  const name = spec.takeOver?.statefulSet;
+  const objects = {
+    ...(checkPod === undefined ? {} : { checkPod: checkPodFactOf(checkPod) }),
+    ...(name === undefined ? {} : { statefulSet: await statefulSetOf(ports.client, cluster, name) }),
+  };
+  const access = await accessOf(ports, given);
+  if (typeof access === "string") {
+    return { source: { ...objects, roster: undefined, problem: access, clientUrls: {} }, answers: [] };
+  }
+  const reach = { cluster, logins, source: access === undefined ? {} : { access } };
+  const { roster, problem, found } = await askSource(given, (url) =>
+    ports.members.ask(sourceEndpointOf(reach, url)),
+  );
+  const voter = found.find(({ answer }) => answer.roster !== undefined);
+  const auth =
+    voter === undefined || cluster.status?.clusterId !== undefined
+      ? undefined
+      : await authOf(
+          () => ports.members.readAuth(sourceEndpointOf(reach, voter.url)),
+          voter.answer.token,
+          given,
+        );
+  return {
+    source: {
+      ...objects,
+      ...reach.source,
+      roster,
+      ...(problem === undefined ? {} : { problem }),
+      clientUrls: Object.fromEntries(found.map(({ name, url }) => [name, url])),
+      ...(auth === undefined ? {} : { auth }),
+    },
+    answers: found.map(({ name, answer }) => [name, answer]),
+  };
+}
+
+interface Asked {
+  readonly roster: Roster | undefined;
+  readonly problem?: string;
+  readonly found: readonly { readonly name: string; readonly url: string; readonly answer: Answer }[];
+}
+
+/** Asks the endpoints, and each member at a URL of its own: an endpoint may be a Service that leads to any of them. */
+async function askSource({ cluster, spec }: Given, ask: (url: string) => Promise<Answer>): Promise<Asked> {
+  const answers = new Map<string, Answer>();
+  const askAt = async (urls: readonly string[]) => {
+    const unasked = [...new Set(urls)].filter((url) => !answers.has(url));
+    for (const [url, answer] of await Promise.all(
+      unasked.map(async (url) => [url, await ask(url)] as const),
+    )) {
+      answers.set(url, answer);
+    }
+  };
+  const { clusterId, migration } = cluster.status ?? {};
+  const recorded = (migration?.members ?? []).flatMap(({ clientUrl, leftAt }) =>
+    leftAt || !clientUrl ? [] : clientUrl,
+  );
+  await askAt([...spec.endpoints, ...(clusterId === undefined ? [] : recorded)]);
+  const rosters = [...answers.values()]
+    .flatMap(({ roster }) => roster ?? [])
+    .filter((one) => clusterId === undefined || one.clusterId === clusterId);
+  const [first] = rosters;
+  if (first === undefined) return { roster: undefined, problem: silenceOf(answers), found: [] };
+  if (rosters.some((one) => one.clusterId !== first.clusterId)) {
+    return { roster: undefined, problem: "the endpoints belong to different clusters", found: [] };
+  }
+  const entries = sourceEntriesOf(cluster, first).slice(0, 2 * sourceMembersMax);
+  const scheme = spec.tls === undefined ? "http://" : "https://";
+  const advertised = entries.flatMap(({ clientUrls = [] }) => clientUrls);
+  const isOwn = (url: string) =>
+    url.startsWith(scheme) && isEndpointUrl(url) && advertised.indexOf(url) === advertised.lastIndexOf(url);
+  const ownUrls = entries.map(({ clientUrls = [] }) => clientUrls.filter(isOwn).slice(0, 2));
+  await askAt(ownUrls.flat());
+  const found = entries.flatMap(({ id }, i) => {
+    const [one] = [...(ownUrls[i] ?? []), ...answers.keys()].flatMap((url) => {
+      const answer = answers.get(url);
+      const isThere = answer?.probe.isAnswered === true && answer.probe.memberId === id;
+      return isThere ? [{ name: unnamedOf(id), url, answer }] : [];
+    });
+    return one ?? [];
+  });
+  // Each member reports the alarms that it knows of.
+  const alarms = [first, ...found.flatMap(({ answer }) => answer.roster ?? [])].flatMap((one) => one.alarms);
+  return { roster: { ...first, alarms }, found };
+}
+
+function silenceOf(answers: ReadonlyMap<string, Answer>): string {
+  const reasons = [...answers].map(
+    ([url, { probe }]) =>
+      `${url}: ${probe.isAnswered ? "it is not a voter of a cluster with quorum" : probe.error}`,
+  );
+  return reasons.join("; ");
+}
+
+/** Returns undefined without TLS, and the problem when the Secret cannot be used. */
+async function accessOf(
+  { secrets }: Ports,
+  { cluster, spec }: Given,
+): Promise<SourceFact["access"] | string> {
+  const wrong = spec.endpoints.find((url) => url.startsWith("https:") !== (spec.tls !== undefined));
+  if (wrong !== undefined)
+    return `${wrong}: migrateFrom.tls must be set for https endpoints, and only for them`;
+  if (spec.tls === undefined) return undefined;
+  const { secretName, mode } = spec.tls;
+  const secret = await secrets.read(cluster.metadata.namespace, secretName);
+  if (secret === undefined) return `Secret ${secretName} does not exist`;
+  const [caPem, certPem = "", keyPem = ""] = ["ca.crt", "tls.crt", "tls.key"].map((key) =>
+    textOf(secret, key),
+  );
+  const problem =
+    ownerProblemOf(secret, cluster) ?? (mode === "Mutual" ? secretFactOf(secret).problem : undefined);
+  if (problem !== undefined || caPem === undefined)
+    return `Secret ${secretName}: ${problem ?? "ca.crt is missing"}`;
+  return mode === "Mutual" ? { caPem, certPem, keyPem } : { caPem, certPem: "", keyPem: "" };
+}
+
+async function authOf(
+  read: () => ReturnType<Members["readAuth"]>,
+  token: string | undefined,
+  { jwtKey }: Given,
+): Promise<SourceAuth> {
+  try {
+    if (!(await read()).isEnabled) return { kind: "Disabled" };
+  } catch (error) {
+    if (!(error instanceof MemberError)) throw error;
+    return { kind: "Unusable", problem: `cannot list the source's users (${error.text})` };
+  }
+  if (token === undefined) return { kind: "Unusable", problem: "the source has authentication enabled" };
+  const jwt = readJwt(token, jwtKey);
+  return jwt === undefined ? { kind: "SimpleToken" } : { kind: "Jwt", ...jwt };
+}
+
+interface StatefulSet extends KubeObject {
+  readonly spec?: {
+    readonly replicas?: number;
+    readonly persistentVolumeClaimRetentionPolicy?: { readonly whenScaled?: string };
+  };
+}
+
+async function statefulSetOf(
+  client: KubeClient,
+  cluster: Cluster,
+  name: string,
+): Promise<StatefulSetFact | string> {
+  try {
+    const path = resourcePath(kinds.statefulSet, { namespace: cluster.metadata.namespace, name });
+    const { metadata, spec } = (await client.request({ method: "GET", path })) as StatefulSet;
+    const owner = metadata.ownerReferences?.find(({ controller }) => controller === true);
+    return {
+      uid: metadata.uid ?? "",
+      replicas: spec?.replicas ?? 1,
+      deletesVolumes: spec?.persistentVolumeClaimRetentionPolicy?.whenScaled === "Delete",
+      ...(owner === undefined ? {} : { controller: `${owner.kind} ${owner.name}` }),
+    };
+  } catch (error) {
+    if (isStatus(error, 404)) return `StatefulSet ${name} does not exist`;
+    if (isStatus(error, 403)) return `the operator may not read StatefulSet ${name}: upgrade its chart`;
+    throw error;
+  }
+}
+
+function checkPodFactOf({ metadata, status }: Pod): CheckPodFact {
+  const container = status?.containerStatuses?.find(({ name }) => name === agentContainer);
+  const end = container?.state?.terminated;
+  const hasFailed = end === undefined ? status?.phase === "Failed" : end.exitCode !== 0;
+  // The message is the end of the Pod's log.
+  const error = /^Error: (.*)$/m.exec(end?.message ?? "")?.[1] ?? `see the log of Pod ${metadata.name}`;
+  return {
+    uid: metadata.uid ?? "",
+    hash: metadata.annotations?.[annotations.templateHash],
+    isTerminating: metadata.deletionTimestamp !== undefined,
+    createdMs: Date.parse(metadata.creationTimestamp ?? ""),
+    outcome: hasFailed ? "Failed" : end === undefined ? "Running" : "Passed",
+    message: hasFailed
+      ? error
+      : (unschedulableText(status?.conditions) ?? problemOfContainer(container)?.message),
+  };
+}

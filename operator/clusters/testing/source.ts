@@ -1,0 +1,169 @@
+// An etcd cluster in a World, laid out as a chart does it: the StatefulSet `old` with the Services `old` and `old-headless`,
+// and a root password. It also stands in for the Pod that checks the peers and for the Job that takes the snapshot.
+import type { Migration } from "../../api/migration-status.ts";
+import type { Snapshot } from "../../model/snapshot-objects.ts";
+import { containerOf } from "./kubelet.ts";
+import type { Source } from "./member-model.ts";
+import type { StoredObject } from "./memory-api.ts";
+import type { Run } from "./run.ts";
+import { Violation } from "./violation.ts";
+
+const hostOf = (ordinal: number) => `old-${ordinal}.old-headless.default.svc`;
+export const peerUrlOfOld = (ordinal: number) => `http://${hostOf(ordinal)}:2380`;
+export const addressOfOld = (ordinal: number) => `${hostOf(ordinal)}:2379`;
+
+/** The part of a cluster's spec that takes it over. */
+const migratingSpec = {
+  bootstrap: {
+    migrateFrom: {
+      endpoints: [`http://${addressOfOld(0)}`],
+      credentialsSecretRef: { name: "old", passwordKey: "etcd-root-password" },
+      snapshotTo: { pvc: { claimName: "backups" } },
+      takeOver: { statefulSet: "old", services: ["old", "old-headless"] },
+      goal: "Join",
+    },
+  },
+  services: {
+    aliases: [
+      { name: "old", port: 2379 },
+      { name: "old-headless", port: 2379 },
+    ],
+  },
+};
+
+export class OldCluster implements Source {
+  version = "3.5.33";
+  /** What the Pod that checks the peers reports; it passes without. */
+  peerProblem: string | undefined;
+  isSnapshotSound = true;
+  /** No removal may leave less. A test lowers it when it stops members. */
+  toleranceMin: number;
+  readonly #run: Run;
+
+  constructor(run: Run, count = 3) {
+    this.#run = run;
+    const { world } = run;
+    world.source = this;
+    for (let i = 0; i < count; i++) {
+      const clientUrls = [`http://${addressOfOld(i)}`, "http://old.default.svc:2379"];
+      world.addForeign({ name: `old-${i}`, peerUrl: peerUrlOfOld(i), clientUrls }, addressOfOld(i));
+    }
+    this.toleranceMin = world.tolerance;
+    world.accounts.users.set("root", { password: "secret", roles: ["root"] });
+    world.accounts.isEnabled = true;
+    const spec = { selector: { app: "old" }, ports: [{ port: 2379 }, { port: 2380 }] };
+    this.#create("secrets", "old", { data: { "etcd-root-password": btoa("secret") } });
+    this.#create("statefulsets", "old", { spec: { replicas: count } });
+    this.#create("services", "old", { spec });
+    this.#create("services", "old-headless", { spec: { ...spec, clusterIP: "None" } });
+    const [service, headless] = migratingSpec.services.aliases;
+    const ordinals = { prefix: "old", count: Math.max(count, run.cluster().spec.replicas) };
+    run.set({ ...migratingSpec, services: { aliases: [service, { ...headless, ordinals }] } });
+  }
+
+  #create(plural: string, name: string, fields: object): void {
+    const body = { metadata: { name }, ...fields };
+    void this.#run.world.api.request({ method: "POST", path: `/api/v1/namespaces/default/${plural}`, body });
+  }
+
+  get migration(): Migration | undefined {
+    return this.#run.cluster().status?.migration;
+  }
+
+  get names(): readonly string[] {
+    return this.#run.world.entries
+      .filter(({ peerUrl }) => peerUrl.includes(".old-headless."))
+      .map(({ name }) => name);
+  }
+
+  get hasMembers(): boolean {
+    return this.names.length > 0;
+  }
+
+  get replicas(): number {
+    return (
+      (this.#run.world.api.get("statefulsets", "old")?.["spec"] as { replicas: number } | undefined)
+        ?.replicas ?? 99
+    );
+  }
+
+  /** The host names that the operator publishes below the headless Service. */
+  get hostNames(): readonly string[] {
+    const slice = this.#run.world.api.get("endpointslices", "old-headless-etcdlike");
+    return ((slice?.["endpoints"] ?? []) as { hostname: string }[]).map(({ hostname }) => hostname);
+  }
+
+  /** Everything of the source that an aborted migration has to leave as it was. */
+  get state(): string {
+    const { api, entries, accounts } = this.#run.world;
+    const objects = [
+      api.get("statefulsets", "old"),
+      api.get("services", "old"),
+      api.get("services", "old-headless"),
+    ];
+    return JSON.stringify([entries, objects, api.all("endpointslices"), [...accounts.users]]);
+  }
+
+  setGoal(goal: string): void {
+    this.#run.set({ bootstrap: { migrateFrom: { goal } } });
+  }
+
+  reach(phase: Migration["phase"]): Promise<void> {
+    return this.#run.until(() => this.migration?.phase === phase);
+  }
+
+  tick(): void {
+    const { api } = this.#run.world;
+    const [exitCode, message] = [this.peerProblem === undefined ? 0 : 1, `Error: ${this.peerProblem}`];
+    const containerStatuses = [{ name: "agent", state: { terminated: { exitCode, message } } }];
+    if (api.get("pods", "c-check")?.["status"] === undefined)
+      api.edit("pods", "c-check", { status: { containerStatuses } });
+    const verified = {
+      type: "Verified",
+      status: this.isSnapshotSound ? "True" : "False",
+      message: "restored",
+    };
+    for (const { metadata, status } of api.all("etcdlikesnapshots") as unknown as Snapshot[]) {
+      const done = { phase: this.isSnapshotSound ? "Succeeded" : "Failed", conditions: [verified] };
+      if (status === undefined) api.edit("etcdlikesnapshots", metadata.name, { status: done });
+    }
+    const staying = this.names.filter((name) => name !== "");
+    const stopped = staying.find((name) => Number(name.slice("old-".length)) >= this.replicas);
+    if (stopped !== undefined) throw new Violation(`the Pod of the member ${stopped} is scaled away`);
+    const taken = staying.find((name) => this.hostNames.includes(name));
+    if (taken !== undefined) throw new Violation(`the host name of the member ${taken} leads to another`);
+  }
+
+  permits(change: string): boolean {
+    const { api, entries } = this.#run.world;
+    const { phase = "Checking" } = this.migration ?? {};
+    const snapshots = api.all("etcdlikesnapshots") as unknown as Snapshot[];
+    if (!snapshots.some(({ status }) => status?.phase === "Succeeded"))
+      throw new Violation(`${change} before a snapshot`);
+    const leaving = entries.find(({ id }) => change === `remove ${id}`);
+    if (
+      leaving?.peerUrl.includes(".old-headless.") === true &&
+      phase !== "Removing" &&
+      phase !== "Completed"
+    ) {
+      throw new Violation(`${leaving.name} is removed in phase ${phase}`);
+    }
+    return ["Joining", "Aborting", "Removing", "Securing"].includes(phase);
+  }
+
+  checkMembers(): void {
+    const { world } = this.#run;
+    if (world.tolerance < this.toleranceMin) throw new Violation(`the fault tolerance is ${world.tolerance}`);
+    const voters = world.entries.filter(({ isLearner }) => !isLearner).length;
+    const isUnconfirmed = this.#run.cluster().spec.bootstrap?.migrateFrom?.goal === "Join";
+    if (isUnconfirmed && this.names.length <= voters / 2)
+      throw new Violation("the source is no quorum on its own");
+  }
+
+  checkPodCreation(pod: StoredObject): void {
+    const { args = [] } = containerOf(pod) ?? {};
+    const needsListener = this.#run.world.entries.some(({ peerUrl }) => peerUrl.endsWith(":2382"));
+    const hasListener = args.some((arg) => arg.startsWith("--secondary-listen-peer-urls="));
+    if (needsListener && !hasListener) throw new Violation(`${pod.metadata.name} cannot reach its peers`);
+  }
+}

@@ -1,0 +1,116 @@
+// A migration from a running etcd cluster, the source: where it stands, and what is observed of the source.
+//
+// Until the last member of the source has left, the new members have a second peer listener with the source's kind of TLS, and
+// the member list knows them by its URL. Then their URLs change to the usual listener, and a rolling update closes the second.
+import { endpointPattern, type MigrationSpec } from "../api/migration-spec.ts";
+import { type Migration, sourceUrlMax } from "../api/migration-status.ts";
+import { hostOf, memberOfPeerUrl, peerUrlOf } from "./names.ts";
+import type { Cluster } from "./objects.ts";
+import type { Roster, RosterEntry } from "./observation.ts";
+
+/** The port of the second peer listener. */
+export const migrationPort = 2382;
+
+export type MigrationPhase = Migration["phase"];
+
+/** In these phases the source's cluster ID is this cluster's. */
+export const joinedPhases: readonly MigrationPhase[] = [
+  "Joining",
+  "Paused",
+  "Aborting",
+  "Removing",
+  "Securing",
+];
+
+/** Returns spec.bootstrap.migrateFrom until the migration is completed. */
+export function migrationOf({ spec, status }: Cluster): MigrationSpec | undefined {
+  return status?.migration?.phase === "Completed" ? undefined : spec.bootstrap?.migrateFrom;
+}
+
+export function isInPhase({ status }: Cluster, ...phases: readonly MigrationPhase[]): boolean {
+  return status?.migration !== undefined && phases.includes(status.migration.phase);
+}
+
+/** Whether members need the second peer listener. A restore forms another cluster, which has nothing to do with the source. */
+export function isJoined(cluster: Cluster): boolean {
+  return (
+    isInPhase(cluster, ...joinedPhases) && cluster.status?.clusterId === cluster.status?.migration?.clusterId
+  );
+}
+
+/** Members that have joined the source keep running, because its quorum counts on them. */
+export function isHibernating(cluster: Cluster): boolean {
+  return cluster.spec.replicas === 0 && !isJoined(cluster);
+}
+
+export function migrationSchemeOf({ spec }: Cluster): "http" | "https" {
+  return spec.bootstrap?.migrateFrom?.peerTls === undefined ? "http" : "https";
+}
+
+/** Returns the URL of the second peer listener of a Pod with this host name. */
+export function migrationUrlOf(cluster: Cluster, name: string): string {
+  const domain = cluster.spec.bootstrap?.migrateFrom?.clusterDomain;
+  return `${migrationSchemeOf(cluster)}://${hostOf(cluster, name)}${domain === undefined ? "" : `.${domain}`}:${migrationPort}`;
+}
+
+/** Returns the peer URL under which a member is added now. */
+export function joinUrlOf(cluster: Cluster, member: string): string {
+  return isJoined(cluster) ? migrationUrlOf(cluster, member) : peerUrlOf(cluster, member);
+}
+
+/** Returns the entries of the member list that the operator did not add, while there is a migration. */
+export function sourceEntriesOf(cluster: Cluster, roster: Roster | undefined): readonly RosterEntry[] {
+  if (migrationOf(cluster) === undefined) return [];
+  return (roster?.members ?? []).filter(({ peerUrl }) => memberOfPeerUrl(cluster, peerUrl) === undefined);
+}
+
+/** Whether a URL that the source advertises has the form SCHEME://HOST:PORT, and so is fit for flags and the status. */
+export function isEndpointUrl(url: string): boolean {
+  return url.length <= sourceUrlMax && new RegExp(endpointPattern).test(url);
+}
+
+/** Returns the name of the Pod that checks the peer connections before the first change. */
+export function checkPodNameOf({ metadata }: Cluster): string {
+  return `${metadata.name}-check`;
+}
+
+export interface SourceFact {
+  /** As a member of the source tells it; undefined when none does. */
+  readonly roster: Roster | undefined;
+  /** Why there is no member list. */
+  readonly problem?: string;
+  /** The URL at which each member responded, by the key of its probe. */
+  readonly clientUrls: Readonly<Record<string, string>>;
+  /** Undefined without TLS. The certificate and the key are empty when none is presented. Holds a key. */
+  readonly access?: { readonly caPem: string; readonly certPem: string; readonly keyPem: string };
+  /** Read before the first change. */
+  readonly auth?: SourceAuth;
+  /** The StatefulSet that takeOver names, or why it cannot be read. */
+  readonly statefulSet?: StatefulSetFact | string;
+  readonly checkPod?: CheckPodFact;
+}
+
+export type SourceAuth =
+  | { readonly kind: "Disabled" | "SimpleToken" }
+  /** `isVerified`: the key of spec.auth.jwt verifies the source's tokens. */
+  | { readonly kind: "Jwt"; readonly signMethod: string; readonly isVerified: boolean }
+  | { readonly kind: "Unusable"; readonly problem: string };
+
+export interface StatefulSetFact {
+  readonly uid: string;
+  readonly replicas: number;
+  /** Kubernetes deletes the PVC of a Pod that is scaled away. */
+  readonly deletesVolumes: boolean;
+  /** The kind and name of its controller, which would scale it up again. */
+  readonly controller?: string;
+}
+
+export interface CheckPodFact {
+  readonly uid: string;
+  readonly hash: string | undefined;
+  readonly isTerminating: boolean;
+  readonly createdMs: number;
+  readonly outcome: "Running" | "Passed" | "Failed";
+  /** What failed, or what keeps the Pod from running. */
+  readonly message: string | undefined;
+}

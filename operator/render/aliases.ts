@@ -1,0 +1,71 @@
+// The Services of spec.services.aliases. A headless one gets its host names from an EndpointSlice that the operator writes,
+// because Kubernetes would only publish the names of the Pods themselves.
+import { labels } from "../api/group.ts";
+import type { Json } from "../api/schema.ts";
+import type { Alias } from "../api/services-spec.ts";
+import { isInPhase, migrationOf } from "../model/migration.ts";
+import { clientPort, ordinalNamesOf } from "../model/names.ts";
+import type { Observation } from "../model/observation.ts";
+
+type JsonObject = { readonly [key: string]: Json };
+
+export function sliceNameOf(service: string): string {
+  return `${service}-etcdlike`;
+}
+
+/** Whether the alias is a Service of a migration's source that the operator may take over, and has not yet. */
+export function awaitsHandOver({ cluster, objects }: Observation, { name }: Alias): boolean {
+  const isNamed = migrationOf(cluster)?.takeOver?.services?.includes(name) === true;
+  return isNamed && objects[`Service/${name}`]?.owner === "Other";
+}
+
+/** `members` is the selector of the cluster's Pods. */
+export function aliasSpecOf(
+  { port, type, ordinals }: Alias,
+  members: Readonly<Record<string, string>>,
+): JsonObject {
+  const ports = [{ name: "client", port, targetPort: "client", protocol: "TCP" }];
+  if (ordinals === undefined) {
+    return {
+      ...(type === undefined ? {} : { type }),
+      selector: { ...members, [labels.role]: "voter" },
+      ports,
+    };
+  }
+  // Without any selector, Kubernetes would leave the endpoints in place that a Service had before it was taken over.
+  return { clusterIP: "None", selector: { ...members, [labels.role]: "none" }, ports };
+}
+
+/** Returns the fields of the alias' EndpointSlice besides its metadata; undefined when it is to have none. */
+export function sliceFieldsOf(observation: Observation, alias: Alias): JsonObject | undefined {
+  const { cluster, members, pods, objects, settings } = observation;
+  const isShared = awaitsHandOver(observation, alias) && isInPhase(cluster, "Removing", "Securing");
+  if (alias.ordinals === undefined || (objects[`Service/${alias.name}`]?.owner !== "Ours" && !isShared))
+    return undefined;
+  const voters = members
+    .toSorted((a, b) => a.spec.slot - b.spec.slot)
+    .flatMap(({ metadata, spec: { slot } }) => {
+      const pod = pods.find(({ name }) => name === metadata.name);
+      const serves = pod?.role === "voter" && !pod.isTerminating;
+      return serves && pod.address !== undefined
+        ? [{ slot, address: pod.address, isReady: pod.isReady }]
+        : [];
+    });
+  const chosen = voters.some(({ isReady }) => isReady) ? voters.filter(({ isReady }) => isReady) : voters;
+  // The source's members find each other by these names until they have left.
+  const inUse = (isShared ? (cluster.status?.migration?.members ?? []) : []).filter(
+    ({ leftAt }) => leftAt === undefined,
+  );
+  const endpoints = ordinalNamesOf(cluster, alias).flatMap((hostname, ordinal) => {
+    const voter = chosen.find(({ slot }) => slot === ordinal) ?? chosen[ordinal % chosen.length];
+    const isTaken = inUse.some(({ peerUrls }) => peerUrls.some((url) => url.includes(`://${hostname}.`)));
+    return voter === undefined || isTaken
+      ? []
+      : [{ hostname, addresses: [voter.address], conditions: { ready: true } }];
+  });
+  return {
+    addressType: settings.isIpv6 === true ? "IPv6" : "IPv4",
+    endpoints,
+    ports: [{ name: "client", port: clientPort, protocol: "TCP" }],
+  };
+}

@@ -1,0 +1,133 @@
+// What a migration from etcd adds: the members' second peer listener, the Pod that checks the peer connections, and the
+// snapshot that precedes the first change.
+import { createHash } from "node:crypto";
+import { annotations, clusterLabels, labels } from "../api/group.ts";
+import type { Json } from "../api/schema.ts";
+import { kinds } from "../kube/objects.ts";
+import { must } from "../lib/assert.ts";
+import { canonical } from "../lib/canonical.ts";
+import {
+  checkPodNameOf,
+  migrationPort,
+  migrationSchemeOf,
+  migrationUrlOf,
+  sourceEntriesOf,
+} from "../model/migration.ts";
+import { peerServiceName } from "../model/names.ts";
+import type { Cluster } from "../model/objects.ts";
+import type { Observation, Settings } from "../model/observation.ts";
+import { ownerOf } from "../model/owner.ts";
+import { containerBasicsOf, podBasicsOf } from "./agent-job.ts";
+import { fileMode, tlsItems } from "./tls.ts";
+
+type JsonObject = { readonly [key: string]: Json };
+
+const volumeName = "source-peer-tls";
+const folder = "/etc/etcdlike/source-peer";
+/** DNS may cache for 30 s that a name does not exist. */
+const checkSeconds = 45;
+
+/** The parts of a Pod that let it talk to the source's members. */
+interface Listener {
+  readonly listenUrl: string;
+  /** Flags without their prefix. */
+  readonly tlsFlags: readonly (readonly [string, string])[];
+  readonly ports: readonly JsonObject[];
+  readonly mounts: readonly JsonObject[];
+  readonly volumes: readonly JsonObject[];
+}
+
+export function migrationListenerOf(cluster: Cluster, { isIpv6 }: Settings): Listener {
+  const { source, secretName } = cluster.spec.bootstrap?.migrateFrom?.peerTls ?? {};
+  const common = {
+    listenUrl: `${migrationSchemeOf(cluster)}://${isIpv6 === true ? "[::]" : "0.0.0.0"}:${migrationPort}`,
+    ports: [{ name: "migration", containerPort: migrationPort, protocol: "TCP" }],
+  };
+  if (secretName === undefined) {
+    return {
+      ...common,
+      tlsFlags: source === undefined ? [] : [["auto-tls", "true"]],
+      mounts: [],
+      volumes: [],
+    };
+  }
+  return {
+    ...common,
+    tlsFlags: [
+      ["cert-file", `${folder}/tls.crt`],
+      ["key-file", `${folder}/tls.key`],
+      ["trusted-ca-file", `${folder}/ca.crt`],
+    ],
+    mounts: [{ name: volumeName, mountPath: folder, readOnly: true }],
+    volumes: [{ name: volumeName, secret: { secretName, defaultMode: fileMode, items: tlsItems } }],
+  };
+}
+
+/** Returns the peer URLs of the source's members that are on record, joined by commas; undefined without any. */
+export function sourcePeerUrlsOf({ status }: Cluster): string | undefined {
+  return status?.migration?.members?.flatMap(({ peerUrls }) => peerUrls).join() || undefined;
+}
+
+/** It has a member's kind of host name, its labels and its port, so DNS and NetworkPolicies treat it as they will treat a member. */
+export function checkPodOf({ cluster, settings, source }: Observation): {
+  readonly pod: JsonObject;
+  readonly hash: string;
+} {
+  const name = checkPodNameOf(cluster);
+  const { listenUrl, tlsFlags, ports, mounts, volumes } = migrationListenerOf(cluster, settings);
+  const container = {
+    ...containerBasicsOf(cluster, settings),
+    args: [
+      "check-peers",
+      `--listen-url=${listenUrl}`,
+      `--advertise-url=${migrationUrlOf(cluster, name)}`,
+      `--timeout-seconds=${checkSeconds}`,
+      ...tlsFlags.map(([flag, value]) => `--${flag}=${value}`),
+      "--",
+      ...sourceEntriesOf(cluster, source?.roster)
+        .map(({ peerUrl }) => peerUrl)
+        .toSorted(),
+    ],
+    ports,
+    terminationMessagePolicy: "FallbackToLogsOnError",
+    volumeMounts: [{ name: "tmp", mountPath: "/tmp" }, ...mounts],
+  };
+  const spec = {
+    ...podBasicsOf(cluster, settings),
+    hostname: name,
+    subdomain: peerServiceName(cluster),
+    containers: [container],
+    volumes: [{ name: "tmp", emptyDir: { sizeLimit: "64Mi" } }, ...volumes],
+  };
+  const { labels: marks, agentAnnotations } = cluster.spec.template;
+  // The result of a dry run may be old by the time that the migration starts.
+  const isDryRun = cluster.spec.bootstrap?.migrateFrom?.goal === "Check";
+  const hash = createHash("sha256").update(canonical({ spec, marks, isDryRun })).digest("hex").slice(0, 16);
+  const metadata = {
+    name,
+    namespace: cluster.metadata.namespace,
+    labels: {
+      ...marks,
+      ...clusterLabels(cluster.metadata.name),
+      [labels.clusterUid]: cluster.metadata.uid,
+      [labels.scrape]: "false",
+    },
+    annotations: { ...agentAnnotations, [annotations.templateHash]: hash },
+    ownerReferences: [{ ...ownerOf(cluster) }],
+  };
+  return { pod: { apiVersion: "v1", kind: "Pod", metadata, spec }, hash };
+}
+
+/** It has no owner, so that it outlives the cluster. */
+export function sourceSnapshotOf({ metadata, spec }: Cluster, name: string): JsonObject {
+  const { snapshotTo } = must(
+    spec.bootstrap?.migrateFrom,
+    "a snapshot of the source is taken for a migration",
+  );
+  return {
+    apiVersion: kinds.snapshot.apiVersion,
+    kind: kinds.snapshot.kind,
+    metadata: { name, namespace: metadata.namespace, labels: { ...spec.objectLabels } },
+    spec: { clusterRef: { name: metadata.name }, destination: snapshotTo as Json },
+  };
+}
