@@ -2,9 +2,8 @@
 
 import { must } from "../lib/assert.ts";
 import type { Endpoint } from "../member/port.ts";
-import type { SourceFact } from "../model/migration.ts";
 import { clientPort, hostOf, metricsPort } from "../model/names.ts";
-import type { Observation } from "../model/observation.ts";
+import type { Observation, SourceFact } from "../model/observation.ts";
 
 export type Reach = Pick<Observation, "cluster" | "pods" | "access" | "logins" | "source">;
 

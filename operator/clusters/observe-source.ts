@@ -6,18 +6,17 @@ import { sourceMembersMax } from "../api/migration-status.ts";
 import { isStatus, type KubeClient } from "../kube/client.ts";
 import { type KubeObject, kinds, resourcePath } from "../kube/objects.ts";
 import { type Answer, MemberError, type Members } from "../member/port.ts";
-import {
-  type CheckPodFact,
-  checkPodNameOf,
-  isEndpointUrl,
-  type SourceAuth,
-  type SourceFact,
-  type StatefulSetFact,
-  sourceEntriesOf,
-} from "../model/migration.ts";
+import { checkPodNameOf, isEndpointUrl, sourceEntriesOf } from "../model/migration.ts";
 import { unnamedOf } from "../model/names.ts";
 import type { Cluster } from "../model/objects.ts";
-import type { Login, Roster } from "../model/observation.ts";
+import type {
+  CheckPodFact,
+  Login,
+  Roster,
+  SourceAuth,
+  SourceFact,
+  StatefulSetFact,
+} from "../model/observation.ts";
 import { problemOfContainer, unschedulableText } from "../model/pod-problems.ts";
 import { agentContainer } from "../render/agent-job.ts";
 import { sourceEndpointOf } from "./endpoint.ts";

@@ -1,4 +1,4 @@
-// A migration from a running etcd cluster, the source: where it stands, and what is observed of the source.
+// A migration from a running etcd cluster, the source: its phase, and the peer URLs of the new members.
 //
 // Until the last member of the source has left, the new members have a second peer listener with the source's kind of TLS, and
 // the member list knows them by its URL. Then their URLs change to the usual listener, and a rolling update closes the second.
@@ -72,45 +72,4 @@ export function isEndpointUrl(url: string): boolean {
 /** Returns the name of the Pod that checks the peer connections before the first change. */
 export function checkPodNameOf({ metadata }: Cluster): string {
   return `${metadata.name}-check`;
-}
-
-export interface SourceFact {
-  /** As a member of the source tells it; undefined when none does. */
-  readonly roster: Roster | undefined;
-  /** Why there is no member list. */
-  readonly problem?: string;
-  /** The URL at which each member responded, by the key of its probe. */
-  readonly clientUrls: Readonly<Record<string, string>>;
-  /** Undefined without TLS. The certificate and the key are empty when none is presented. Holds a key. */
-  readonly access?: { readonly caPem: string; readonly certPem: string; readonly keyPem: string };
-  /** Read before the first change. */
-  readonly auth?: SourceAuth;
-  /** The StatefulSet that takeOver names, or why it cannot be read. */
-  readonly statefulSet?: StatefulSetFact | string;
-  readonly checkPod?: CheckPodFact;
-}
-
-export type SourceAuth =
-  | { readonly kind: "Disabled" | "SimpleToken" }
-  /** `isVerified`: the key of spec.auth.jwt verifies the source's tokens. */
-  | { readonly kind: "Jwt"; readonly signMethod: string; readonly isVerified: boolean }
-  | { readonly kind: "Unusable"; readonly problem: string };
-
-export interface StatefulSetFact {
-  readonly uid: string;
-  readonly replicas: number;
-  /** Kubernetes deletes the PVC of a Pod that is scaled away. */
-  readonly deletesVolumes: boolean;
-  /** The kind and name of its controller, which would scale it up again. */
-  readonly controller?: string;
-}
-
-export interface CheckPodFact {
-  readonly uid: string;
-  readonly hash: string | undefined;
-  readonly isTerminating: boolean;
-  readonly createdMs: number;
-  readonly outcome: "Running" | "Passed" | "Failed";
-  /** What failed, or what keeps the Pod from running. */
-  readonly message: string | undefined;
 }

@@ -8,7 +8,6 @@ import type { AuthState, PasswordFact } from "./accounts.ts";
 import type { Bindings } from "./bindings.ts";
 import type { SecretFact } from "./certificates.ts";
 import type { ExitReason } from "./exits.ts";
-import type { SourceFact } from "./migration.ts";
 import type { Cluster, Defrag, Member, Role, User } from "./objects.ts";
 import type { BrokenReference } from "./references.ts";
 import type { Restore, Snapshot } from "./snapshot-objects.ts";
@@ -289,4 +288,46 @@ export interface RosterEntry {
   readonly peerUrls?: readonly string[];
   readonly clientUrls?: readonly string[];
   readonly isLearner: boolean;
+}
+
+/** The source of a migration. */
+export interface SourceFact {
+  /** As a member of the source tells it; undefined when none does. */
+  readonly roster: Roster | undefined;
+  /** Why there is no member list. */
+  readonly problem?: string;
+  /** The URL at which each member responded, by the key of its probe. */
+  readonly clientUrls: Readonly<Record<string, string>>;
+  /** Undefined without TLS. The certificate and the key are empty when none is presented. Holds a key. */
+  readonly access?: { readonly caPem: string; readonly certPem: string; readonly keyPem: string };
+  /** Read before the first change. */
+  readonly auth?: SourceAuth;
+  /** The StatefulSet that takeOver names, or why it cannot be read. */
+  readonly statefulSet?: StatefulSetFact | string;
+  readonly checkPod?: CheckPodFact;
+}
+
+export type SourceAuth =
+  | { readonly kind: "Disabled" | "SimpleToken" }
+  /** `isVerified`: the key of spec.auth.jwt verifies the source's tokens. */
+  | { readonly kind: "Jwt"; readonly signMethod: string; readonly isVerified: boolean }
+  | { readonly kind: "Unusable"; readonly problem: string };
+
+export interface StatefulSetFact {
+  readonly uid: string;
+  readonly replicas: number;
+  /** Kubernetes deletes the PVC of a Pod that is scaled away. */
+  readonly deletesVolumes: boolean;
+  /** The kind and name of its controller, which would scale it up again. */
+  readonly controller?: string;
+}
+
+export interface CheckPodFact {
+  readonly uid: string;
+  readonly hash: string | undefined;
+  readonly isTerminating: boolean;
+  readonly createdMs: number;
+  readonly outcome: "Running" | "Passed" | "Failed";
+  /** What failed, or what keeps the Pod from running. */
+  readonly message: string | undefined;
 }

@@ -1,9 +1,8 @@
 // What a migration from etcd adds: the members' second peer listener, the Pod that checks the peer connections, and the
 // snapshot that precedes the first change.
 import { createHash } from "node:crypto";
-import { annotations, clusterLabels, labels } from "../api/group.ts";
+import { annotations, apiVersion, clusterLabels, labels, resources } from "../api/group.ts";
 import type { Json } from "../api/schema.ts";
-import { kinds } from "../kube/objects.ts";
 import { must } from "../lib/assert.ts";
 import { canonical } from "../lib/canonical.ts";
 import {
@@ -125,8 +124,8 @@ export function sourceSnapshotOf({ metadata, spec }: Cluster, name: string): Jso
     "a snapshot of the source is taken for a migration",
   );
   return {
-    apiVersion: kinds.snapshot.apiVersion,
-    kind: kinds.snapshot.kind,
+    apiVersion,
+    kind: resources.snapshot.kind,
     metadata: { name, namespace: metadata.namespace, labels: { ...spec.objectLabels } },
     spec: { clusterRef: { name: metadata.name }, destination: snapshotTo as Json },
   };

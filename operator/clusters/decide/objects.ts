@@ -4,7 +4,7 @@
 import { annotations, labels } from "../../api/group.ts";
 import type { ClusterVerdictOf } from "../../api/reasons.ts";
 import type { Json } from "../../api/schema.ts";
-import type { KubeObject } from "../../kube/objects.ts";
+import type { Cluster } from "../../model/objects.ts";
 import type { ObjectFact } from "../../model/observation.ts";
 import { objectKey, peerServiceKey, renderedObjects } from "../../render/objects.ts";
 import { act, type Step, wait } from "./decision.ts";
@@ -59,7 +59,11 @@ export function* stepsToObjects(view: View): Generator<Step> {
 function* stepsToDeleteAliases({ observation: { cluster, objects } }: View): Generator<Step> {
   for (const [key, { uid, owner, content }] of Object.entries(objects)) {
     if (owner !== "Ours" || !key.startsWith("Service/")) continue;
-    const { name, annotations: notes, deletionTimestamp } = (content as unknown as KubeObject).metadata;
+    const {
+      name,
+      annotations: notes,
+      deletionTimestamp,
+    } = content["metadata"] as unknown as Cluster["metadata"];
     if (notes?.[annotations.alias] === undefined || deletionTimestamp !== undefined) continue;
     if (cluster.spec.services.aliases?.some((alias) => alias.name === name) === true) continue;
     yield act({ kind: "DeleteAlias", name, uid, why: `spec.services.aliases does not list Service ${name}` });
