@@ -1,4 +1,4 @@
-// Packages and pushes the chart, and renders the install manifest from it.
+// Packages and pushes the charts, and renders the install manifest from the operator's.
 import { cpSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { parseAllDocuments, parseDocument, stringify } from "yaml";
@@ -7,6 +7,7 @@ import type { Release } from "./release.ts";
 import { attempt, capture, checkout, ReleaseError } from "./run.ts";
 
 const name = "etcdlike";
+export const clusterChartName = "etcdlike-cluster";
 /** Labels that say that Helm manages an object, which is not true of an applied manifest. */
 const helmLabels = ["app.kubernetes.io/managed-by", "helm.sh/chart"];
 
@@ -16,7 +17,7 @@ export function chartUrlOf({ registry }: Release): string {
   return `oci://${registry}/charts/${name}`;
 }
 
-/** Throws a ReleaseError when the registry has this version. The chart is pushed last, so it marks a complete release. */
+/** Throws a ReleaseError when the registry has this version. The operator's chart is pushed last, so it marks a complete release. */
 export function checkUnpublished(release: Release): void {
   const url = chartUrlOf(release);
   const shown = attempt([
@@ -50,6 +51,12 @@ export function packageChart({ registry, version, out, scratch }: Release): stri
   return file;
 }
 
+/** Returns the file's path. */
+export function packageClusterChart({ version, out }: Release): string {
+  capture(["helm", "package", join(checkout, "charts", clusterChartName), `--destination=${out}`]);
+  return join(out, `${clusterChartName}-${version}.tgz`);
+}
+
 /** Writes install.yaml: a namespace, and what the chart installs into it with its default values. */
 export function writeManifest({ out }: Release, chartFile: string): void {
   const { stdout } = capture(["helm", "template", name, chartFile, `--namespace=${name}`, "--no-hooks"]);
@@ -64,7 +71,7 @@ export function writeManifest({ out }: Release, chartFile: string): void {
 }
 
 /** Returns the pushed chart as REPOSITORY@DIGEST. */
-export function pushChart(release: Release, chartFile: string): string {
+export function pushChart(release: Release, chartFile: string, chartName = name): string {
   const { registry } = release;
   const { stdout, stderr } = capture([
     "helm",
@@ -75,5 +82,5 @@ export function pushChart(release: Release, chartFile: string): string {
   ]);
   const digest = /^Digest: (sha256:[0-9a-f]{64})$/m.exec(`${stdout}${stderr}`)?.[1];
   if (digest === undefined) throw new ReleaseError(`helm push printed no digest:\n${stdout}${stderr}`);
-  return `${registry}/charts/${name}@${digest}`;
+  return `${registry}/charts/${chartName}@${digest}`;
 }

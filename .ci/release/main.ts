@@ -1,10 +1,18 @@
-// `npm run release`: builds everything that a release consists of, and pushes the images and the chart. It signs
+// `npm run release`: builds everything that a release consists of, and pushes the images and the charts. It signs
 // nothing; .github/workflows/release.yml does that. Tested against a real registry by test/nodes/published.test.ts.
 import { hash } from "node:crypto";
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { chartUrlOf, checkUnpublished, packageChart, pushChart, writeManifest } from "./chart.ts";
+import {
+  chartUrlOf,
+  checkUnpublished,
+  clusterChartName,
+  packageChart,
+  packageClusterChart,
+  pushChart,
+  writeManifest,
+} from "./chart.ts";
 import { publishImage } from "./images.ts";
 import { optionsOf, usage } from "./options.ts";
 import { checkedRelease, type Release } from "./release.ts";
@@ -32,17 +40,19 @@ function publish(release: Release): void {
   console.log("[1/5] npm package");
   capture(["npm", "pack", `--pack-destination=${out}`]);
   writePackageSbom(release);
-  console.log("[2/5] chart and install manifest");
+  console.log("[2/5] charts and install manifest");
   const chartFile = packageChart(release);
+  const clusterChartFile = packageClusterChart(release);
   writeManifest(release, chartFile);
   console.log("[3/5] member image");
   const member = publishImage(release, "node");
   console.log("[4/5] operator image");
   const operator = publishImage(release, "operator");
-  console.log("[5/5] pushing the chart");
+  console.log("[5/5] pushing the charts");
+  const clusterChart = pushChart(release, clusterChartFile, clusterChartName);
   const chart = pushChart(release, chartFile);
 
-  writeFileSync(join(out, "digests.txt"), `${[member, operator, chart].join("\n")}\n`);
+  writeFileSync(join(out, "digests.txt"), `${[member, operator, chart, clusterChart].join("\n")}\n`);
   const sums = readdirSync(out)
     .sort()
     .map((file) => `${hash("sha256", readFileSync(join(out, file)))}  ${file}\n`);

@@ -1,4 +1,4 @@
-// Generates the reference of the Helm chart's values from values.yaml. As with helm-docs, a value is described by the
+// Generates the reference of a Helm chart's values from values.yaml. As with helm-docs, a value is described by the
 // comment above it that begins with "# --", and a described mapping is one value unless its keys are described too.
 
 import assert from "node:assert/strict";
@@ -8,10 +8,18 @@ import { isMap, isNode, parseDocument, type YAMLMap } from "yaml";
 import { code, prose, table } from "./markdown.ts";
 import { type Page, page } from "./page.ts";
 
-const source = "charts/etcdlike/values.yaml";
-
-const introduction = `These values configure the Helm chart that installs the operator. Set them with \`--set\` or in a values file. The clusters
-themselves are configured through [custom resources](custom-resources.md).`;
+const charts = {
+  etcdlike: {
+    title: "Helm chart values",
+    introduction: `These values configure the Helm chart that installs the operator. Set them with \`--set\` or in a values file. The clusters
+themselves are configured through [custom resources](custom-resources.md).`,
+  },
+  "etcdlike-cluster": {
+    title: "Cluster chart values",
+    introduction:
+      "These values configure the [cluster chart](../kubernetes/cluster-chart.md), which declares one cluster.",
+  },
+} as const;
 
 interface Value {
   readonly name: string;
@@ -20,11 +28,13 @@ interface Value {
   readonly description: string;
 }
 
-export function chartValuesPage(): Page {
+export function chartValuesPage(chart: keyof typeof charts): Page {
+  const { title, introduction } = charts[chart];
+  const source = `charts/${chart}/values.yaml`;
   const values = chartValues(readFileSync(join(import.meta.dirname, "..", "..", source), "utf8"));
   const rows = values.map((value) => [code(value.name), code(value.default), prose(value.description)]);
   return page({
-    title: "Helm chart values",
+    title,
     source,
     blocks: [introduction, table(["Value", "Default", "Description"], rows)],
     items: values,

@@ -10,7 +10,8 @@ import type { Page } from "./page.ts";
 /** Returns the pages by their paths from the repository's root. */
 export async function referencePages(): Promise<ReadonlyMap<string, Page>> {
   return new Map([
-    ["docs/reference/chart-values.md", chartValuesPage()],
+    ["docs/reference/chart-values.md", chartValuesPage("etcdlike")],
+    ["docs/reference/cluster-chart-values.md", chartValuesPage("etcdlike-cluster")],
     ["docs/reference/commands.md", await commandsPage()],
     ["docs/reference/custom-resources.md", customResourcesPage()],
     ["docs/reference/flags.md", flagsPage()],

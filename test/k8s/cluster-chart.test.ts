@@ -1,0 +1,199 @@
+// The cluster chart as a dependency of an application's chart, with a real Helm and a real API server.
+import assert from "node:assert/strict";
+import { cpSync, mkdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { after, before, test } from "node:test";
+import { stringify } from "yaml";
+import type { Cluster } from "../../operator/model/objects.ts";
+import { type ControlPlane, startControlPlane } from "./support/control-plane.ts";
+import { apply, type Cli, helmFor, kubectlFor } from "./support/kubectl.ts";
+
+const root = join(import.meta.dirname, "..", "..");
+const chart = join(root, "charts", "etcdlike-cluster");
+
+let bed: ControlPlane;
+let kubectl: Cli;
+let helm: Cli;
+let parent: string;
+
+before(async () => {
+  bed = await startControlPlane();
+  kubectl = await kubectlFor(bed.adminKubeconfig);
+  helm = await helmFor(bed.adminKubeconfig, bed.folder);
+  parent = join(bed.folder, "application");
+  mkdirSync(parent);
+  cpSync(chart, join(parent, "charts", "etcdlike-cluster"), { recursive: true });
+  const dependencies = [{ name: "etcdlike-cluster", alias: "etcd", version: "*", condition: "etcd.enabled" }];
+  writeFileSync(
+    join(parent, "Chart.yaml"),
+    stringify({ apiVersion: "v2", name: "application", version: "1.0.0", dependencies }),
+  );
+});
+after(() => bed.stop());
+
+/** Installs or upgrades the application's chart with `etcd` as the values of its dependency. */
+async function install(release: string, etcd: object = {}, more: object = {}): Promise<void> {
+  const file = join(bed.folder, "values.yaml");
+  writeFileSync(file, stringify({ etcd, ...more }));
+  await helm("upgrade", "--install", release, parent, `--values=${file}`);
+}
+
+async function specOf(name: string): Promise<Cluster["spec"]> {
+  return (JSON.parse(await kubectl("get", "elc", name, "-o", "json")) as Cluster).spec;
+}
+
+const secretsOf = (name: string) =>
+  kubectl("get", "secret", name, `${name}-jwt-token`, "-o", "jsonpath={.items[*].data}");
+
+test("without the operator's CRDs, the installation says what is missing", async () => {
+  await assert.rejects(install("early"), /the etcdlike operator is not installed/);
+  assert.match(
+    await helm("template", "early", chart, "--set=requireOperator=false"),
+    /kind: EtcdLikeCluster/,
+  );
+  await helm("lint", "--strict", chart, "--set=requireOperator=false");
+  await kubectl("create", "-f", join(root, "crds"));
+  await kubectl("wait", "--for=condition=Established", "--timeout=60s", "-f", join(root, "crds"));
+});
+
+test("the defaults give the names of Bitnami's chart, and upgrades keep the password and the key", async () => {
+  await install("shop");
+  const { replicas, auth, services, access } = await specOf("shop-etcd");
+  assert.deepEqual([replicas, access?.from], [1, "Anywhere"]);
+  assert.deepEqual(auth, {
+    enabled: true,
+    credentialsSecretRef: { name: "shop-etcd", passwordKey: "etcd-root-password" },
+    jwt: { secretName: "shop-etcd-jwt-token", key: "jwt-token.pem", signMethod: "RS256", ttlSeconds: 600 },
+  });
+  assert.deepEqual(
+    services.aliases?.map(({ name, port, ordinals }) => [name, port, ordinals?.prefix]),
+    [
+      ["shop-etcd", 2379, undefined],
+      ["shop-etcd-headless", 2379, "shop-etcd"],
+    ],
+  );
+  const secrets = await secretsOf("shop-etcd");
+  assert.match(secrets, /"etcd-root-password":"\S{40,}".*"jwt-token.pem":"\S{1000,}"/);
+  await install("shop", { replicaCount: 3 });
+  assert.equal(await secretsOf("shop-etcd"), secrets);
+
+  await install("shop", { replicaCount: 3, auth: { rbac: { create: false } } });
+  assert.deepEqual((await specOf("shop-etcd")).auth, {
+    enabled: false,
+    credentialsSecretRef: auth?.credentialsSecretRef,
+  });
+  await kubectl("get", "secret", "shop-etcd");
+});
+
+test("names follow the release and the overrides, and a long one still fits", async () => {
+  const long = `a${"b".repeat(49)}`;
+  for (const [release, values, service] of [
+    ["my-etcd", {}, "my-etcd"],
+    ["named", { nameOverride: "store" }, "named-store"],
+    ["full", { fullnameOverride: long }, long],
+  ] as const) {
+    await install(release, { ...values, auth: { rbac: { create: false } } });
+    const path = "jsonpath={.items[*].spec.services.aliases[*].name}";
+    assert.equal(
+      await kubectl("get", "elc", `-l=app.kubernetes.io/instance=${release}`, "-o", path),
+      `${service} ${service}-headless`,
+    );
+  }
+});
+
+test("the values that applications set reach the cluster", async () => {
+  const resources = { limits: { cpu: 2, memory: "4Gi" } };
+  const values = {
+    enabled: true,
+    replicaCount: 3,
+    auth: {
+      rbac: { existingSecret: "mine" },
+      token: { ttl: "2h" },
+      client: { secureTransport: true },
+      peer: { useAutoTLS: true },
+    },
+    persistence: { enabled: true, storageClass: null, accessMode: "ReadWriteOnce", size: "10Gi" },
+    service: { type: "NodePort", port: 12_379, peerPort: 2380, nodePorts: { client: "" } },
+    networkPolicy: { allowExternal: false },
+    autoCompactionMode: "revision",
+    autoCompactionRetention: 1_000_000,
+    extraEnvVars: [
+      { name: "ETCD_QUOTA_BACKEND_BYTES", value: "4294967296" },
+      { name: "ETCD_HEARTBEAT_INTERVAL", value: 500 },
+      { name: "ETCD_ELECTION_TIMEOUT", value: "2500" },
+    ],
+    ...{ resources, podLabels: { team: "a" }, podAntiAffinityPreset: "hard", clusterDomain: "cluster.local" },
+    spec: { storage: { reclaimPolicy: "Delete" } },
+  };
+  await install("search", values, {
+    global: { storageClass: "fast", imagePullSecrets: [{ name: "pull" }], other: 1 },
+  });
+  const { auth, storage, services, options, template, spread, access, tls, image } =
+    await specOf("search-etcd");
+  assert.deepEqual(
+    [auth?.credentialsSecretRef?.name, auth?.jwt?.ttlSeconds, tls.client.mode],
+    ["mine", 7_200, "Server"],
+  );
+  assert.deepEqual(storage, {
+    size: "10Gi",
+    storageClassName: "fast",
+    accessMode: "ReadWriteOnce",
+    reclaimPolicy: "Delete",
+  });
+  assert.deepEqual([services.aliases?.[0]?.type, services.aliases?.[0]?.port], ["NodePort", 12_379]);
+  assert.deepEqual(options, {
+    ...{ quotaBackendBytes: 2 ** 32, heartbeatIntervalMs: 500, electionTimeoutMs: 2_500 },
+    autoCompaction: { mode: "revision", retention: "1000000" },
+  });
+  assert.deepEqual(
+    [template.resources, template.labels, spread.mode, image.pullSecrets],
+    [resources, { team: "a" }, "Required", ["pull"]],
+  );
+  assert.deepEqual(access, {
+    from: "Listed",
+    peers: [{ podSelector: { matchLabels: { "search-etcd-client": "true" } } }],
+  });
+  assert.notEqual((await kubectl.attempt("get", "secret", "search-etcd")).code, 0);
+});
+
+test("what the chart cannot apply is rejected by name, all at once, unless it is listed as ignored", async () => {
+  const foreign = {
+    image: { tag: "latest" },
+    prefix: "/gateway",
+    extraEnvVars: [{ name: "ETCD_ENABLE_PPROF", value: "true" }],
+  };
+  const wrong = {
+    replicaCount: 2,
+    persistence: { enabled: false },
+    auth: { token: { ttl: "1h30m" }, rbac: { rootPasword: "hunter2" } },
+  };
+  await assert.rejects(install("gateway", { ...foreign, ...wrong }), ({ message }: Error) => {
+    assert.deepEqual(message.match(/^- .*/gm), [
+      "- auth.rbac.rootPasword is not supported",
+      "- image.tag is not supported",
+      "- persistence.enabled must be true",
+      "- prefix is not supported",
+      "- replicaCount must be 1, 3, 5, 7, 9 or 0, not 2",
+      "- auth.token.ttl must be a whole number with the unit s, m or h, not 1h30m",
+      "- extraEnvVars.ETCD_ENABLE_PPROF is not supported",
+    ]);
+    return !message.includes("hunter2");
+  });
+  await install("gateway", {
+    ...foreign,
+    ignoredValues: ["image", "prefix", "extraEnvVars.ETCD_ENABLE_PPROF"],
+  });
+  assert.deepEqual((await specOf("gateway-etcd")).options, {});
+});
+
+test("the chart does not start an empty cluster in the place of etcd's data", async () => {
+  const spec = { accessModes: ["ReadWriteOnce"], resources: { requests: { storage: "1Gi" } } };
+  const claim = {
+    apiVersion: "v1",
+    kind: "PersistentVolumeClaim",
+    metadata: { name: "data-old-etcd-0" },
+    spec,
+  };
+  assert.equal((await apply(kubectl, claim)).code, 0);
+  await assert.rejects(install("old"), /StatefulSet old-etcd or its PVCs exist.*Migrate it/);
+});
