@@ -212,7 +212,7 @@ async function startControl(used: Families): Promise<void> {
 }
 
 async function startNode(node: BedNode, archives: readonly string[], used: Families): Promise<void> {
-  await mkdir(join(node.folder, "cni"), { recursive: true });
+  for (const name of ["cni", "manifests"]) await mkdir(join(node.folder, name), { recursive: true });
   const socket = join(node.folder, "containerd.sock");
   await writeFile(join(node.folder, "containerd.toml"), containerdConfig(node, socket));
   await writeFile(join(node.folder, "cni", "10-bed.conflist"), JSON.stringify(cniConfig(node, used)));
@@ -312,6 +312,7 @@ function kubeletConfig(node: BedNode, socket: string, first: Family): object {
     apiVersion: "kubelet.config.k8s.io/v1beta1",
     kind: "KubeletConfiguration",
     containerRuntimeEndpoint: `unix://${socket}`,
+    staticPodPath: join(node.folder, "manifests"),
     podLogsDir: join(node.folder, "pod-logs"),
     address: first.nodeAddress(node.index),
     authentication: { anonymous: { enabled: true }, webhook: { enabled: false } },

@@ -26,6 +26,8 @@ export const images = {
   pause: "localhost/etcdlike-bed/pause:1",
   member: `localhost/etcdlike:${buildVersion}`,
   operator: `localhost/etcdlike-operator:${buildVersion}`,
+  /** etcd 3.7 as /bin/etcd, 3.5 to 3.7 as /bin/etcd-VERSION, etcdctl, and the application of `go/`. kubeadm reads the tag. */
+  etcd: "localhost/etcdlike-bed/etcd:3.7.1",
   /** A member that tells another version of itself. */
   nextMember: `localhost/etcdlike:${nextPatchVersion}`,
 } as const;
@@ -111,6 +113,19 @@ export async function releasedImages({
     }
   });
   return archivesIn(folder);
+}
+
+/** Builds `images.etcd` into a docker-archive file. */
+export async function buildEtcdImage(file: string): Promise<void> {
+  await prepareBases();
+  const container = (await buildah("from", "--pull-never", debianBase)).trim();
+  for (const tool of ["etcd-3.5", "etcd", "etcd-3.7", "etcdctl", "application"]) {
+    const name = tool === "etcd" ? "etcd-3.6" : tool;
+    await buildah("copy", "--quiet", container, await toolPath(tool), `/bin/${name}`);
+  }
+  await buildah("copy", "--quiet", container, await toolPath("etcd-3.7"), "/bin/etcd");
+  await buildah("commit", "--quiet", "--rm", container, images.etcd);
+  await archive(images.etcd, file);
 }
 
 interface Target {

@@ -1,10 +1,12 @@
 // Our chart on the bed, with our images, in namespaces that admit restricted Pods only.
 import { join } from "node:path";
 import { helmFor, kubectlFor } from "../k8s/support/kubectl.ts";
-import { adminKubeconfig, bedFolder } from "./bed.ts";
-import { images } from "./images.ts";
+import { adminKubeconfig, bedFolder, importImage, nodes } from "./bed.ts";
+import { buildEtcdImage, images } from "./images.ts";
 
 export const chart = join(import.meta.dirname, "..", "..", "charts", "etcdlike");
+
+export const clusterChart = `${chart}-cluster`;
 
 /** The operator in the namespace system, for clusters in apps. Returns how long helm took. */
 export async function installOperator(): Promise<number> {
@@ -42,4 +44,11 @@ export async function helm(...args: readonly string[]): Promise<string> {
 /** Changes values of the installed release, with flags such as --set. */
 export async function setValues(...flags: readonly string[]): Promise<void> {
   await helm("upgrade", "one", chart, "--reuse-values", ...flags);
+}
+
+/** Gives every node `images.etcd`. */
+export async function importEtcdImage(): Promise<void> {
+  const archive = join(bedFolder, "etcd.tar");
+  await buildEtcdImage(archive);
+  for (const node of nodes) await importImage(node, archive);
 }

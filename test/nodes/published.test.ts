@@ -57,7 +57,7 @@ test("the files are complete, match their checksums, and the SBOMs list what is 
   const npm = `etcdlike-npm-${version}.spdx.json`;
   const files = [
     ...["digests.txt", `etcdlike-${version}.tgz`, `etcdlike-chart-${version}.tgz`, "install.yaml"],
-    ...[member, operator, npm],
+    ...[member, operator, npm, `etcdlike-cluster-${version}.tgz`],
   ].sort();
   assert.deepEqual((await readdir(out)).sort(), ["SHA256SUMS", ...files]);
   const checked = await run("env", "-C", out, "sha256sum", "--check", "--strict", "SHA256SUMS");
@@ -80,7 +80,7 @@ test("the files are complete, match their checksums, and the SBOMs list what is 
 test("the digests to sign are those of the pushed tags", async () => {
   const accept = ["manifest", "index"].map((kind) => `application/vnd.oci.image.${kind}.v1+json`).join();
   let expected = "";
-  for (const name of ["etcdlike", "etcdlike-operator", "charts/etcdlike"]) {
+  for (const name of ["etcdlike", "etcdlike-operator", "charts/etcdlike", "charts/etcdlike-cluster"]) {
     const url = `http://${registry.address}/v2/team/${name}/manifests/${version}`;
     const { headers } = await fetch(url, { method: "HEAD", headers: { accept } });
     expected += `${prefix}/${name}@${headers.get("docker-content-digest")}\n`;

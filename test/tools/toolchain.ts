@@ -20,14 +20,29 @@ interface Family {
   readonly isOnDemand?: boolean;
   /** For the linker: `-s -w` keeps large programs small, `-X` sets a version. */
   readonly linkerFlags?: string;
+  /** Go's build tags. */
+  readonly tags?: string;
 }
 
-const kubernetesLinkerFlags = [
-  "-s -w",
-  ...["gitVersion=v1.34.4", "gitMajor=1", "gitMinor=34"].map(
-    (set) => `-X k8s.io/component-base/version.${set}`,
-  ),
-].join(" ");
+/** The nodes run 1.34, because later kubelets reject cgroup v1. `oldest` is the lowest release that the charts accept. */
+export const kubernetesVersions = { usual: "1.34.4", newest: "1.37.2", oldest: "1.29.6" } as const;
+
+function kubernetesLinkerFlagsOf(version: string): string {
+  const settings = [`gitVersion=v${version}`, "gitMajor=1", `gitMinor=${version.split(".")[1]}`];
+  return ["-s -w", ...settings.map((set) => `-X k8s.io/component-base/version.${set}`)].join(" ");
+}
+
+/** The programs of another release are called PROGRAM-RELEASE, such as kube-apiserver-newest. */
+function kubernetesRelease(release: "newest" | "oldest", programs: readonly string[]): Family {
+  return {
+    source: `go/kubernetes-${release}`,
+    packages: programs.map((program) => `k8s.io/kubernetes/cmd/${program}`),
+    renames: Object.fromEntries(programs.map((program) => [program, `${program}-${release}`])),
+    tools: programs.map((program) => `${program}-${release}`),
+    isOnDemand: true,
+    linkerFlags: kubernetesLinkerFlagsOf(kubernetesVersions[release]),
+  };
+}
 
 const families: Readonly<Record<string, Family>> = {
   etcd: {
@@ -48,6 +63,13 @@ const families: Readonly<Record<string, Family>> = {
     packages: ["go.etcd.io/etcd/server/v3"],
     renames: { server: "etcd-3.7" },
     tools: ["etcd-3.7"],
+  },
+  "etcd-3.7-clients": {
+    source: "go/etcd-3.7-clients",
+    packages: ["go.etcd.io/etcd/etcdctl/v3", "go.etcd.io/etcd/etcdutl/v3"],
+    renames: { etcdctl: "etcdctl-3.7", etcdutl: "etcdutl-3.7" },
+    tools: ["etcdctl-3.7", "etcdutl-3.7"],
+    isOnDemand: true,
   },
   "etcd-tools": {
     source: "go/etcd-tools",
@@ -91,12 +113,24 @@ const families: Readonly<Record<string, Family>> = {
     renames: {},
     tools: ["clientv3-values"],
   },
+  application: {
+    source: "../nodes/go",
+    packages: ["."],
+    renames: {},
+    tools: ["application"],
+    isOnDemand: true,
+  },
   kubernetes: {
     source: "go/kubernetes",
     packages: ["k8s.io/kubernetes/cmd/kube-apiserver", "k8s.io/kubernetes/cmd/kube-controller-manager"],
     renames: {},
     tools: ["kube-apiserver", "kube-controller-manager"],
-    linkerFlags: kubernetesLinkerFlags,
+    linkerFlags: kubernetesLinkerFlagsOf(kubernetesVersions.usual),
+  },
+  "kubernetes-newest": kubernetesRelease("newest", ["kube-apiserver", "kubeadm"]),
+  "kubernetes-oldest": {
+    ...kubernetesRelease("oldest", ["kube-apiserver"]),
+    tags: "providerless",
   },
   // Go's own crypto/x509, the reference for certificates.
   "verify-certificates": {
@@ -153,7 +187,7 @@ const families: Readonly<Record<string, Family>> = {
     renames: {},
     tools: ["kube-proxy", "kube-scheduler", "kubelet"],
     isOnDemand: true,
-    linkerFlags: kubernetesLinkerFlags,
+    linkerFlags: kubernetesLinkerFlagsOf(kubernetesVersions.usual),
   },
 };
 
@@ -195,7 +229,11 @@ async function buildInto(target: string, name: string, family: Family, source: s
   await requireGo(name);
   const folder = await mkdtemp(join(toolCache, `.building-${name}-`));
   try {
-    const flags = ["-trimpath", ...(family.linkerFlags ? ["-ldflags", family.linkerFlags] : [])];
+    const flags = [
+      "-trimpath",
+      ...(family.linkerFlags ? ["-ldflags", family.linkerFlags] : []),
+      ...(family.tags ? ["-tags", family.tags] : []),
+    ];
     await run("nice", ["go", "build", ...flags, "-o", `${folder}/`, ...family.packages], source);
     for (const [from, to] of Object.entries(family.renames))
       await rename(join(folder, from), join(folder, to));

@@ -1,0 +1,236 @@
+// The procedure of docs/guides/kube-apiserver.md: the static Pods that kubeadm writes for etcd 3.7 get our image node by node, and
+// then etcd's again, while the newest kube-apiserver keeps writing to them. The bed's own control plane is not involved.
+
+import assert from "node:assert/strict";
+import { copyFile, cp, mkdir, readFile, rename, rm, stat, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { after, test } from "node:test";
+import { setTimeout as delay } from "node:timers/promises";
+import { parse, stringify } from "yaml";
+import { eventually } from "../../node/lib/testing/eventually.ts";
+import { ApiClient } from "../bench/api-client.ts";
+import { runCommand } from "../e2e/support/command.ts";
+import { type ControlPlane, startControlPlane } from "../k8s/support/control-plane.ts";
+import { kubernetesVersions, toolPath } from "../tools/toolchain.ts";
+import { families } from "./addresses.ts";
+import { type BedNode, inside, nodes } from "./bed.ts";
+import { kubectl, minutes, useBed } from "./first-cluster.ts";
+import { images } from "./images.ts";
+import { importEtcdImage } from "./install.ts";
+import { attempt, run } from "./shell.ts";
+
+const guide = join(import.meta.dirname, "..", "..", "docs", "guides", "kube-apiserver.md");
+const configMaps = "/api/v1/namespaces/default/configmaps";
+
+const addressOf = ({ index }: BedNode) => families("ipv4")[0].nodeAddress(index);
+const manifestOf = ({ folder }: BedNode) => join(folder, "manifests", "etcd.yaml");
+const originalOf = ({ folder }: BedNode) => join(folder, "etcd-original.yaml");
+const dataOf = ({ folder }: BedNode) => join(folder, "etcd");
+const pki = join(nodes[0]?.folder ?? "", "pki");
+const endpoints = nodes.map((node) => `https://${addressOf(node)}:2379`).join();
+
+let plane: ControlPlane | undefined;
+
+useBed(async () => {
+  await importEtcdImage();
+  for (const node of nodes) await runKubeadm(node);
+});
+after(() => plane?.stop());
+
+/** The nodes share a file system, so each gets its own paths, and kubeadm writes below a root folder from which they are copied. */
+async function runKubeadm(node: BedNode): Promise<void> {
+  const root = join(node.folder, "root");
+  const [imageRepository, imageTag] = images.etcd.split("/etcd:");
+  const initialCluster = nodes.map((one) => `${one.name}=https://${addressOf(one)}:2380`).join();
+  const apiVersion = "kubeadm.k8s.io/v1beta4";
+  const config = [
+    {
+      apiVersion,
+      kind: "InitConfiguration",
+      localAPIEndpoint: { advertiseAddress: addressOf(node) },
+      nodeRegistration: { name: node.name, criSocket: "unix:///unused.sock" },
+    },
+    {
+      ...{
+        apiVersion,
+        kind: "ClusterConfiguration",
+        kubernetesVersion: `v${kubernetesVersions.newest}`,
+        certificatesDir: join(node.folder, "pki"),
+      },
+      etcd: {
+        local: {
+          imageRepository,
+          imageTag,
+          dataDir: dataOf(node),
+          extraArgs: [{ name: "initial-cluster", value: initialCluster }],
+        },
+      },
+    },
+  ];
+  const authority = join(root, node.folder, "pki", "etcd");
+  await mkdir(authority, { recursive: true });
+  await writeFile(join(root, "kubeadm.yaml"), config.map((one) => stringify(one)).join("---\n"));
+  if (node.index > 1)
+    for (const name of ["ca.crt", "ca.key"]) await copyFile(join(pki, "etcd", name), join(authority, name));
+  const certificates = [
+    "etcd-ca",
+    "etcd-server",
+    "etcd-peer",
+    "etcd-healthcheck-client",
+    "apiserver-etcd-client",
+  ];
+  for (const phase of [...certificates.map((name) => ["certs", name]), ["etcd", "local"]]) {
+    await run(
+      await toolPath("kubeadm-newest"),
+      "init",
+      "phase",
+      ...phase,
+      `--rootfs=${root}`,
+      "--config=/kubeadm.yaml",
+    );
+  }
+  await run("cp", "--archive", `${join(root, node.folder)}/.`, node.folder);
+  await cp(join(root, "etc", "kubernetes", "manifests", "etcd.yaml"), originalOf(node));
+  await copyFile(originalOf(node), manifestOf(node));
+}
+
+async function etcdctl(...args: readonly string[]): Promise<string> {
+  const [ca, pair] = [join(pki, "etcd", "ca.crt"), join(pki, "etcd", "healthcheck-client")];
+  return run(
+    await toolPath("etcdctl"),
+    `--endpoints=${endpoints}`,
+    `--cacert=${ca}`,
+    `--cert=${pair}.crt`,
+    `--key=${pair}.key`,
+    ...args,
+  );
+}
+
+async function programOn(node: BedNode): Promise<"etcd" | "etcdlike" | "none"> {
+  const script = 'fetch("http://127.0.0.1:2381/metrics").then((answer) => answer.text()).then(console.log)';
+  const [command, args] = inside(node, process.execPath, ["--eval", script]);
+  const metrics = await attempt(command, ...args);
+  if (metrics === "") return "none";
+  return metrics.includes("\netcdlike_build_info") ? "etcdlike" : "etcd";
+}
+
+/** Waits until the kubelet's probes pass and all members are healthy, and compares their hashes. */
+async function untilRunning(node: BedNode, program: "etcd" | "etcdlike"): Promise<void> {
+  const path = "jsonpath={.spec.containers[0].image} {.status.containerStatuses[0].ready}";
+  const wanted = `${program === "etcd" ? images.etcd : images.member} true`;
+  const isRunning = async () =>
+    (await programOn(node)) === program &&
+    (await kubectl("-n", "kube-system", "get", `pod/etcd-${node.name}`, "-o", path).catch(String)) ===
+      wanted &&
+    (await etcdctl("endpoint", "health").then(
+      () => true,
+      () => false,
+    ));
+  await eventually(`${program} runs on ${node.name}`, isRunning, 5 * minutes);
+  const revision = /"revision":(\d+)/.exec(await etcdctl("get", "x", "-w", "json"))?.[1];
+  const hashes = async () =>
+    (await etcdctl("endpoint", "hashkv", `--rev=${revision}`, "-w", "json").catch(String)).match(
+      /"hash":\d+/g,
+    ) ?? [];
+  await eventually("all members have the revision", async () => (await hashes()).length === nodes.length);
+  assert.equal(new Set(await hashes()).size, 1);
+}
+
+async function switchToEtcdlike(node: BedNode): Promise<void> {
+  const patch = /^ {3}spec:\n[^`]*/m
+    .exec(await readFile(guide, "utf8"))?.[0]
+    .replace(/REGISTRY\S+/, images.member);
+  const patched = join(node.folder, "etcd-patched.yaml");
+  await writeFile(
+    patched,
+    await kubectl(
+      "patch",
+      "--local",
+      `--filename=${originalOf(node)}`,
+      `--patch=${JSON.stringify(parse(patch ?? ""))}`,
+      "--output=yaml",
+    ),
+  );
+  await rename(patched, manifestOf(node));
+  await untilRunning(node, "etcdlike");
+}
+
+async function switchToEtcd(node: BedNode): Promise<void> {
+  const data = dataOf(node);
+  await rm(manifestOf(node));
+  await eventually(
+    "the data is exported once the member has stopped",
+    async () => {
+      const { code, stderr } = await runCommand([
+        "export-datadir",
+        `--data-dir=${data}`,
+        `--out=${data}-export`,
+      ]);
+      if (code !== 0) assert.match(stderr, /lock is held by another process/);
+      return code === 0;
+    },
+    3 * minutes,
+  );
+  await rename(data, `${data}-etcdlike`);
+  await rename(`${data}-export`, data);
+  await copyFile(originalOf(node), manifestOf(node));
+  await untilRunning(node, "etcd");
+}
+
+test("kubeadm's static Pods change to our image and back, and kube-apiserver loses no object", async (t) => {
+  for (const node of nodes) {
+    await untilRunning(node, "etcd");
+    const { uid, mode } = await stat(join(dataOf(node), "member"));
+    assert.deepEqual([uid, mode & 0o777], [0, 0o700]);
+  }
+  const pair = join(pki, "apiserver-etcd-client");
+  const flags = [
+    `--etcd-servers=${endpoints}`,
+    `--etcd-cafile=${join(pki, "etcd", "ca.crt")}`,
+    `--etcd-certfile=${pair}.crt`,
+    `--etcd-keyfile=${pair}.key`,
+  ];
+  plane = await startControlPlane({ release: "newest", storage: { flags } });
+  const client = new ApiClient(plane);
+  t.after(() => client.close());
+  const members = await etcdctl("member", "list");
+  const watch = await client.watch(configMaps);
+  const created: string[] = [];
+  let [isWriting, failures] = [true, 0];
+  const writer = (async () => {
+    for (let i = 0; isWriting; i++) {
+      const name = `object-${i}`;
+      await client.call("POST", configMaps, { metadata: { name } }).then(
+        () => created.push(name),
+        () => failures++,
+      );
+      await delay(100);
+    }
+  })();
+  try {
+    for (const change of [switchToEtcdlike, switchToEtcd]) {
+      for (const node of nodes) {
+        await change(node);
+        const count = created.length;
+        await eventually("writes go on", () => created.length > count + 10);
+      }
+      assert.equal(
+        (await etcdctl("endpoint", "status", "-w", "json")).match(/"version":"3\.7\./g)?.length,
+        nodes.length,
+      );
+    }
+  } finally {
+    isWriting = false;
+    await writer;
+  }
+  const stored = new Set(
+    (await etcdctl("get", "--prefix", "/registry/configmaps/default/", "--keys-only")).match(/object-\d+/g),
+  );
+  assert.deepEqual(
+    created.filter((name) => !stored.has(name)),
+    [],
+  );
+  await eventually("the watch has seen every object", () => watch.eventCount === stored.size);
+  assert.equal(await etcdctl("member", "list"), members);
+  t.diagnostic(`${created.length} objects created, none lost; ${failures} requests failed`);
+});

@@ -1,0 +1,251 @@
+// Real etcd 3.5, 3.6 and 3.7 clusters are taken over while an application writes, watches and holds a lease. Each is aborted
+// at other steps first, and each has another kind of peer TLS.
+import assert from "node:assert/strict";
+import { join } from "node:path";
+import { describe, type TestContext, test } from "node:test";
+import { scratchFolder } from "../../node/lib/testing/scratch.ts";
+import type { Cluster } from "../../operator/model/objects.ts";
+import { start } from "../tools/member.ts";
+import { toolPath } from "../tools/toolchain.ts";
+import { EtcdChart, rootPassword } from "./etcd-chart.ts";
+import { kubectl, make, useBed } from "./first-cluster.ts";
+import { clusterChart, importEtcdImage, installOperator } from "./install.ts";
+import { run } from "./shell.ts";
+import { Subject } from "./subject.ts";
+
+useBed(async () => {
+  await importEtcdImage();
+  await installOperator();
+  const spec = { accessModes: ["ReadWriteOnce"], resources: { requests: { storage: "1Gi" } } };
+  await make({
+    apiVersion: "v1",
+    kind: "PersistentVolumeClaim",
+    metadata: { name: "backups", namespace: "apps" },
+    spec,
+  });
+});
+
+type Moment = (status: NonNullable<Cluster["status"]>) => boolean;
+
+const inPhase =
+  (phase: string): Moment =>
+  ({ migration }) =>
+    migration?.phase === phase;
+
+class Migration {
+  readonly subject: Subject;
+  readonly chart: EtcdChart;
+  readonly #t: TestContext;
+  /** The source's member list, and its objects. */
+  #before = "";
+
+  constructor(t: TestContext, options: EtcdChart["options"]) {
+    this.#t = t;
+    this.subject = new Subject("apps", `v${options.version.replace(".", "")}-etcd`);
+    this.chart = new EtcdChart(this.subject, options);
+  }
+
+  /** Installs the source, and applies the one manifest. */
+  async begin(migrateFrom: object, spec: object = {}): Promise<void> {
+    const { name } = this.subject;
+    await this.chart.install();
+    this.#before = await this.#state();
+    await this.subject.apply("EtcdLikeCluster", name, {
+      storage: { size: "1Gi" },
+      auth: { jwt: { secretName: `${name}-jwt-token`, ttlSeconds: 3_600 } },
+      services: { aliases: [{ name }, { name: `${name}-headless`, ordinals: { prefix: name } }] },
+      bootstrap: {
+        migrateFrom: {
+          endpoints: [this.chart.serviceUrl],
+          credentialsSecretRef: { name, passwordKey: "etcd-root-password" },
+          snapshotTo: { pvc: { claimName: "backups" } },
+          takeOver: { statefulSet: name, services: [name, `${name}-headless`] },
+          ...migrateFrom,
+        },
+      },
+      ...spec,
+    });
+  }
+
+  async #state(): Promise<string> {
+    const { name } = this.subject;
+    const objects = [`statefulset/${name}`, `service/${name}`, `service/${name}-headless`];
+    const specs = await this.subject.kubectl("get", ...objects, "-o", "jsonpath={.items[*].spec}");
+    return (await this.chart.etcdctl("member", "list")) + specs;
+  }
+
+  setGoal(goal: string): Promise<void> {
+    return this.subject.patch({ bootstrap: { migrateFrom: { goal } } });
+  }
+
+  async until(what: string, isSo: Moment): Promise<void> {
+    const startedMs = performance.now();
+    await this.subject.until(what, async () => isSo((await this.subject.cluster()).status ?? {}));
+    this.#t.diagnostic(
+      `${this.subject.name}: ${what} after ${Math.round((performance.now() - startedMs) / 1_000)} s`,
+    );
+  }
+
+  /** Aborts at a moment, compares the source with what it was, and starts again. */
+  async abortAt(what: string, moment: Moment): Promise<void> {
+    await this.until(what, moment);
+    await this.setGoal("Abort");
+    await this.until("aborted", inPhase("Aborted"));
+    assert.equal(await this.#state(), this.#before);
+    assert.deepEqual((await this.chart.report()).problems, []);
+    await this.setGoal("Join");
+  }
+
+  async confirm(): Promise<void> {
+    await this.until("paused", inPhase("Paused"));
+    await this.#expectNoCrash();
+    assert.equal((await this.chart.etcdctl("member", "list")).match(/-headless\.[a-z.]+:2380/g)?.length, 3);
+    await this.setGoal("Complete");
+  }
+
+  async #expectNoCrash(): Promise<void> {
+    const restarts = (await this.subject.pods()).map(
+      ({ status }) => status.containerStatuses?.[0]?.restartCount,
+    );
+    assert.deepEqual(restarts, [0, 0, 0]);
+  }
+
+  /** Waits until all members are ours with our peer TLS, and asks the application what it has seen. */
+  async verify(): Promise<void> {
+    const { name } = this.subject;
+    await this.until("completed", inPhase("Completed"));
+    await this.subject.ready();
+    const listed = (await this.chart.etcdctl("member", "list")).trim().split("\n");
+    assert.equal(listed.length, 3);
+    for (const line of listed)
+      assert.match(line, new RegExp(`started, .* https://\\S+\\.${name}-peer\\.apps\\.svc:2380, .*, false$`));
+    const ids = listed.map((line) => line.split(",")[0]).sort();
+    const hasEveryName = async () =>
+      (await this.chart.report()).memberIds.slice(1).toSorted().join() === ids.join();
+    await this.subject.until(
+      "each old host name leads to a new member, which accepts the old token",
+      hasEveryName,
+    );
+    const { problems, memberIds, acknowledged, longestWaitMs } = await this.chart.report();
+    assert.deepEqual(problems, []);
+    assert.ok(ids.includes(memberIds[0]), `the Service leads to ${memberIds[0]}`);
+    assert.ok(acknowledged > 100);
+    for (const i of [0, 1, 2]) await this.subject.read(`pvc/data-${name}-${i}`);
+    this.#t.diagnostic(`${name}: ${acknowledged} writes, none lost; the longest took ${longestWaitMs} ms`);
+  }
+
+  /** Waits until an old Pod has tried to add itself again. */
+  async expectNoRejoin(): Promise<void> {
+    const logOf = (i: number) =>
+      this.subject.kubectl("logs", `${this.subject.name}-${i}`, "--tail=20").catch(() => "");
+    // The first to leave may add itself through an old member, and then waits in vain after its second removal.
+    const log = async () => (await Promise.all([0, 1, 2].map(logOf))).join("\n");
+    await this.subject.until("an old Pod is rejected", async () =>
+      (await log()).includes("--blocked-peer-urls lists it"),
+    );
+    await this.verify();
+  }
+}
+
+describe("migrations", { concurrency: true }, () => {
+  test("from etcd 3.5 without peer TLS, on to the cluster chart, and back to etcd 3.5", async (t) => {
+    const migration = new Migration(t, { version: "3.5", tls: "None", isLogCompacted: true });
+    const { subject, chart } = migration;
+    await migration.begin({});
+    const values = "--set=replicaCount=3,persistence.size=1Gi,auth.token.ttl=1h";
+    const replaceChart = () =>
+      chart.helm("upgrade", clusterChart, values, "--take-ownership", "--force-conflicts");
+    await assert.rejects(replaceChart(), /the migration of EtcdLikeCluster v35-etcd is in phase/);
+    await migration.abortAt("paused", inPhase("Paused"));
+    await migration.confirm();
+    await migration.verify();
+    assert.equal(
+      await subject.kubectl("get", `statefulset/${subject.name}`, "-o", "jsonpath={.spec.replicas}"),
+      "0",
+    );
+    await subject.kubectl("scale", `statefulset/${subject.name}`, "--replicas=1");
+    await migration.expectNoRejoin();
+
+    await replaceChart();
+    await assert.rejects(subject.read(`statefulset/${subject.name}`), /NotFound/);
+    await subject.until("the chart's spec is applied", async () => {
+      const { metadata, spec, status } = await subject.cluster();
+      return spec.auth?.enabled === true && status?.observedGeneration === metadata.generation;
+    });
+    await subject.ready();
+    assert.deepEqual((await chart.report()).problems, []);
+
+    await chart.etcdctl("downgrade", "enable", "3.5");
+    const isDowngraded = async () =>
+      (await chart.etcdctl("endpoint", "status", "--cluster", "-w", "json")).match(
+        /"storageVersion":"3.5.0"/g,
+      )?.length === 3;
+    await subject.until("the storage version is 3.5", isDowngraded);
+    const [file, dataDir] = ["snapshot.db", "data"].map((name) => join(scratchFolder(t), name)) as [
+      string,
+      string,
+    ];
+    const { acknowledged } = await chart.report();
+    const [pod] = await subject.pods();
+    const [etcdctl, user] = [await toolPath("etcdctl"), `--user=root:${rootPassword}`];
+    await run(etcdctl, `--endpoints=${pod?.status.podIP}:2379`, user, "snapshot", "save", file);
+    await run(await toolPath("etcdutl"), "snapshot", "restore", file, `--data-dir=${dataDir}`);
+    const etcd = await start({ kind: "etcd", tool: "etcd-3.5", dataDir });
+    t.after(() => etcd.stop());
+    const keys = await run(
+      etcdctl,
+      `--endpoints=${etcd.endpoint}`,
+      user,
+      "get",
+      "--prefix",
+      "",
+      "--keys-only",
+    );
+    assert.ok((keys.match(/^(service|members)\//gm)?.length ?? 0) >= acknowledged);
+    assert.match(await run(etcdctl, `--endpoints=${etcd.endpoint}`, user, "lease", "list"), /found 2 leases/);
+  });
+
+  test("from etcd 3.6 with its own CA and client TLS, after a dry run; then a member is replaced", async (t) => {
+    const migration = new Migration(t, { version: "3.6", tls: "OwnCa", isLogCompacted: true });
+    const { subject } = migration;
+    const secretName = `${subject.name}-tls`;
+    const source = { goal: "Check", tls: { secretName }, peerTls: { source: "SelfSigned" } };
+    await migration.begin(source, { tls: { client: { mode: "Server", source: "Secret", secretName } } });
+    const isRejected: Moment = (status) =>
+      status.migration?.checks?.some(({ name, passed }) => name === "Peers" && !passed) === true;
+    await migration.until("a wrong kind of peer TLS is reported", isRejected);
+    await subject.patch({ bootstrap: { migrateFrom: { peerTls: { source: "Secret", secretName } } } });
+    await migration.abortAt("checked", inPhase("Checked"));
+    await migration.abortAt("a learner is listed", ({ learners }) => learners === 1);
+    await migration.confirm();
+    await migration.verify();
+    const [replaced = ""] = (await subject.pods()).map(({ metadata }) => metadata.name);
+    await subject.kubectl("delete", `elm/${replaced}`, "--timeout=10m");
+    await migration.verify();
+  });
+
+  test("from etcd 3.7 with self-signed peers, whose Pods keep running, while the operator is killed", async (t) => {
+    const migration = new Migration(t, { version: "3.7", tls: "SelfSignedPeers", isLogCompacted: false });
+    const { name } = migration.subject;
+    const takeOver = { services: [name, `${name}-headless`] };
+    await migration.begin({ peerTls: { source: "SelfSigned" }, clusterDomain: "cluster.local", takeOver });
+    await migration.abortAt("snapshotting", inPhase("Snapshotting"));
+    await migration.abortAt("a new member votes", ({ votingMembers }) => votingMembers === 4);
+    await migration.confirm();
+    await migration.until(
+      "a member has left",
+      (status) => status.migration?.members?.some(({ leftAt }) => leftAt) === true,
+    );
+    await kubectl(
+      "-n",
+      "system",
+      "delete",
+      "pods",
+      "-l",
+      "app.kubernetes.io/component=operator",
+      "--grace-period=1",
+    );
+    await migration.expectNoRejoin();
+    assert.equal((await migration.subject.cluster()).status?.currentVersion, "3.7.1");
+  });
+});
