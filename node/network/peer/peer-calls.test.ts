@@ -91,9 +91,10 @@ test("a member of another cluster gives no hash, and who is not there gives noth
 });
 
 test("a patient caller gets a hash that takes longer than other responses may", async (t) => {
+  let responds = false;
   const server = createServer((request, response) => {
     request.resume();
-    setTimeout(() => response.end('{"hash":7}'), 500);
+    if (responds) setTimeout(() => response.end('{"hash":7}'), 500);
   }).listen(0, "127.0.0.1");
   await once(server, "listening");
   t.after(() => server.close().closeAllConnections());
@@ -101,6 +102,7 @@ test("a patient caller gets a hash that takes longer than other responses may", 
   const { settings } = (await startMember(t, 1)).transport;
   const calls = new PeerCalls({ ...settings, limits: { ...settings.limits, requestAnswerMs: 1 } });
   await assert.rejects(calls.hashKv(url, 0), /was silent/);
+  responds = true;
   const answer = await calls.hashKv(url, 0, { isPatient: true });
   assert.equal(answer.ok && answer.hash, 7);
 });

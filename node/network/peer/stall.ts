@@ -44,11 +44,13 @@ function watch(socket: Socket, message: ClientRequest | ServerResponse, options:
   let lastLookMs = 0;
   let isOver = false;
   const look = async (): Promise<void> => {
+    // Node calls again after `lookMs`. If it calls later, it has seen something move. Reading the kernel's table takes
+    // time too, on a host with many connections, and that is not movement.
+    const isLate = performance.now() - lastLookMs > 1.5 * lookMs;
     const unacknowledged = isAwaited() ? await unacknowledgedBytes(socket) : undefined;
     if (isOver) return;
     const nowMs = performance.now();
-    // Node calls again after `lookMs`. If it calls later, it has seen something move.
-    const hasMoved = nowMs - lastLookMs > 1.5 * lookMs || unacknowledged !== silence?.unacknowledged;
+    const hasMoved = isLate || unacknowledged !== silence?.unacknowledged;
     lastLookMs = nowMs;
     if (!isAwaited()) silence = undefined;
     else if (silence === undefined || hasMoved) silence = { sinceMs: nowMs - lookMs, unacknowledged };
