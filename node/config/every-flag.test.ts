@@ -29,6 +29,8 @@ const samples: Readonly<Record<string, string | readonly [value: string, others:
   "peer-key-file": ["other.key", { "peer-cert-file": "a.crt" }],
   "peer-client-cert-file": ["other.crt", { "peer-client-key-file": "a.key" }],
   "peer-client-key-file": ["other.key", { "peer-client-cert-file": "a.crt" }],
+  "secondary-peer-cert-file": ["other.crt", { "secondary-peer-key-file": "a.key" }],
+  "secondary-peer-key-file": ["other.key", { "secondary-peer-cert-file": "a.crt" }],
   "tls-min-version": "TLS1.3",
   "tls-max-version": "TLS1.3",
   "discovery-srv-name": ["blue", { "discovery-srv": "example.test" }],
@@ -128,7 +130,7 @@ const pairs: Given = {
   "discovery-cert": "a.crt",
   "discovery-key": "a.key",
   ...Object.fromEntries(
-    ["", "peer-", "peer-client-"].flatMap((side) => [
+    ["", "peer-", "peer-client-", "secondary-peer-"].flatMap((side) => [
       [`${side}cert-file`, "a.crt"],
       [`${side}key-file`, "a.key"],
     ]),

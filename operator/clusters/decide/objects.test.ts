@@ -82,10 +82,8 @@ test("Services select by the cluster's uid once every Pod carries it", () => {
   const selects = (observation: Observation) =>
     JSON.stringify(
       Object.entries(observation.objects).map(([key]) => {
-        const { action } = decide({
-          ...observation,
-          objects: { ...observation.objects, [key]: undefined as never },
-        });
+        const { [key]: _, ...objects } = observation.objects;
+        const { action } = decide({ ...observation, objects });
         return action?.kind === "CreateObject" ? action.object["spec"] : undefined;
       }),
     ).includes("etcdlike.io/cluster-uid");
