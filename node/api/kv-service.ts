@@ -65,7 +65,12 @@ export class KvService {
   }
 
   rangeStream(request: RangeRequest, call: Call): AsyncGenerator<OutgoingRangeStreamResponse> {
-    return streamRange(this.#api, { request, call, collectYoungGarbage: this.#collectYoungGarbage });
+    return streamRange(this.#api, {
+      request,
+      call,
+      reads: this.#reads,
+      collectYoungGarbage: this.#collectYoungGarbage,
+    });
   }
 
   put(request: PutRequest, call: Call, answer: Answer<OutgoingPutResponse>): void {

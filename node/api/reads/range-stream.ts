@@ -1,9 +1,12 @@
 // Serves RangeStream: a range in chunks, of which only one is in memory at a time.
 
 import type { RangeStreamJob } from "../../core/mvcc/range/range-stream.ts";
+import { encodeRangeResponse, rangeResponseSize } from "../../wire/hot-responses.ts";
 import {
+  type OutgoingRangeResponse,
   type OutgoingRangeStreamResponse,
   type RangeRequest,
+  type SharedRangeResponse,
   SortOrder,
   SortTarget,
 } from "../../wire/rpc.ts";
@@ -11,6 +14,7 @@ import type { Call } from "../call.ts";
 import { ApiError, revisionError } from "../errors.ts";
 import { checkRange } from "../kv-checks.ts";
 import { type MemberApi, readSlice } from "../member-api.ts";
+import type { Reads } from "./reads.ts";
 
 /** After this many streamed bytes, their garbage is collected. */
 const garbageBytesMax = 4 * 1024 * 1024;
@@ -20,23 +24,31 @@ const garbageBytesMax = 4 * 1024 * 1024;
  */
 const stallSeconds = 60;
 
+const noCustomOrder = "RangeStream does not support custom sort orders";
+
 interface StreamedRange {
   readonly request: RangeRequest;
   readonly call: Call;
+  readonly reads: Reads;
   readonly collectYoungGarbage: () => void;
 }
 
 /** Yields the chunks of a range. Throws an ApiError for a request that is invalid, not permitted or compacted. */
 export async function* streamRange(
   api: MemberApi,
-  { request, call, collectYoungGarbage }: StreamedRange,
+  { request, call, reads, collectYoungGarbage }: StreamedRange,
 ): AsyncGenerator<OutgoingRangeStreamResponse> {
   checkRange(request);
-  if (request.sortOrder !== SortOrder.NONE || request.sortTarget !== SortTarget.KEY) {
-    throw new ApiError("Unimplemented", "RangeStream does not support custom sort orders");
+  const isByKey = request.sortTarget === SortTarget.KEY;
+  if (request.sortOrder !== SortOrder.NONE && !(isByKey && request.sortOrder === SortOrder.ASCEND)) {
+    throw new ApiError("Unimplemented", noCustomOrder);
   }
   if (hasRevisionFilter(request)) {
     throw new ApiError("Unimplemented", "RangeStream does not support revision filters");
+  }
+  if (!isByKey) {
+    yield { rangeResponse: await sortedChunk(api, { request, call, reads }) };
+    return;
   }
   if (!request.serializable) await api.readBarrier();
   const { callers } = api;
@@ -67,6 +79,25 @@ export async function* streamRange(
   } finally {
     job.close();
   }
+}
+
+/** etcd accepts a sort target without an order, and sorts each chunk on its own. That is right only if there is one chunk. */
+function sortedChunk(
+  { options: { requestBytesMax } }: MemberApi,
+  { request, call, reads }: Omit<StreamedRange, "collectYoungGarbage">,
+): Promise<Uint8Array> {
+  return new Promise((resolve, fail) => {
+    const succeed = (response: OutgoingRangeResponse | SharedRangeResponse, release?: () => void): void => {
+      const bytes = rangeResponseSize(response);
+      if (bytes <= requestBytesMax) resolve(encodeRangeResponse(response));
+      else {
+        const why = `for a response of ${bytes} bytes (at most ${requestBytesMax}); use Range`;
+        fail(new ApiError("Unimplemented", `${noCustomOrder} ${why}`));
+      }
+      release?.();
+    };
+    reads.range(request, call, { succeed, fail });
+  });
 }
 
 async function nextChunk(
