@@ -24,6 +24,7 @@ export const failpointNames = [
   "beforeWritebackBuf",
   "commitAfterPreCommitHook",
   "commitBeforePreCommitHook",
+  "compactAfterAcquiredBatchTxLock",
   "compactAfterCommitBatch",
   "compactAfterCommitScheduledCompact",
   "compactAfterSetFinishedCompact",

@@ -23,6 +23,8 @@ export interface BackgroundOptions {
   readonly sizes: () => EngineSize;
   readonly logger: Logger;
   readonly metrics: Metrics;
+  /** A failpoint. */
+  readonly beforeCompactionSlice?: (() => void) | undefined;
 }
 
 const compactionBatchBytesMax = 4 * 1024 * 1024;
@@ -81,6 +83,7 @@ export class Background {
     const limits = { recordsMax: compactionBatchRecords, bytesMax: compactionBatchBytesMax };
     const { removed: removedBefore, finishedRevision: finishedBefore } = store.compaction;
     const startedMs = clock.nowMs();
+    this.#options.beforeCompactionSlice?.();
     const progress = isStoreFull() ? "waiting for room" : store.compaction.step(limits);
     const tookMs = clock.nowMs() - startedMs;
     metrics.compactedKeys.increment(store.compaction.removed - removedBefore);
@@ -89,7 +92,6 @@ export class Background {
     if (store.compaction.finishedRevision > finishedBefore) this.#tellFinished();
     if (progress === "idle") {
       this.#isScrubbing = false;
-      metrics.compactionTotalMs.observe(clock.nowMs() - this.#scrubStartedMs);
       return;
     }
     clock.after(this.#pauseAfter(progress, tookMs), () => this.#scrubSlice());
@@ -113,12 +115,16 @@ export class Background {
   #tellFinished(): void {
     const { clock, store, logger, sizes, metrics } = this.#options;
     const { finishedRevision } = store.compaction;
+    const tookMs = clock.nowMs() - this.#scrubStartedMs;
+    // Another compaction may follow at once.
+    this.#scrubStartedMs += tookMs;
     metrics.compactionEnded();
+    metrics.compactionTotalMs.observe(tookMs);
     metrics.indexCompactionPauseMs.observe(this.#longestSliceMs);
     this.#longestSliceMs = 0;
     logger.info("finished scheduled compaction", {
       "compact-revision": finishedRevision,
-      took: formatDuration(clock.nowMs() - this.#scrubStartedMs),
+      took: formatDuration(tookMs),
       hash: store.compaction.hashAt(finishedRevision)?.hash,
       ...sizeFields(sizes()),
     });

@@ -34,6 +34,8 @@ export interface Interference {
   readonly beforeShown: () => void;
   /** From now on everybody sees it, but the answer has not left yet. */
   readonly afterShown: () => void;
+  /** A slice of a compaction is about to run. Time spent here counts as part of the slice. */
+  readonly beforeCompactionSlice: () => void;
 }
 
 export interface ReplicaOptions {

@@ -247,6 +247,7 @@ export class ReplicaParts {
       },
       isStoreFull: () => this.flusher.isFull,
       sizes: () => engine.size(),
+      beforeCompactionSlice: this.#options.interference?.beforeCompactionSlice,
     });
   }
 

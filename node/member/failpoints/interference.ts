@@ -15,5 +15,6 @@ export function failpointInterference(): Interference | undefined {
     // etcd locks out all readers here, so a sleep holds up the whole member.
     beforeShown: () => void points.reach("beforeWritebackBuf"),
     afterShown: () => void points.reach("afterWritebackBuf"),
+    beforeCompactionSlice: () => void points.reach("compactAfterAcquiredBatchTxLock"),
   };
 }
