@@ -59,7 +59,7 @@ const drawsMax = 20;
 const scratch = mkdtempSync(join(tmpdir(), "robustness-"));
 const bin = join(scratch, "bin");
 mkdirSync(bin);
-await layOutPrograms(bin, values.built ? contendersOf("built")[0]?.program : undefined);
+await layOutPrograms(bin, { program: values.built ? contendersOf("built")[0]?.program : undefined });
 
 let passed = 0;
 const failures: string[] = [];

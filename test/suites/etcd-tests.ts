@@ -5,7 +5,12 @@ import { mkdirSync, mkdtempSync, rmSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { text } from "node:stream/consumers";
-import { buildEtcdSuite, layOutPrograms, patientWithSilence } from "../tools/etcd-tests.ts";
+import {
+  buildEtcdSuite,
+  layOutPrograms,
+  patientWithSilence,
+  type SuiteRelease,
+} from "../tools/etcd-tests.ts";
 import { diesWithParent } from "../tools/network.ts";
 
 export type Outcome = "passed" | "failed" | "skipped" | "did not end";
@@ -47,11 +52,11 @@ export class EtcdTests {
     this.names = listed.split("\n").filter((line) => line.startsWith("Test"));
   }
 
-  static async open(name: "common" | "e2e"): Promise<EtcdTests> {
-    const program = await buildEtcdSuite(name);
+  static async open(name: "common" | "e2e", release: SuiteRelease): Promise<EtcdTests> {
+    const program = await buildEtcdSuite(name, release);
     const scratch = mkdtempSync(join(tmpdir(), `suite-${name}-`));
     mkdirSync(join(scratch, "bin"));
-    await layOutPrograms(join(scratch, "bin"));
+    await layOutPrograms(join(scratch, "bin"), { release });
     return new EtcdTests(name, program, scratch);
   }
 

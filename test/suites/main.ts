@@ -1,6 +1,6 @@
 // etcd's own end-to-end tests, its suites `common` and `e2e`, with our member in the place of etcd.
 //
-//   npm run test:suites -- [common | e2e | short] [--runs N] [--jobs N] [--keep FOLDER] [PART...]
+//   npm run test:suites -- [common | e2e | short] [--release 3.6|3.7] [--runs N] [--jobs N] [--keep FOLDER] [PART...]
 //
 // Runs every test of one suite or both whose name contains one of the parts (all without any); `short` is the choice of
 // short.ts. A test that fails has to stand in the table of docs/compatibility.md, and one that stands there must fail.
@@ -14,6 +14,7 @@ import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { endProcess } from "../../node/lib/end-process.ts";
 import { debianTool } from "../tools/debian.ts";
+import { type SuiteRelease, suiteReleases } from "../tools/etcd-tests.ts";
 import { EtcdTests, type Outcome } from "./etcd-tests.ts";
 import { exceptionsOf } from "./exceptions.ts";
 import { isShort } from "./short.ts";
@@ -21,11 +22,14 @@ import { isShort } from "./short.ts";
 const { values, positionals } = parseArgs({
   allowPositionals: true,
   options: {
+    release: { type: "string", default: "3.6" },
     runs: { type: "string", default: "1" },
     jobs: { type: "string", default: "1" },
     keep: { type: "string", default: join(tmpdir(), "etcdlike-suites") },
   },
 });
+const release = (Object.keys(suiteReleases) as SuiteRelease[]).find((one) => one === values.release);
+if (release === undefined) throw new Error(`--release must be 3.6 or 3.7, not "${values.release}"`);
 const choices = ["short", "common", "e2e"] as const;
 const choice = choices.find((name) => name === positionals[0]);
 const parts = choice === undefined ? positionals : positionals.slice(1);
@@ -36,7 +40,7 @@ const exceptions = exceptionsOf(page);
 await debianTool("ip");
 const suites: EtcdTests[] = [];
 for (const name of choice === "common" || choice === "e2e" ? [choice] : (["common", "e2e"] as const)) {
-  suites.push(await EtcdTests.open(name));
+  suites.push(await EtcdTests.open(name, release));
 }
 const wanted = suites.flatMap((suite) =>
   suite.names

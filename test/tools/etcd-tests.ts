@@ -22,7 +22,14 @@ import { toolPath } from "./toolchain.ts";
 
 export type EtcdSuite = "common" | "e2e" | "robustness";
 
-const source = join(import.meta.dirname, "go", "etcd-tests");
+/** The releases whose suites run: the folder with the module files, and the end of their tools' names. */
+export const suiteReleases = {
+  "3.6": { folder: "etcd-tests", suffix: "" },
+  "3.7": { folder: "etcd-3.7-tests", suffix: "-3.7" },
+} as const;
+
+export type SuiteRelease = keyof typeof suiteReleases;
+
 const testsModule = "go.etcd.io/etcd/tests/v3";
 
 /** Has the sample of a configuration file that a test reads; the newest version of this module that is published. */
@@ -53,7 +60,8 @@ const additions = [
     file: "e2e/reproduce_20271_test.go",
     after: "require.NoError(t, proc.Restart(ctx))\n\t}\n",
     added: `for i := 0; i < snapCount*4; i++ {
-  require.NoError(t, epc.Procs[0].Etcdctl().Put(ctx, "later", "x", config.PutOptions{}))
+  // The error is the only result of Put in 3.6, and the second in 3.7.
+  func(results ...any) { require.Nil(t, results[len(results)-1]) }(epc.Procs[0].Etcdctl().Put(ctx, "later", "x", config.PutOptions{}))
 }
 `,
   },
@@ -81,7 +89,8 @@ const limits = new RegExp(
 const limitsMin = 80;
 
 /** Returns the program of a suite. It finds certificates and the like from its working directory, which is its folder. */
-export async function buildEtcdSuite(suite: EtcdSuite): Promise<string> {
+export async function buildEtcdSuite(suite: EtcdSuite, release: SuiteRelease = "3.6"): Promise<string> {
+  const source = join(import.meta.dirname, "go", suiteReleases[release].folder);
   const files = globSync("**/*.*", { cwd: source }).sort();
   const hash = createHash("sha256")
     .update(JSON.stringify(additions))
@@ -94,7 +103,7 @@ export async function buildEtcdSuite(suite: EtcdSuite): Promise<string> {
     if (!existsSync(tree)) {
       const folder = mkdtempSync(join(toolCache, ".building-etcd-tests-"));
       try {
-        layOut(folder);
+        layOut(folder, source);
         renameSync(folder, tree);
       } finally {
         rmSync(folder, { recursive: true, force: true });
@@ -108,13 +117,13 @@ export async function buildEtcdSuite(suite: EtcdSuite): Promise<string> {
   return program;
 }
 
-function layOut(folder: string): void {
+function layOut(folder: string, source: string): void {
   for (const file of ["go.mod", "go.sum"]) cpSync(join(source, file), join(folder, file));
   const version = /v3 (v\S+)/.exec(readFileSync(join(source, "go.mod"), "utf8"))?.[1];
   const tests = join(folder, "tests");
   copyModule(folder, `${testsModule}@${version}`, tests);
   cpSync(join(downloadModule(folder, rootModule), sampleFile), join(folder, sampleFile));
-  for (const part of ["failpoint", "scenarios"]) {
+  for (const part of globSync("{failpoint,scenarios}", { cwd: source })) {
     cpSync(join(source, part), join(tests, "robustness", part), { recursive: true });
   }
   for (const { file, after, added } of additions) {
@@ -139,20 +148,25 @@ function extendLimits(tests: string): void {
  * Fills a folder with the programs that the suites start: etcd's clients, and our member as `etcd`. The gateway and the
  * proxy, which are no members, are those of etcd. `program` is as in MemberOptions.
  */
-export async function layOutPrograms(folder: string, program?: string): Promise<void> {
-  cpSync(await toolPath("etcdutl"), join(folder, "etcdutl"));
+export async function layOutPrograms(
+  folder: string,
+  { program, release = "3.6" }: { readonly program?: string | undefined; readonly release?: SuiteRelease },
+): Promise<void> {
+  const pathOf = (tool: string) => toolPath(tool + suiteReleases[release].suffix);
+  cpSync(await pathOf("etcdutl"), join(folder, "etcdutl"));
   // Where a test names no limit of its own, a request may take longer than the 5 s of etcdctl.
   const limit = `--command-timeout=${patience * 5}s`;
   writeProgram(join(folder, "etcdctl"), [
-    `case "$*" in *--command-timeout*) exec "${await toolPath("etcdctl")}" "$@" ;; esac`,
-    `exec "${await toolPath("etcdctl")}" ${limit} "$@"`,
+    `case "$*" in *--command-timeout*) exec "${await pathOf("etcdctl")}" "$@" ;; esac`,
+    `exec "${await pathOf("etcdctl")}" ${limit} "$@"`,
   ]);
   const checkout = join(import.meta.dirname, "..", "..");
-  const member = `"${join(checkout, "node_modules", ".bin", "node")}" "${program ?? join(checkout, "node", "bin.mjs")}"`;
+  const version = release === "3.6" ? "" : `env ETCD_COMPATIBLE_VERSION=${release} `;
+  const member = `${version}"${join(checkout, "node_modules", ".bin", "node")}" "${program ?? join(checkout, "node", "bin.mjs")}"`;
   // The robustness suite asks for the version some twenty times before each case.
   writeFileSync(join(folder, "version"), execFileSync("sh", ["-c", `${member} --version`]));
   writeProgram(join(folder, "etcd"), [
-    `case "$1" in gateway | grpc-proxy) exec "${await toolPath("etcd")}" "$@" ;; esac`,
+    `case "$1" in gateway | grpc-proxy) exec "${await pathOf("etcd")}" "$@" ;; esac`,
     `[ "$*" = --version ] && exec cat "${join(folder, "version")}"`,
     `exec ${member} "$@"`,
   ]);
