@@ -1,5 +1,6 @@
 // The chart on a real API server with a real helm: lint, values, install, upgrade, uninstall; and the operator run
 // with nothing but the rights that the chart grants, its requests read from the API server's audit log.
+
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -9,7 +10,9 @@ import { parseAllDocuments } from "yaml";
 import { eventually } from "../../node/lib/testing/eventually.ts";
 import { freePort } from "../../node/lib/testing/scratch.ts";
 import { observationOf } from "../../operator/clusters/decide/testing/situation.ts";
+import { completed } from "../../operator/clusters/testing/migration-scenarios.ts";
 import { Run } from "../../operator/clusters/testing/run.ts";
+import { OldCluster } from "../../operator/clusters/testing/source.ts";
 import type { ApiRequest } from "../../operator/kube/client.ts";
 import { kinds } from "../../operator/kube/objects.ts";
 import { createTransport } from "../../operator/kube/transport.ts";
@@ -185,11 +188,12 @@ function granted(objects: readonly Rendered[]): string[] {
 
 /** VERB GROUP/RESOURCE[/SUBRESOURCE] of a request. Server-side apply of what does not exist asks for create, too. */
 function verbsOf({ path, method, contentType }: ApiRequest): readonly string[] {
-  const found = /^\/(?:api|apis\/([^/]+))\/[^/]+\/namespaces\/[^/]+\/([^/]+)(?:\/[^/]+)?(?:\/([^/]+))?$/.exec(
+  const found = /^\/(?:api|apis\/([^/]+))\/[^/]+\/namespaces\/[^/]+\/([^/]+)(\/[^/]+)?(?:\/([^/]+))?$/.exec(
     path,
   );
-  const resource = `${found?.[1] ?? ""}/${found?.[2]}${found?.[3] === undefined ? "" : `/${found[3]}`}`;
-  const verb = { GET: "get", POST: "create", PUT: "update", PATCH: "patch", DELETE: "delete" }[method];
+  const resource = `${found?.[1] ?? ""}/${found?.[2]}${found?.[4] === undefined ? "" : `/${found[4]}`}`;
+  const read = found?.[3] === undefined ? "list" : "get";
+  const verb = { GET: read, POST: "create", PUT: "update", PATCH: "patch", DELETE: "delete" }[method];
   return [`${verb} ${resource}`, ...(contentType?.includes("apply") === true ? [`create ${resource}`] : [])];
 }
 
@@ -221,9 +225,27 @@ async function usedBySnapshots(): Promise<readonly string[]> {
   return [...used];
 }
 
+/** The same for a migration from etcd, whose aliases are removed afterwards. */
+async function usedByMigration(): Promise<readonly string[]> {
+  const used = new Set<string>();
+  const run = new Run({ spec: {} });
+  const old = new OldCluster(run);
+  const { api } = run.world;
+  const request = api.request.bind(api);
+  api.request = (one) => {
+    for (const verb of verbsOf(one)) used.add(verb);
+    return request(one);
+  };
+  old.setGoal("Complete");
+  await completed(run, old);
+  run.set({ services: { aliases: [] } });
+  await run.until(() => api.all("services").length === 2 && api.all("endpointslices").length === 0);
+  return [...used];
+}
+
 /** The same of requests as the passes make them, over the lives of clusters in the small world. */
 async function usedByPasses(): Promise<Set<string>> {
-  const used = new Set<string>(await usedBySnapshots());
+  const used = new Set([...(await usedBySnapshots()), ...(await usedByMigration())]);
   const run = new Run({ spec: {} });
   const change = run.world.api.beforeChange;
   run.world.api.beforeChange = (request) => {

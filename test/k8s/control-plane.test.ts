@@ -1,8 +1,10 @@
 // The bed itself: what the other tests stand on.
+
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { eventually } from "../../node/lib/testing/eventually.ts";
-import { type ControlPlane, startControlPlane } from "./support/control-plane.ts";
+import { kubernetesVersions } from "../tools/toolchain.ts";
+import { type ControlPlane, chosenRelease, startControlPlane } from "./support/control-plane.ts";
 import { apply, type Cli, helmFor, kubectlFor } from "./support/kubectl.ts";
 
 let bed: ControlPlane;
@@ -19,7 +21,7 @@ test("kubectl and helm talk to a real API server", async () => {
     string,
     { gitVersion: string }
   >;
-  assert.equal(version["serverVersion"]?.gitVersion, "v1.34.4");
+  assert.equal(version["serverVersion"]?.gitVersion, `v${kubernetesVersions[chosenRelease()]}`);
   const helm = await helmFor(bed.adminKubeconfig, bed.folder);
   assert.equal((await helm("list", "-o", "json")).trim(), "[]");
 });

@@ -91,7 +91,7 @@ const refusedAtCreation: readonly { readonly what: string; readonly spec: object
     {
       what: "the label of a volume that was put aside",
       spec: { objectLabels: { "etcdlike.io/quarantined": "true" } },
-      text: `spec.objectLabels: Invalid value: "object": labels with the prefix etcdlike.io/ are reserved for the operator`,
+      text: `spec.objectLabels: Invalid value: labels with the prefix etcdlike.io/ are reserved for the operator`,
     },
     {
       what: "an election timeout too close to the heartbeat",
@@ -141,7 +141,11 @@ for (const { what, spec, text } of refusedAtCreation) {
   test(`a new cluster with ${what} is refused`, async () => {
     const outcome = await apply(kubectl, cluster("refused", spec));
     assert.notEqual(outcome.code, 0);
-    assert.ok(outcome.stderr.includes(text), outcome.stderr);
+    // Older API servers name the type of the value.
+    assert.ok(
+      outcome.stderr.replace('Invalid value: "object":', "Invalid value:").includes(text),
+      outcome.stderr,
+    );
   });
 }
 

@@ -1,12 +1,21 @@
 // The tests against a real Kubernetes API server and controller manager, with real kubectl and helm.
 //
-//   npm run test:k8s -- [PART...]
+//   npm run test:k8s -- [--release usual|newest|oldest] [PART...]
 //
 // Every *.test.ts below this folder whose path contains one of the parts (all without any), one after the other.
 // Needs Go to build Kubernetes once (about six minutes on two cores); nothing here needs kubelets or root.
 
+import { parseArgs } from "node:util";
 import { runSuite } from "../tools/suite.ts";
 import { buildFamily } from "../tools/toolchain.ts";
+import { chosenRelease } from "./support/control-plane.ts";
 
+const { values, positionals } = parseArgs({
+  options: { release: { type: "string" } },
+  allowPositionals: true,
+});
+if (values.release !== undefined) process.env["KUBERNETES_RELEASE"] = values.release;
+const release = chosenRelease();
 await buildFamily("kubernetes");
-await runSuite(import.meta.dirname, process.argv.slice(2));
+if (release !== "usual") await buildFamily(`kubernetes-${release}`);
+await runSuite(import.meta.dirname, positionals);

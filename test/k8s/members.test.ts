@@ -31,7 +31,13 @@ for (const kind of ["etcd", "etcdlike"] satisfies readonly MemberKind[]) {
     );
     assert.equal(roster.clusterId, probe.clusterId);
     assert.deepEqual(roster.members, [
-      { id: probe.memberId, name: "default", peerUrl: member.peerUrl, isLearner: false },
+      {
+        id: probe.memberId,
+        name: "default",
+        peerUrl: member.peerUrl,
+        clientUrls: [member.clientUrl],
+        isLearner: false,
+      },
     ]);
 
     const peerUrl = "http://127.0.0.1:1";

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { eventually } from "../../node/lib/testing/eventually.ts";
 import { toolPath } from "../tools/toolchain.ts";
-import { type ControlPlane, startControlPlane } from "./support/control-plane.ts";
+import { type ControlPlane, policyApiVersion, startControlPlane } from "./support/control-plane.ts";
 import { apply, type Cli, cliOf, kubectlFor } from "./support/kubectl.ts";
 import { startFirstMember } from "./support/kubelet.ts";
 import { type RunningOperator, startOperator } from "./support/operator.ts";
@@ -94,7 +94,7 @@ test("a mistyped field of who may connect is named, and correcting it is enough"
 });
 
 test("where a policy asks for a label on everything, spec gives it", async () => {
-  const group = "admissionregistration.k8s.io";
+  const apiVersion = policyApiVersion();
   const kinds: readonly (readonly [string, string])[] = [
     ["", "services"],
     ["", "persistentvolumeclaims"],
@@ -107,11 +107,11 @@ test("where a policy asks for a label on everything, spec gives it", async () =>
   }));
   const expression = "has(object.metadata.labels) && 'team' in object.metadata.labels";
   const policy = {
-    ...{ apiVersion: `${group}/v1`, kind: "ValidatingAdmissionPolicy", metadata: { name: "team" } },
+    ...{ apiVersion, kind: "ValidatingAdmissionPolicy", metadata: { name: "team" } },
     spec: { matchConstraints: { resourceRules }, validations: [{ expression }] },
   };
   const binding = {
-    ...{ apiVersion: `${group}/v1`, kind: "ValidatingAdmissionPolicyBinding", metadata: { name: "team" } },
+    ...{ apiVersion, kind: "ValidatingAdmissionPolicyBinding", metadata: { name: "team" } },
     spec: {
       ...{ policyName: "team", validationActions: ["Deny"] },
       matchResources: { namespaceSelector: { matchLabels: { "kubernetes.io/metadata.name": "strict" } } },

@@ -10,7 +10,7 @@ import { json } from "node:stream/consumers";
 import { after, before, test } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
 import { eventually } from "../../node/lib/testing/eventually.ts";
-import { type ControlPlane, startControlPlane } from "./support/control-plane.ts";
+import { type ControlPlane, policyApiVersion, startControlPlane } from "./support/control-plane.ts";
 import { apply, type Cli, kubectlFor } from "./support/kubectl.ts";
 import { startFirstMember } from "./support/kubelet.ts";
 import { type RunningOperator, startOperator } from "./support/operator.ts";
@@ -109,10 +109,10 @@ test("Pods are admitted where the platform refuses those that name a user or a g
     "!has(object.spec.securityContext.fsGroup)",
     `object.spec.containers.all(one, ${namesNoIds("one")})`,
   ].map((expression) => ({ expression, message: "the platform gives the ids" }));
-  await make(admission, "ValidatingAdmissionPolicy", "ids", {
+  await make(policyApiVersion(), "ValidatingAdmissionPolicy", "ids", {
     spec: { matchConstraints: { resourceRules: podCreations }, validations },
   });
-  await make(admission, "ValidatingAdmissionPolicyBinding", "ids", {
+  await make(policyApiVersion(), "ValidatingAdmissionPolicyBinding", "ids", {
     spec: { policyName: "ids", validationActions: ["Deny"] },
   });
   await isInForce(

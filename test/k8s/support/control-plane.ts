@@ -11,7 +11,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { freePort } from "../../../node/lib/testing/scratch.ts";
 import { type Background, startInBackground } from "../../tools/background.ts";
 import { type Member, start } from "../../tools/member.ts";
-import { toolPath } from "../../tools/toolchain.ts";
+import { kubernetesVersions, toolPath } from "../../tools/toolchain.ts";
 
 export interface ControlPlane {
   readonly folder: string;
@@ -50,7 +50,34 @@ export interface GivenStorage {
   readonly resolverConfig?: string;
 }
 
+export type KubernetesRelease = keyof typeof kubernetesVersions;
+
+/** Returns the release that KUBERNETES_RELEASE names, which `npm run test:k8s -- --release` sets. Throws for an unknown one. */
+export function chosenRelease(): KubernetesRelease {
+  const name = process.env["KUBERNETES_RELEASE"] ?? "usual";
+  if (Object.hasOwn(kubernetesVersions, name)) return name as KubernetesRelease;
+  throw new Error(`the release must be one of ${Object.keys(kubernetesVersions).join(", ")}, not "${name}"`);
+}
+
+/** The controller manager is always of the usual release. These controllers need no API that the other releases lack. */
+const commonControllers =
+  "garbagecollector,namespace,serviceaccount,serviceaccount-token,root-ca-cert-publisher,disruption,deployment,replicaset,job," +
+  "endpointslice,persistentvolume-binder,pvc-protection,pv-protection,resourcequota,clusterrole-aggregation";
+
+/** Features that tests use, and that the oldest release has only on request. */
+const oldestFlags = [
+  "--feature-gates=RecoverVolumeExpansionFailure=true,ValidatingAdmissionPolicy=true",
+  "--runtime-config=admissionregistration.k8s.io/v1beta1=true",
+];
+
+/** Returns the apiVersion of ValidatingAdmissionPolicy and its binding. */
+export function policyApiVersion(): string {
+  return `admissionregistration.k8s.io/${chosenRelease() === "oldest" ? "v1beta1" : "v1"}`;
+}
+
 export interface ControlPlaneOptions {
+  /** Of kube-apiserver. */
+  readonly release?: KubernetesRelease;
   readonly withControllers?: boolean;
   readonly withAudit?: boolean;
   readonly storage?: GivenStorage;
@@ -85,7 +112,8 @@ export async function startControlPlane(options: ControlPlaneOptions = {}): Prom
 
   const own: Member | undefined = options.storage === undefined ? await start({ kind: "etcd" }) : undefined;
   const storageFlags = options.storage?.flags ?? [`--etcd-servers=${own?.clientUrl}`];
-  const [program, ...before] = await apiServerCommand(folder, options.storage);
+  const release = options.release ?? chosenRelease();
+  const [program, ...before] = await apiServerCommand(release, folder, options.storage);
   let apiServer: Background | undefined;
   let controllers: Background | undefined;
 
@@ -95,6 +123,7 @@ export async function startControlPlane(options: ControlPlaneOptions = {}): Prom
       [
         ...before,
         ...storageFlags,
+        ...(release === "oldest" ? oldestFlags : []),
         "--bind-address=127.0.0.1",
         "--advertise-address=127.0.0.1",
         `--secure-port=${port}`,
@@ -151,6 +180,8 @@ export async function startControlPlane(options: ControlPlaneOptions = {}): Prom
           `--service-account-private-key-file=${join(folder, "sa.key")}`,
           `--root-ca-file=${join(folder, "certs", "apiserver.crt")}`,
           "--concurrent-gc-syncs=2",
+          ...(release === "usual" ? [] : [`--controllers=${commonControllers}`]),
+          ...(release === "oldest" ? ["--feature-gates=VolumeAttributesClass=false"] : []),
         ],
         { logFile: join(folder, "kube-controller-manager.log") },
       );
@@ -180,10 +211,11 @@ export async function startControlPlane(options: ControlPlaneOptions = {}): Prom
 
 /** With a resolver of its own it gets a mount namespace of its own: it reads the one file that everybody reads. */
 async function apiServerCommand(
+  release: KubernetesRelease,
   folder: string,
   storage: GivenStorage | undefined,
 ): Promise<readonly [string, ...string[]]> {
-  const path = await toolPath("kube-apiserver");
+  const path = await toolPath(release === "usual" ? "kube-apiserver" : `kube-apiserver-${release}`);
   if (storage?.resolverConfig === undefined) return [path];
   const file = join(folder, "resolv.conf");
   await writeFile(file, storage.resolverConfig);

@@ -1,0 +1,90 @@
+// The validation rules of migrations and Service aliases, on a real API server.
+import assert from "node:assert/strict";
+import { join } from "node:path";
+import { after, before, test } from "node:test";
+import { type ControlPlane, startControlPlane } from "./support/control-plane.ts";
+import { apply, type Cli, kubectlFor } from "./support/kubectl.ts";
+
+const crds = join(import.meta.dirname, "..", "..", "crds");
+const source = { endpoints: ["http://etcd:2379"], snapshotTo: { pvc: { claimName: "backups" } } };
+
+let bed: ControlPlane;
+let kubectl: Cli;
+
+before(async () => {
+  bed = await startControlPlane();
+  kubectl = await kubectlFor(bed.adminKubeconfig);
+  await kubectl("create", "-f", crds);
+  await kubectl("wait", "--for=condition=Established", "--timeout=60s", "-f", crds);
+});
+after(() => bed.stop());
+
+const migrating = (fields: object) => ({ bootstrap: { migrateFrom: { ...source, ...fields } } });
+const aliased = (alias: object) => ({ services: { aliases: [alias] } });
+
+/** Returns the error, or "" if the cluster is accepted. */
+async function errorOf(name: string, spec: object): Promise<string> {
+  const cluster = { apiVersion: "etcdlike.io/v1alpha1", kind: "EtcdLikeCluster", metadata: { name }, spec };
+  return (await apply(kubectl, cluster)).stderr;
+}
+
+test("mistakes in a migration or an alias are rejected by name", async () => {
+  for (const [spec, expected] of [
+    [migrating({ endpoints: [] }), /endpoints must not be empty/],
+    [migrating({ endpoints: ["etcd:2379"] }), /endpoints\[0\]/],
+    [migrating({ peerTls: { source: "Secret" } }), /secretName must be set when source is Secret/],
+    [
+      migrating({ credentialsSecretRef: { name: "database", passwordKey: "postgres-password" } }),
+      /passwordKey/,
+    ],
+    [
+      {
+        ...migrating({ credentialsSecretRef: { name: "a" } }),
+        auth: { credentialsSecretRef: { name: "b" } },
+      },
+      /must not name different Secrets/,
+    ],
+    [
+      { bootstrap: { migrateFrom: source, restoreFrom: { snapshotRef: { name: "a" } } } },
+      /spec\.bootstrap: .*migrateFrom/,
+    ],
+    [{ auth: { jwt: { secretName: "web", key: "tls.key" } } }, /spec\.auth\.jwt\.key/],
+    [aliased({ name: "wrong-peer" }), /must not have the name of the cluster's client or peer Service/],
+    [aliased({ name: "a", port: 80, ordinals: { prefix: "a" } }), /a Service with ordinals is headless/],
+  ] as const) {
+    assert.match(await errorOf("wrong", spec), expected);
+  }
+});
+
+test("an alias stays headless or not", async () => {
+  assert.equal(await errorOf("named", aliased({ name: "a" })), "");
+  assert.match(
+    await errorOf("named", aliased({ name: "a", ordinals: { prefix: "a" } })),
+    /cannot change between headless and not/,
+  );
+});
+
+test("the goal of a migration can change, but not to Abort once old members leave", async () => {
+  const enter = (phase: string) => {
+    const status = { clusterId: "c1", migration: { phase, since: "2026-01-01T00:00:00Z" } };
+    return kubectl(
+      "patch",
+      "elc",
+      "moving",
+      "--subresource=status",
+      "--type=merge",
+      "-p",
+      JSON.stringify({ status }),
+    );
+  };
+  assert.equal(await errorOf("moving", migrating({})), "");
+  await enter("Paused");
+  assert.match(
+    await errorOf("moving", migrating({ peerTls: { source: "SelfSigned" } })),
+    /cannot change once a member has been added/,
+  );
+  assert.match(await errorOf("moving", {}), /spec.bootstrap cannot change once the cluster is formed/);
+  for (const goal of ["Abort", "Complete"]) assert.equal(await errorOf("moving", migrating({ goal })), "");
+  await enter("Removing");
+  assert.match(await errorOf("moving", migrating({ goal: "Abort" })), /cannot be aborted/);
+});
