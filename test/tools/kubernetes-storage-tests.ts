@@ -1,6 +1,6 @@
 // Builds the storage tests of Kubernetes' API server (the Go module k8s.io/apiserver). They embed etcd through one
 // package, which `go/kubernetes-storage` replaces with one that starts `etcd` from the PATH. The module versions and the
-// compiler flags are those of the tool family "kubernetes", so the two builds share Go's build cache.
+// compiler flags are those of the tool family "kubernetes-newest", so the two builds share Go's build cache.
 import { createHash } from "node:crypto";
 import { cpSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
@@ -10,7 +10,9 @@ import { builtOnce } from "./lock.ts";
 
 const apiserver = "k8s.io/apiserver";
 const packages = ["etcd3", "cacher", "storagebackend/factory"];
-const moduleFiles = ["go.mod", "go.sum"].map((file) => join(import.meta.dirname, "go", "kubernetes", file));
+const moduleFiles = ["go.mod", "go.sum"].map((file) =>
+  join(import.meta.dirname, "go", "kubernetes-newest", file),
+);
 const testServer = join(import.meta.dirname, "go", "kubernetes-storage", "test_server.go");
 
 /** One test file names the type of the embedded server's configuration. */

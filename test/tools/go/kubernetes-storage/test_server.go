@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"syscall"
 	"testing"
 	"time"
@@ -28,6 +29,7 @@ type Config struct {
 	AdvertiseClientUrls         []url.URL
 	ClientTLSInfo               transport.TLSInfo
 	WatchProgressNotifyInterval time.Duration
+	QuotaBackendBytes           int64
 	peerURL                     url.URL
 }
 
@@ -62,8 +64,8 @@ func RunEtcd(t testing.TB, config *Config) *kubernetes.Client {
 	defer cancel()
 	_, err = client.KV.Get(ctx, "ready")
 	check(t, err)
-	client.KV = storagetesting.NewKVRecorder(client.KV)
-	client.Kubernetes = storagetesting.NewKubernetesRecorder(client.Kubernetes)
+	lists := storagetesting.NewKubernetesRecorder(client.Kubernetes)
+	client.KV, client.Kubernetes = storagetesting.NewKVRecorder(client.KV, lists), lists
 	return client
 }
 
@@ -123,6 +125,9 @@ func flagsOf(config *Config, dataDir string) []string {
 	}
 	if interval := config.WatchProgressNotifyInterval; interval > 0 {
 		flags = append(flags, "--watch-progress-notify-interval", interval.String())
+	}
+	if quota := config.QuotaBackendBytes; quota > 0 {
+		flags = append(flags, "--quota-backend-bytes", strconv.FormatInt(quota, 10))
 	}
 	if files := config.ClientTLSInfo; !files.Empty() {
 		flags = append(flags, "--cert-file", files.CertFile, "--key-file", files.KeyFile)
