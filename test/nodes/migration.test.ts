@@ -222,6 +222,12 @@ describe("migrations", { concurrency: true }, () => {
     const [replaced = ""] = (await subject.pods()).map(({ metadata }) => metadata.name);
     await subject.kubectl("delete", `elm/${replaced}`, "--timeout=10m");
     await migration.verify();
+    await subject.patch({ services: { aliases: null } });
+    const aliases = [subject.name, `${subject.name}-headless`];
+    await subject.until(
+      "the aliases' Services are deleted",
+      async () => (await subject.kubectl("get", "services", ...aliases, "--ignore-not-found")) === "",
+    );
   });
 
   test("from etcd 3.7 with self-signed peers, whose Pods keep running, while the operator is killed", async (t) => {

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { annotations } from "../../api/group.ts";
 import type { ObjectFact, Observation } from "../../model/observation.ts";
 import { decide } from "./decide.ts";
 import { differenceOf } from "./objects.ts";
@@ -99,6 +100,22 @@ test("Services select by the cluster's uid once every Pod carries it", () => {
     clusterUid: "uid",
     why: "its label etcdlike.io/cluster-uid was missing",
   });
+});
+
+test("a Service that is no longer an alias is deleted, if it is the cluster's own", () => {
+  const observation = observationOf({});
+  const fact = observation.objects[client];
+  assert.ok(fact);
+  const actionFor = (owner: ObjectFact["owner"], notes: Record<string, string>) => {
+    const content = { metadata: { name: "old", annotations: notes } };
+    const objects = { ...observation.objects, "Service/old": { ...fact, uid: "u", owner, content } };
+    return decide({ ...observation, objects }).action;
+  };
+  const marked = { [annotations.alias]: "true" };
+  const why = "spec.services.aliases does not list Service old";
+  assert.deepEqual(actionFor("Ours", marked), { kind: "DeleteAlias", name: "old", uid: "u", why });
+  assert.equal(actionFor("Other", marked), undefined);
+  assert.equal(actionFor("Ours", {}), undefined);
 });
 
 test("fields that others added are no difference", () => {
