@@ -9,12 +9,13 @@ import type { Member } from "../tools/member.ts";
 import { ApiClient } from "./api-client.ts";
 import type { Contender } from "./contenders.ts";
 import { quantile } from "./load.ts";
-import { cpuSecondsOfAll, largestMemoryOf } from "./process.ts";
+import { cpuSecondsOfAll, largestMemoryOf, metricOf, peakDuring } from "./process.ts";
 import { type Figure, figuresOf } from "./table.ts";
 
 const inFlight = 40;
 const objectCount = 8_000;
 const listCount = 10;
+const streamedLists = 5;
 const pageObjects = 500;
 const nodeCount = 5_000;
 /** A kubelet renews its Lease this often. */
@@ -56,6 +57,71 @@ export async function loadThroughApiServer(
     watcher.close();
     await plane.stop();
   }
+}
+
+/**
+ * Lists ConfigMaps from three members through the newest kube-apiserver, whose feature gates have their defaults. Rejects unless
+ * every list is complete, and both sides count it as a RangeStream.
+ */
+export async function measureRangeStream(
+  { kind, program, tool }: Contender,
+  count: number,
+): Promise<readonly Figure[]> {
+  const cluster = await Cluster.start({ kinds: [kind, kind, kind], program, tool, isVerified: false });
+  const members = cluster.members.map(({ process }) => must(process, "the member runs"));
+  const flags = [`--etcd-servers=${members.map(({ clientUrl }) => clientUrl).join(",")}`, uncached];
+  const plane = await startControlPlane({ release: "newest", storage: { flags } }).catch(
+    async (error: unknown) => {
+      await cluster.stop();
+      throw error;
+    },
+  );
+  const client = new ApiClient(plane);
+  try {
+    const objects = new Collection(client, configMaps);
+    await run({ count, inFlight }, (i) => objects.write(i, { data: { text: text.slice(0, 1_000) } }));
+    const before = await streamCountsOf(members, client);
+    const measured = measure(
+      members,
+      `list ${count.toLocaleString("en")} ConfigMaps of 1 kB`,
+      { count: streamedLists, inFlight: 1 },
+      async () => {
+        const found = occurrencesOf('"name":"object-', await client.call("GET", configMaps));
+        if (found !== count) throw new Error(`the list has ${found} objects, not ${count}`);
+      },
+    );
+    const peakMib = await peakDuring(cluster, measured);
+    const streams = (await streamCountsOf(members, client)).map((after, i) => after - (before[i] ?? 0));
+    if (!streams.every((one) => one >= streamedLists)) {
+      throw new Error(
+        `of ${streamedLists} lists, the members and kube-apiserver count ${streams.join(" and ")} as streamed`,
+      );
+    }
+    const figures = await measured;
+    return [...figures, ...figuresOf(figures[0]?.workload ?? "", { "peak private MiB": peakMib })];
+  } finally {
+    client.close();
+    await plane.stop();
+    await cluster.stop();
+  }
+}
+
+/** Returns the RangeStream calls that the members have served, and the lists of ConfigMaps that kube-apiserver has streamed. */
+async function streamCountsOf(members: readonly Member[], client: ApiClient): Promise<number[]> {
+  const series = 'grpc_server_handled_total\\{grpc_code="OK",grpc_method="RangeStream",[^}]*\\}';
+  const served = await Promise.all(members.map((member) => metricOf(member, series)));
+  const streamed =
+    /^apiserver_storage_list_duration_seconds_count\{.*resource="configmaps",streamed="true"\} (\d+)$/m;
+  return [
+    served.reduce((sum, one) => sum + (one || 0), 0),
+    Number(streamed.exec(String(await client.call("GET", "/metrics")))?.[1] ?? 0),
+  ];
+}
+
+function occurrencesOf(part: string, bytes: Buffer): number {
+  let count = 0;
+  for (let at = bytes.indexOf(part); at >= 0; at = bytes.indexOf(part, at + 1)) count++;
+  return count;
 }
 
 async function measureConfigMaps(

@@ -15,7 +15,7 @@ import { endProcess } from "../../node/lib/end-process.ts";
 import { TestClient } from "../conformance/client.ts";
 import { type Member, start } from "../tools/member.ts";
 import { secureListener } from "../tools/secure.ts";
-import { measureBehindApiServer } from "./api-server.ts";
+import { measureBehindApiServer, measureRangeStream } from "./api-server.ts";
 import { measureAuth, measureLogins } from "./auth.ts";
 import { measureCluster, measureFailover } from "./cluster.ts";
 import { type Contender, contendersOf } from "./contenders.ts";
@@ -93,6 +93,7 @@ const scenarios: readonly Scenario[] = [
   { name: "cluster", run: (one) => measureCluster(one, divisor) },
   { name: "apiserver", run: (one) => measureBehindApiServer(one, divisor) },
   { name: "kubernetes", run: (one) => measureBehindApiServer(one, 4 * divisor, 3) },
+  { name: "range-stream", run: (one) => measureRangeStream(one, 100_000 / divisor) },
   { name: "failover", isOnce: true, run: (one) => measureFailover(one, 50 / divisor) },
 ];
 

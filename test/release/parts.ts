@@ -24,9 +24,17 @@ export const parts: readonly Part[] = [
   { name: "scale", script: ["test:scale", "--", "--factor", "0.002"], limitMinutes: 30 },
   { name: "operator", script: ["test:operator"], limitMinutes: 60 },
   { name: "k8s", script: ["test:k8s"], limitMinutes: 45 },
+  { name: "k8s-newest", script: ["test:k8s", "--", "--release", "newest"], limitMinutes: 60 },
+  { name: "k8s-oldest", script: ["test:k8s", "--", "--release", "oldest"], limitMinutes: 60 },
+  {
+    name: "range-stream",
+    script: ["bench", "--", "--only=range-stream", "--rounds=1", "--kinds=etcd-3.7,built"],
+    limitMinutes: 45,
+  },
   { name: "rust-client", script: ["test:rust-client"], limitMinutes: 30 },
   { name: "kubernetes-storage", script: ["test:kubernetes-storage"], limitMinutes: 60 },
   { name: "etcd-suites", script: ["test:suites"], limitMinutes: 90 },
+  { name: "etcd-3.7-suites", script: ["test:suites", "--", "--release", "3.7"], limitMinutes: 90 },
   { name: "robustness", script: ["test:robustness"], limitMinutes: 60 },
   { name: "nodes", script: ["test:nodes"], limitMinutes: 240 },
 ];
