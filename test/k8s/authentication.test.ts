@@ -2,18 +2,15 @@
 // etcdctl as the client that signs in.
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
-import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { promisify } from "node:util";
 import { eventually } from "../../node/lib/testing/eventually.ts";
 import type { Member } from "../tools/member.ts";
 import { toolPath } from "../tools/toolchain.ts";
 import { type ControlPlane, startControlPlane } from "./support/control-plane.ts";
-import { apply, type Cli, kubectlFor } from "./support/kubectl.ts";
+import { apply, type Cli, installCrds, kubectlFor } from "./support/kubectl.ts";
 import { startFirstMember } from "./support/kubelet.ts";
 import { type RunningOperator, startOperator } from "./support/operator.ts";
-
-const crds = join(import.meta.dirname, "..", "..", "crds");
 
 let bed: ControlPlane;
 let kubectl: Cli;
@@ -23,8 +20,7 @@ let member: Member | undefined;
 before(async () => {
   bed = await startControlPlane();
   kubectl = await kubectlFor(bed.adminKubeconfig);
-  await kubectl("create", "-f", crds);
-  await kubectl("wait", "--for=condition=Established", "--timeout=60s", "-f", crds);
+  await installCrds(kubectl);
   // Without controllers nobody makes the one that Pods have.
   await kubectl("create", "serviceaccount", "default");
   operator = await startOperator(bed);

@@ -6,7 +6,7 @@ import { after, before, test } from "node:test";
 import { stringify } from "yaml";
 import type { Cluster } from "../../operator/model/objects.ts";
 import { type ControlPlane, startControlPlane } from "./support/control-plane.ts";
-import { apply, type Cli, helmFor, kubectlFor } from "./support/kubectl.ts";
+import { apply, type Cli, helmFor, installCrds, kubectlFor } from "./support/kubectl.ts";
 
 const root = join(import.meta.dirname, "..", "..");
 const chart = join(root, "charts", "etcdlike-cluster");
@@ -52,8 +52,7 @@ test("without the operator's CRDs, the installation says what is missing", async
     /kind: EtcdLikeCluster/,
   );
   await helm("lint", "--strict", chart, "--set=requireOperator=false");
-  await kubectl("create", "-f", join(root, "crds"));
-  await kubectl("wait", "--for=condition=Established", "--timeout=60s", "-f", join(root, "crds"));
+  await installCrds(kubectl);
 });
 
 test("the defaults give the names of Bitnami's chart, and upgrades keep the password and the key", async () => {

@@ -1,11 +1,9 @@
 // The validation rules of migrations and Service aliases, on a real API server.
 import assert from "node:assert/strict";
-import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { type ControlPlane, startControlPlane } from "./support/control-plane.ts";
-import { apply, type Cli, kubectlFor } from "./support/kubectl.ts";
+import { apply, type Cli, installCrds, kubectlFor } from "./support/kubectl.ts";
 
-const crds = join(import.meta.dirname, "..", "..", "crds");
 const source = { endpoints: ["http://etcd:2379"], snapshotTo: { pvc: { claimName: "backups" } } };
 
 let bed: ControlPlane;
@@ -14,8 +12,7 @@ let kubectl: Cli;
 before(async () => {
   bed = await startControlPlane();
   kubectl = await kubectlFor(bed.adminKubeconfig);
-  await kubectl("create", "-f", crds);
-  await kubectl("wait", "--for=condition=Established", "--timeout=60s", "-f", crds);
+  await installCrds(kubectl);
 });
 after(() => bed.stop());
 

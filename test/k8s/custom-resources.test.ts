@@ -6,10 +6,9 @@ import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { packageVersion } from "../release/version.ts";
 import { type ControlPlane, startControlPlane } from "./support/control-plane.ts";
-import { apply, type Cli, kubectlFor } from "./support/kubectl.ts";
+import { apply, type Cli, installCrds, kubectlFor } from "./support/kubectl.ts";
 
 const root = join(import.meta.dirname, "..", "..");
-const crds = join(root, "crds");
 
 let bed: ControlPlane;
 let kubectl: Cli;
@@ -17,8 +16,7 @@ let kubectl: Cli;
 before(async () => {
   bed = await startControlPlane();
   kubectl = await kubectlFor(bed.adminKubeconfig);
-  await kubectl("create", "-f", crds);
-  await kubectl("wait", "--for=condition=Established", "--timeout=60s", "-f", crds);
+  await installCrds(kubectl);
 });
 after(() => bed.stop());
 

@@ -12,7 +12,7 @@ import { podOf } from "../../operator/render/pod.ts";
 import { start } from "../tools/member.ts";
 import { toolPath } from "../tools/toolchain.ts";
 import { type ControlPlane, startControlPlane } from "./support/control-plane.ts";
-import { apply, type Cli, helmFor, kubectlFor } from "./support/kubectl.ts";
+import { apply, type Cli, helmFor, installCrds, kubectlFor } from "./support/kubectl.ts";
 import { startOperator } from "./support/operator.ts";
 
 const root = join(import.meta.dirname, "..", "..");
@@ -119,8 +119,7 @@ test("Prometheus reads the alerts, and its parser sees what is wrong", async () 
 test("alerts and dashboard ask only for what members and operator serve", async (t) => {
   const member = await start({ kind: "etcdlike" });
   t.after(() => member.stop());
-  await kubectl("create", "-f", join(root, "crds"));
-  await kubectl("wait", "--for=condition=Established", "--timeout=60s", "-f", join(root, "crds"));
+  await installCrds(kubectl);
   const operator = await startOperator(bed);
   t.after(() => operator.stop());
   await apply(kubectl, {

@@ -1,15 +1,12 @@
 // The operator with all its rights against a real API server that knows what a storage class allows, and the real
 // controller that binds claims. What a storage driver would do afterwards, the test writes into the claim's status.
 import assert from "node:assert/strict";
-import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { eventually } from "../../node/lib/testing/eventually.ts";
 import { schemaRevision, schemaRevisionAnnotation } from "../../operator/api/group.ts";
 import { type ControlPlane, startControlPlane } from "./support/control-plane.ts";
-import { apply, type Cli, kubectlFor } from "./support/kubectl.ts";
+import { apply, type Cli, installCrds, kubectlFor } from "./support/kubectl.ts";
 import { type RunningOperator, startOperator } from "./support/operator.ts";
-
-const crds = join(import.meta.dirname, "..", "..", "crds");
 
 let bed: ControlPlane;
 let kubectl: Cli;
@@ -18,8 +15,7 @@ let operator: RunningOperator | undefined;
 before(async () => {
   bed = await startControlPlane({ withControllers: true });
   kubectl = await kubectlFor(bed.adminKubeconfig);
-  await kubectl("create", "-f", crds);
-  await kubectl("wait", "--for=condition=Established", "--timeout=60s", "-f", crds);
+  await installCrds(kubectl);
   for (const name of ["grows", "fixed"]) {
     const outcome = await apply(kubectl, storageClass(name, name === "grows"), volume(name), cluster(name));
     assert.equal(outcome.code, 0, outcome.stderr);

@@ -1,16 +1,13 @@
 // The operator among other people's objects, on a real API server with the real garbage collector: it takes nothing over,
 // holds nothing back, and shares a cluster with no other operator.
 import assert from "node:assert/strict";
-import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { eventually } from "../../node/lib/testing/eventually.ts";
 import { toolPath } from "../tools/toolchain.ts";
 import { type ControlPlane, policyApiVersion, startControlPlane } from "./support/control-plane.ts";
-import { apply, type Cli, cliOf, kubectlFor } from "./support/kubectl.ts";
+import { apply, type Cli, cliOf, installCrds, kubectlFor } from "./support/kubectl.ts";
 import { startFirstMember } from "./support/kubelet.ts";
 import { type RunningOperator, startOperator } from "./support/operator.ts";
-
-const crds = join(import.meta.dirname, "..", "..", "crds");
 
 let bed: ControlPlane;
 let kubectl: Cli;
@@ -19,8 +16,7 @@ let operator: RunningOperator;
 before(async () => {
   bed = await startControlPlane({ withControllers: true });
   kubectl = await kubectlFor(bed.adminKubeconfig);
-  await kubectl("create", "-f", crds);
-  await kubectl("wait", "--for=condition=Established", "--timeout=60s", "-f", crds);
+  await installCrds(kubectl);
   operator = await startOperator(bed);
 });
 after(async () => {

@@ -11,11 +11,10 @@ import { after, before, test } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
 import { eventually } from "../../node/lib/testing/eventually.ts";
 import { type ControlPlane, policyApiVersion, startControlPlane } from "./support/control-plane.ts";
-import { apply, type Cli, kubectlFor } from "./support/kubectl.ts";
+import { apply, type Cli, installCrds, kubectlFor } from "./support/kubectl.ts";
 import { startFirstMember } from "./support/kubelet.ts";
 import { type RunningOperator, startOperator } from "./support/operator.ts";
 
-const crds = join(import.meta.dirname, "..", "..", "crds");
 const admission = "admissionregistration.k8s.io/v1";
 const podCreations = [{ apiGroups: [""], apiVersions: ["v1"], operations: ["CREATE"], resources: ["pods"] }];
 
@@ -26,8 +25,7 @@ let operator: RunningOperator;
 before(async () => {
   bed = await startControlPlane({ withControllers: true });
   kubectl = await kubectlFor(bed.adminKubeconfig);
-  await kubectl("create", "-f", crds);
-  await kubectl("wait", "--for=condition=Established", "--timeout=60s", "-f", crds);
+  await installCrds(kubectl);
   operator = await startOperator(bed, ["--pod-ids=platform", "--allow-pod-templates"]);
 });
 after(async () => {

@@ -1,11 +1,8 @@
 // Manifests as people have them since the first release, with every field that there was: none is refused or dropped.
 import assert from "node:assert/strict";
-import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { type ControlPlane, startControlPlane } from "./support/control-plane.ts";
-import { type Cli, kubectlFor } from "./support/kubectl.ts";
-
-const crds = join(import.meta.dirname, "..", "..", "crds");
+import { type Cli, installCrds, kubectlFor } from "./support/kubectl.ts";
 
 let bed: ControlPlane;
 let kubectl: Cli;
@@ -13,8 +10,7 @@ let kubectl: Cli;
 before(async () => {
   bed = await startControlPlane();
   kubectl = await kubectlFor(bed.adminKubeconfig);
-  await kubectl("create", "-f", crds);
-  await kubectl("wait", "--for=condition=Established", "--timeout=60s", "-f", crds);
+  await installCrds(kubectl);
 });
 after(() => bed.stop());
 

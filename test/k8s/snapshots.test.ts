@@ -1,7 +1,6 @@
 // Snapshots and schedules on a real API server with its job controller: rules, Jobs under the restricted standard, and
 // what becomes of an agent's last words. Nothing runs the Pods here; the test says how they ended.
 import assert from "node:assert/strict";
-import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { KubeConfig } from "@kubernetes/client-node";
 import { eventually } from "../../node/lib/testing/eventually.ts";
@@ -11,9 +10,8 @@ import { realClock } from "../../operator/lib/real-clock.ts";
 import { silentLogger } from "../../operator/lib/testing/silent-logger.ts";
 import { SnapshotController } from "../../operator/snapshots/controller.ts";
 import { type ControlPlane, startControlPlane } from "./support/control-plane.ts";
-import { apply, type Cli, kubectlFor } from "./support/kubectl.ts";
+import { apply, type Cli, installCrds, kubectlFor } from "./support/kubectl.ts";
 
-const crds = join(import.meta.dirname, "..", "..", "crds");
 const stop = new AbortController();
 
 let bed: ControlPlane;
@@ -23,8 +21,7 @@ let running: Promise<unknown> = Promise.resolve();
 before(async () => {
   bed = await startControlPlane({ withControllers: true });
   kubectl = await kubectlFor(bed.adminKubeconfig);
-  await kubectl("create", "-f", crds);
-  await kubectl("wait", "--for=condition=Established", "--timeout=60s", "-f", crds);
+  await installCrds(kubectl);
   await kubectl("label", "namespace", "default", "pod-security.kubernetes.io/enforce=restricted");
   const config = new KubeConfig();
   config.loadFromFile(bed.adminKubeconfig);

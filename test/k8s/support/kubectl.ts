@@ -1,5 +1,6 @@
 // kubectl and helm as a user calls them.
 import { spawn } from "node:child_process";
+import { join } from "node:path";
 import { kubernetesTool } from "../../tools/kubectl-helm.ts";
 
 export interface Outcome {
@@ -33,6 +34,13 @@ export async function helmFor(kubeconfig: string, home: string): Promise<Cli> {
 /** Another program that talks to the API server. */
 export function cliOf(path: string, kubeconfig: string): Cli {
   return cli(path, kubeconfig, []);
+}
+
+/** Creates the checkout's CRDs, and waits until the API server serves them. */
+export async function installCrds(kubectl: Cli): Promise<void> {
+  const crds = join(import.meta.dirname, "..", "..", "..", "crds");
+  await kubectl("create", "-f", crds);
+  await kubectl("wait", "--for=condition=Established", "--timeout=60s", "-f", crds);
 }
 
 /** Applies objects given as plain data. */
