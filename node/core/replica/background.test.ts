@@ -56,7 +56,7 @@ function pausesOf(compactionPauseMs: number | undefined, { isWritten }: { readon
       ...silentLogger,
       info: (message, fields) => told.push([message, fields?.["compact-revision"], typeof fields?.["hash"]]),
     },
-    metrics: silentMetrics,
+    metrics: { ...silentMetrics, compactionTotalMs: { observe: () => void told.push("duration") } },
   });
   background.scrub();
   while (due !== undefined) {
@@ -66,7 +66,7 @@ function pausesOf(compactionPauseMs: number | undefined, { isWritten }: { readon
     fn();
   }
   assert.equal(store.compaction.removed, 49);
-  assert.deepEqual(told, [["finished scheduled compaction", revision, "number"]]);
+  assert.deepEqual(told, ["duration", ["finished scheduled compaction", revision, "number"]]);
   const reading = pauses.filter(({ removed }) => removed === 0);
   const removing = pauses.filter(({ removed }) => removed > 0);
   assert.ok(reading.length >= 5 && removing.length >= 5);

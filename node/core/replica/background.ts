@@ -115,9 +115,10 @@ export class Background {
   #tellFinished(): void {
     const { clock, store, logger, sizes, metrics } = this.#options;
     const { finishedRevision } = store.compaction;
-    const tookMs = clock.nowMs() - this.#scrubStartedMs;
+    const nowMs = clock.nowMs();
+    const tookMs = nowMs - this.#scrubStartedMs;
     // Another compaction may follow at once.
-    this.#scrubStartedMs += tookMs;
+    this.#scrubStartedMs = nowMs;
     metrics.compactionEnded();
     metrics.compactionTotalMs.observe(tookMs);
     metrics.indexCompactionPauseMs.observe(this.#longestSliceMs);
