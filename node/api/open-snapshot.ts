@@ -23,12 +23,14 @@ export async function openSnapshot(
   api: MemberApi,
   openFile: (source: SnapshotSource) => Promise<SnapshotFile | undefined>,
   isCancelled: () => boolean,
+  onBegins?: (source: SnapshotSource) => void,
 ): Promise<OpenSnapshot | undefined> {
   const { replica } = api;
   const { clock, metrics } = api.options;
   const startMs = clock.nowMs();
   const checkStore = api.storeCheck();
   const source = replica.openSnapshot();
+  onBegins?.(source);
   let file: SnapshotFile | undefined;
   try {
     while (!source.step(readSlice)) {

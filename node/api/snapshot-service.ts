@@ -4,6 +4,7 @@
 // The file is built while it is sent, at the speed at which the client takes it. Compactions remove their records
 // afterwards.
 
+import type { SnapshotSource } from "../core/replica/snapshot/snapshot-source.ts";
 import type { Logger } from "../lib/log.ts";
 import { formatDuration } from "../lib/text/duration.ts";
 import { humanBytes } from "../lib/text/human-bytes.ts";
@@ -44,7 +45,12 @@ export class SnapshotService {
     this.#log = log;
   }
 
-  async *snapshot(_request: SnapshotRequest, call: Call): AsyncIterable<SnapshotResponse> {
+  /** `onBegins` is called at the moment whose state the file will have. */
+  async *snapshot(
+    _request: SnapshotRequest,
+    call: Call,
+    onBegins?: (source: SnapshotSource) => void,
+  ): AsyncIterable<SnapshotResponse> {
     await this.#enter();
     try {
       await turnToHold(this.#api, call);
@@ -53,6 +59,7 @@ export class SnapshotService {
         this.#api,
         (source) => this.#files.open(source, isCancelled),
         isCancelled,
+        onBegins,
       );
       if (opened === undefined) return;
       try {

@@ -70,6 +70,7 @@ before(async () => {
     downgrade: anything,
     cluster: anything,
     snapshot: anything,
+    archive: anything,
   } as unknown as MemberServices;
   const served = [...memberRoutes(all), ...new HealthService(silentLogger).routes()];
   routes = new Map(refusedToStrangers(served, api).map((route) => [route.path, route]));
@@ -250,7 +251,7 @@ function txnRows(): readonly Row[] {
   return rows;
 }
 
-const { kv, watch, lease, cluster, maintenance, auth, lock, election, health } = services;
+const { kv, watch, lease, cluster, maintenance, auth, lock, election, health, archive } = services;
 
 const created = (fields: object): object => ({
   requestUnion: { case: "createRequest", value: codecs.WatchCreateRequest.create(fields) },
@@ -306,6 +307,9 @@ const table: ReadonlyMap<string, readonly Row[]> = new Map<string, readonly Row[
     (name): [string, readonly Row[]] => [maintenance[name as "hash"].path, rootOnly()],
   ),
   [auth.authenticate.path, everybody({ name: "reader", password: "" })],
+  [archive.entries.path, rootOnly()],
+  [archive.base.path, rootOnly()],
+  [archive.revisionAt.path, user()],
   [auth.authEnable.path, rootOnly()],
   [auth.authStatus.path, rootOnly()],
   [auth.userGet.path, [reading({ name: "reader" }), writing({ name: "writer" }), neither({ name: "root" })]],

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type LogFields, silentLogger } from "../lib/log.ts";
-import { silentMetrics } from "../lib/testing/silent-metrics.ts";
+import { silentMetrics } from "../lib/silent-metrics.ts";
 import { logWriteReports } from "./log-writes.ts";
 
 test("a sync of the log that takes more than a second is logged", () => {

@@ -1,6 +1,7 @@
 // Creates the services of a member. They know no transport: the gRPC server and the JSON gateway call them.
 
 import { randomBytes } from "node:crypto";
+import { ArchiveService } from "../api/archive-service.ts";
 import { AuthService } from "../api/auth/auth-service.ts";
 import type { Passwords } from "../api/auth/tokens.ts";
 import { ClusterService } from "../api/cluster-service.ts";
@@ -23,6 +24,8 @@ import { sha1 } from "../lib/sha1.ts";
 import type { MemberServices } from "../network/grpc/member-routes.ts";
 import type { PeerCalls } from "../network/peer/peer-calls.ts";
 import { realClock } from "../observe/real-clock.ts";
+import { nodeDisk } from "../storage/disk.ts";
+import { readCommitted } from "../storage/wal/committed.ts";
 import { responseBudgets } from "./memory/memory-budget.ts";
 
 export interface ServicesOptions {
@@ -32,6 +35,8 @@ export interface ServicesOptions {
   readonly log: Logger;
   readonly snapshotFiles: SnapshotFiles;
   readonly passwords: Passwords;
+  /** The directory of the WAL. */
+  readonly walPath: string;
 }
 
 /** Returns the services that clients and other members use. */
@@ -42,11 +47,13 @@ export function createServices({
   log,
   snapshotFiles,
   passwords,
+  walPath,
 }: ServicesOptions): MemberServices {
   const leader = new LeaderAsker({ replica: api.replica, clock: realClock });
   const admission = new Admission(responseBudgets(), { clock: realClock, log });
   const kv = new KvService(api, admission, collectYoungGarbage);
   const lease = new LeaseService({ api, leader, calls, newLeaseId });
+  const snapshot = new SnapshotService({ api, files: snapshotFiles, log });
   return {
     admission,
     kv,
@@ -57,7 +64,13 @@ export function createServices({
     maintenance: new MaintenanceService(api),
     auth: new AuthService(api, passwords),
     downgrade: new DowngradeService(api),
-    snapshot: new SnapshotService({ api, files: snapshotFiles, log }),
+    snapshot,
+    archive: new ArchiveService({
+      api,
+      snapshot,
+      readWal: (span) => readCommitted(nodeDisk, walPath, span),
+      wallMs: Date.now,
+    }),
     cluster: new ClusterService({
       api,
       leader,

@@ -163,7 +163,16 @@ export async function startMember(options: MemberOptions): Promise<RunningMember
   });
   metrics.attachStatus(() => statusReading(replica, config));
   const passwords = new BcryptPasswords(config.bcryptCost, log);
-  const services = createServices({ api, calls: peers.calls, config, log, snapshotFiles, passwords });
+  const walPath = config.walDir ?? dataDir.wal;
+  const services = createServices({
+    api,
+    calls: peers.calls,
+    config,
+    log,
+    snapshotFiles,
+    passwords,
+    walPath,
+  });
   snapshots.attach(api);
   await peers.listen({ replica, member: peerAnswers({ api, ...services }) });
   for (const { id, peerUrls } of existing) peers.transport.addRemote(id, peerUrls);
@@ -230,6 +239,7 @@ function createReplica(
     learnersMax: config.learnersMax,
     clock: realClock,
     startMs: Date.now(),
+    wallMs: Date.now,
     random: new SeededRandom(randomBytes(4).readUInt32LE()),
     logger: log,
     heartbeatIntervalMs: config.heartbeatIntervalMs,

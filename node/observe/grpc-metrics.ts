@@ -15,8 +15,8 @@ const grpcTypes: Readonly<Record<MethodKind, string>> = {
   bidi: "bidi_stream",
 };
 
-/** Services that etcd leaves out of these metrics. */
-const unmeasured = new Set(["v3lockpb.Lock", "v3electionpb.Election"]);
+/** Services that etcd leaves out of these metrics or does not have. Its alerts would count the end of a stream as a failure. */
+const unmeasured = new Set(["v3lockpb.Lock", "v3electionpb.Election", "etcdlikepb.Archive"]);
 
 /** So many client versions are counted separately. Others count as "unknown", since a client can send any text. */
 const clientVersionsMax = 100;

@@ -8,6 +8,7 @@
 import type { DescMessage, Message } from "@bufbuild/protobuf";
 import type { GenMessage } from "@bufbuild/protobuf/codegenv2";
 import * as auth from "../../proto/gen/authpb/auth_pb.ts";
+import * as archive from "../../proto/gen/etcdlikepb/archive_pb.ts";
 import * as server from "../../proto/gen/etcdserverpb/etcdserver_pb.ts";
 import * as internal from "../../proto/gen/etcdserverpb/raft_internal_pb.ts";
 import * as rpc from "../../proto/gen/etcdserverpb/rpc_pb.ts";
@@ -70,6 +71,7 @@ export type Codecs = CodecsOf<typeof rpc> &
   CodecsOf<typeof lock> &
   CodecsOf<typeof election> &
   CodecsOf<typeof health> &
+  CodecsOf<typeof archive> &
   Omit<CodecsOf<typeof membership>, "Member">;
 
 /** The generic codec of every message. Tests compare the hand-written codecs with these. */
@@ -83,6 +85,7 @@ export const genericCodecs: Codecs = {
   ...compile(lock),
   ...compile(election),
   ...compile(health),
+  ...compile(archive),
   InternalRaftRequest: codecOf(internal.InternalRaftRequestSchema, { levelsMax: entryNestingLevelsMax }),
 };
 

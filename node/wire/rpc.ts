@@ -2,6 +2,7 @@
 // number reaches the handler, which refuses it with its own error.
 
 import type * as auth from "../../proto/gen/authpb/auth_pb.ts";
+import type * as archive from "../../proto/gen/etcdlikepb/archive_pb.ts";
 import type * as server from "../../proto/gen/etcdserverpb/etcdserver_pb.ts";
 import type * as internal from "../../proto/gen/etcdserverpb/raft_internal_pb.ts";
 import type * as rpc from "../../proto/gen/etcdserverpb/rpc_pb.ts";
@@ -182,3 +183,8 @@ export type OutgoingResponseOp = Outgoing<rpc.ResponseOp>;
 export type OutgoingTxnResponse = Outgoing<rpc.TxnResponse>;
 export type OutgoingWatchResponse = Outgoing<rpc.WatchResponse>;
 export type OutgoingEvent = Outgoing<kv.Event>;
+
+export type TimeMark = Plain<archive.TimeMark>;
+export type EntriesResponse = Plain<archive.EntriesResponse>;
+export type BaseResponse = Plain<archive.BaseResponse>;
+export type RevisionAtResponse = Plain<archive.RevisionAtResponse>;

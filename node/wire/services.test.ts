@@ -18,6 +18,7 @@ test("the table holds the methods of all services", () => {
     "v3lockpb.Lock": 2,
     "v3electionpb.Election": 5,
     "grpc.health.v1.Health": 3,
+    "etcdlikepb.Archive": 3,
   });
   assert.equal(methodByPath.size, methods.length);
 });
@@ -31,6 +32,8 @@ test("streaming kinds are those of the protocol", () => {
     "/etcdserverpb.Maintenance/Snapshot serverStream",
     "/v3electionpb.Election/Observe serverStream",
     "/grpc.health.v1.Health/Watch serverStream",
+    "/etcdlikepb.Archive/Entries serverStream",
+    "/etcdlikepb.Archive/Base serverStream",
   ]);
 });
 

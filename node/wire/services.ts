@@ -2,6 +2,7 @@
 
 import type { DescMessage, DescService, Message } from "@bufbuild/protobuf";
 import type { GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
+import { Archive } from "../../proto/gen/etcdlikepb/archive_pb.ts";
 import * as rpc from "../../proto/gen/etcdserverpb/rpc_pb.ts";
 import { Health } from "../../proto/gen/grpc/health/v1/health_pb.ts";
 import { Election } from "../../proto/gen/v3electionpb/v3election_pb.ts";
@@ -57,6 +58,7 @@ export const services = {
   lock: methodsOf(Lock),
   election: methodsOf(Election),
   health: methodsOf(Health),
+  archive: methodsOf(Archive),
 } as const;
 
 /** Every method of every service. */

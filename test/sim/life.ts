@@ -16,7 +16,7 @@ import { nodeId } from "../../node/lib/ids.ts";
 import { silentLogger } from "../../node/lib/log.ts";
 import type { Random } from "../../node/lib/random.ts";
 import { SeededRandom } from "../../node/lib/random.ts";
-import { silentMetrics } from "../../node/lib/testing/silent-metrics.ts";
+import { silentMetrics } from "../../node/lib/silent-metrics.ts";
 import { MemoryEngine, type MemoryImage } from "../../node/storage/testing/memory-engine.ts";
 import { createLog, logExists, type OpenedLog, openLog } from "../../node/storage/wal/open-log.ts";
 import { SteppedLogStore } from "../../node/storage/wal/testing/stepped-log-store.ts";

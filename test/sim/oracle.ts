@@ -16,7 +16,7 @@ import { must } from "../../node/lib/assert.ts";
 import type { BackendReader, Bucket, Engine } from "../../node/lib/backend.ts";
 import { equalBytes, textOf } from "../../node/lib/bytes.ts";
 import { SeededRandom } from "../../node/lib/random.ts";
-import { silentMetrics } from "../../node/lib/testing/silent-metrics.ts";
+import { silentMetrics } from "../../node/lib/silent-metrics.ts";
 import { MemoryEngine } from "../../node/storage/testing/memory-engine.ts";
 import { codecs } from "../../node/wire/codecs.ts";
 import type { Entry } from "../../node/wire/raft.ts";

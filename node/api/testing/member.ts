@@ -3,7 +3,7 @@
 import type { Replica } from "../../core/replica/replica.ts";
 import type { Clock, Timer } from "../../lib/clock.ts";
 import { silentLogger } from "../../lib/log.ts";
-import { silentMetrics } from "../../lib/testing/silent-metrics.ts";
+import { silentMetrics } from "../../lib/silent-metrics.ts";
 import type { Tokens } from "../auth/tokens.ts";
 import type { Answer, Call } from "../call.ts";
 import type { ApiError } from "../errors.ts";

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { textOf, utf8 } from "../../lib/bytes.ts";
 import { leaseId, nodeId } from "../../lib/ids.ts";
 import { SeededRandom } from "../../lib/random.ts";
-import { silentMetrics } from "../../lib/testing/silent-metrics.ts";
+import { silentMetrics } from "../../lib/silent-metrics.ts";
 import { MemoryEngine } from "../../storage/testing/memory-engine.ts";
 import { codecs } from "../../wire/codecs.ts";
 import {

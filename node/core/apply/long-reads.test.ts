@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { utf8 } from "../../lib/bytes.ts";
 import { leaseId } from "../../lib/ids.ts";
-import { silentMetrics } from "../../lib/testing/silent-metrics.ts";
+import { silentMetrics } from "../../lib/silent-metrics.ts";
 import { MemoryEngine } from "../../storage/testing/memory-engine.ts";
 import { codecs } from "../../wire/codecs.ts";
 import { CompareResult, CompareTarget } from "../../wire/rpc.ts";

@@ -4,7 +4,7 @@ import { type Bucket, buckets } from "../../lib/backend.ts";
 import { emptyBytes, textOf, utf8 } from "../../lib/bytes.ts";
 import { leaseId } from "../../lib/ids.ts";
 import { SeededRandom } from "../../lib/random.ts";
-import { silentMetrics } from "../../lib/testing/silent-metrics.ts";
+import { silentMetrics } from "../../lib/silent-metrics.ts";
 import { MemoryEngine } from "../../storage/testing/memory-engine.ts";
 import { codecs } from "../../wire/codecs.ts";
 import {

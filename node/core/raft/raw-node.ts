@@ -25,6 +25,7 @@ import type { ConfState, Entry, HardState, Message } from "../../wire/raft.ts";
 import { type AnyConfChange, asV2, encodeConfChange, encodeConfChangeV2 } from "./conf-change.ts";
 import type { RaftConfig } from "./config.ts";
 import { encodedBytesOf } from "./entry-size.ts";
+import type { RaftLog } from "./log.ts";
 import { applyConfChange } from "./membership.ts";
 import { appendThread, applyThread, isLocalType, isResponseType, isStorageThread } from "./message.ts";
 import type { ProgressStatus } from "./progress.ts";
@@ -296,6 +297,11 @@ export class RawNode {
   /** Returns the last index of the log, whether that entry is on disk or not. */
   lastIndex(): number {
     return this.#raft.log.lastIndex();
+  }
+
+  /** The entries in memory, whether they are on disk or not. */
+  get log(): Pick<RaftLog, "firstIndex" | "term" | "slice"> {
+    return this.#raft.log;
   }
 
   basicStatus(): BasicStatus {

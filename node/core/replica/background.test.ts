@@ -3,7 +3,7 @@ import { test } from "node:test";
 import type { Clock } from "../../lib/clock.ts";
 import { noLease } from "../../lib/ids.ts";
 import { silentLogger } from "../../lib/log.ts";
-import { silentMetrics } from "../../lib/testing/silent-metrics.ts";
+import { silentMetrics } from "../../lib/silent-metrics.ts";
 import { MemoryEngine } from "../../storage/testing/memory-engine.ts";
 import { Overlay } from "../mvcc/overlay/overlay.ts";
 import { Store } from "../mvcc/store.ts";

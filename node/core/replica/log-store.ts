@@ -53,3 +53,16 @@ export interface LogContents {
   /** Entries up to this index have only their term and index, because the store holds them and they are large. */
   readonly omittedIndex?: number;
 }
+
+/** The entries from `start` up to a committed one, which the WAL has synced. */
+export interface WalSpan {
+  readonly start: number;
+  readonly lastIndex: number;
+  readonly lastTerm: number;
+}
+
+/**
+ * Yields the entries of a span in order, in batches that may be empty and take bounded work each. Returns undefined after
+ * the last one, or the reason why the rest cannot be read.
+ */
+export type WalEntries = Generator<readonly Entry[], string | undefined, undefined>;

@@ -56,6 +56,8 @@ export interface ReplicaOptions {
   readonly clock: Clock;
   /** Wall-clock milliseconds at the start; only request ids are made from it. */
   readonly startMs: number;
+  /** Returns Unix time, for the time marks alone. Without it, there are none. */
+  readonly wallMs?: () => number;
   readonly random: Random;
   readonly logger: Logger;
   readonly heartbeatIntervalMs: number;

@@ -21,6 +21,7 @@ import type { ReadDone } from "./read-barrier.ts";
 import { type Recovered, recover } from "./recover.ts";
 import { type AppliedState, Snapshotter } from "./snapshot/snapshotter.ts";
 import { StoreInstallation } from "./snapshot/store-installation.ts";
+import { TimeMarks } from "./time-marks.ts";
 
 /** How long a member that was removed goes on, so that the others hear that its removal is committed. */
 const removedLingerMs = 1000;
@@ -47,6 +48,7 @@ export class ReplicaParts {
   readonly inbox: Inbox;
   readonly background: Background;
   readonly defragmenter: Defragmenter;
+  readonly timeMarks = new TimeMarks();
   readonly #options: ReplicaOptions;
   readonly #isRunning: () => boolean;
 
@@ -90,7 +92,7 @@ export class ReplicaParts {
   }
 
   #createApplyLoop(state: DurableState): ApplyLoop {
-    const { clock, logger, metrics, slowApplyMs } = this.#options;
+    const { clock, logger, metrics, slowApplyMs, wallMs } = this.#options;
     const confChanges = this.#createConfChanges();
     return new ApplyLoop(
       {
@@ -113,6 +115,7 @@ export class ReplicaParts {
           this.loop.campaignIfAlone();
         },
         onSliceDone: (index) => {
+          if (wallMs !== undefined) this.timeMarks.note(wallMs(), index, this.machines.store.currentRevision);
           this.background.scrub();
           this.ownProposals.publish();
           this.loop.onApplied(index);

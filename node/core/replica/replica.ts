@@ -20,14 +20,16 @@ import type { Members } from "../membership/members.ts";
 import type { Store } from "../mvcc/store.ts";
 import type { Status } from "../raft/raw-node.ts";
 import type { WatchHub } from "../watch/watch-hub.ts";
+import type { AppliedLog } from "./entry-feed.ts";
 import type { Renewals } from "./leader/renewals.ts";
-import { claimedDataVersion, type ReplicaOptions, requestTimeoutMs } from "./options.ts";
+import { claimedDataVersion, minLeaseTtlSeconds, type ReplicaOptions, requestTimeoutMs } from "./options.ts";
 import type { ProposalDone } from "./proposals/proposals.ts";
 import type { Operation } from "./proposals/proposer.ts";
 import type { ReadDone } from "./read-barrier.ts";
 import { ReplicaParts } from "./replica-parts.ts";
 import { SnapshotSource } from "./snapshot/snapshot-source.ts";
 import type { AppliedState } from "./snapshot/snapshotter.ts";
+import type { TimeMarks } from "./time-marks.ts";
 
 type Lifecycle = "created" | "running" | "stopping" | "stopped";
 
@@ -131,6 +133,26 @@ export class Replica {
 
   get appliedIndex(): number {
     return this.#parts.applyLoop.index;
+  }
+
+  /** The applied entries in memory, as of this turn of the event loop. */
+  get appliedLog(): AppliedLog {
+    const { log } = this.#parts.loop.rawNode;
+    return {
+      appliedIndex: this.appliedIndex,
+      firstIndex: log.firstIndex(),
+      term: (index) => log.term(index),
+      slice: (start, end, bytesMax) => log.slice(start, end, bytesMax),
+    };
+  }
+
+  get timeMarks(): Pick<TimeMarks, "at" | "within"> {
+    return this.#parts.timeMarks;
+  }
+
+  /** Shorter TTLs are raised to this one. */
+  get minLeaseTtlSeconds(): number {
+    return minLeaseTtlSeconds(this.#options);
   }
 
   /** The last entry of the log on disk, committed or not. */

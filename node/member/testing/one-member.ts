@@ -10,7 +10,7 @@ import { quietOptions } from "../../core/replica/testing/options.ts";
 import { emptyBytes } from "../../lib/bytes.ts";
 import { nodeId, noNode } from "../../lib/ids.ts";
 import { silentLogger } from "../../lib/log.ts";
-import { silentMetrics } from "../../lib/testing/silent-metrics.ts";
+import { silentMetrics } from "../../lib/silent-metrics.ts";
 import { realClock } from "../../observe/real-clock.ts";
 import { MemoryEngine } from "../../storage/testing/memory-engine.ts";
 import { raftCodecs } from "../../wire/raft-codec.ts";

@@ -1,5 +1,6 @@
-// Binds each method of the etcd services to its handler. Methods that are not listed here answer UNIMPLEMENTED.
+// Binds each method of the services to its handler. Methods that are not listed here answer UNIMPLEMENTED.
 
+import type { ArchiveService } from "../../api/archive-service.ts";
 import type { AuthService } from "../../api/auth/auth-service.ts";
 import type { ClusterService } from "../../api/cluster-service.ts";
 import type { ElectionService } from "../../api/concurrency/election-service.ts";
@@ -27,6 +28,7 @@ export interface MemberServices {
   readonly auth: AuthService;
   readonly lock: LockService;
   readonly election: ElectionService;
+  readonly archive: ArchiveService;
 }
 
 export function memberRoutes({
@@ -40,6 +42,7 @@ export function memberRoutes({
   auth,
   lock,
   election,
+  archive,
 }: MemberServices): readonly Route[] {
   return [
     direct(services.kv.range, (request, call, answer) => kv.range(request, call, answer)),
@@ -91,5 +94,8 @@ export function memberRoutes({
     unary(services.election.leader, (request, call) => election.leader(request, call)),
     serverStream(services.election.observe, (request, call) => election.observe(request, call)),
     unary(services.election.resign, (request, call) => election.resign(request, call)),
+    serverStream(services.archive.entries, (request, call) => archive.entries(request, call)),
+    serverStream(services.archive.base, (_request, call) => archive.base(call)),
+    unary(services.archive.revisionAt, (request) => archive.revisionAt(request)),
   ];
 }

@@ -13,6 +13,7 @@ import type { Entry, Message } from "../../../node/wire/raft.ts";
 import { raftCodecs } from "../../../node/wire/raft-codec.ts";
 import { Scheduler, type SimEvent } from "../scheduler.ts";
 import { Agreement } from "./agreement.ts";
+import { Feeds } from "./feeds.ts";
 import { History } from "./history.ts";
 import { VirtualNetwork } from "./network.ts";
 import { RuleBook } from "./rules.ts";
@@ -58,6 +59,7 @@ export class SimCluster {
   readonly rules = new RuleBook();
   readonly history = new History(this.rules);
   readonly agreement = new Agreement(this.rules);
+  readonly #feeds = new Feeds(this.history, (what) => this.note(what));
   readonly settings: ClusterSettings;
   readonly network: VirtualNetwork;
   readonly members = new Map<NodeId, SimMember>();
@@ -117,6 +119,7 @@ export class SimCluster {
     const replicas = this.running();
     for (const replica of replicas) this.agreement.membershipAgreement(replica);
     this.agreement.equalHashes(replicas);
+    for (const member of this.members.values()) this.#feeds.read(member);
   }
 
   running(): Replica[] {

@@ -144,6 +144,11 @@ export class History {
     }
   }
 
+  /** Returns the id of the request that was applied at an index, or undefined if that entry is no request. */
+  requestAt(index: number): string | undefined {
+    return this.#applied.get(index)?.split(" ", 2).join(" ");
+  }
+
   /** What a revision changed, as the hub of a member is told. */
   revision(id: NodeId, { revision, events }: RevisionEvents): void {
     this.rules.ask("stateMachineSafety");

@@ -378,4 +378,18 @@ export const clusterMutants: readonly ClusterMutant[] = [
       store.holdRemovals = () => () => {};
     }),
   },
+  {
+    name: "feeds an archive with entries that are not committed yet",
+    breaks: ["entryFeed"],
+    make: patched((replica) => {
+      const { get } = Object.getOwnPropertyDescriptor(Object.getPrototypeOf(replica), "appliedLog") ?? {};
+      Object.defineProperty(replica, "appliedLog", {
+        get: () => {
+          const log = get?.call(replica) as Replica["appliedLog"];
+          const isAhead = log.term(log.appliedIndex + 1) !== undefined;
+          return { ...log, appliedIndex: log.appliedIndex + Number(isAhead) };
+        },
+      });
+    }),
+  },
 ];

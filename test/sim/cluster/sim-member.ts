@@ -19,7 +19,7 @@ import type { FatalError } from "../../../node/lib/fatal.ts";
 import type { NodeId } from "../../../node/lib/ids.ts";
 import { silentLogger } from "../../../node/lib/log.ts";
 import { type Random, SeededRandom } from "../../../node/lib/random.ts";
-import { silentMetrics } from "../../../node/lib/testing/silent-metrics.ts";
+import { silentMetrics } from "../../../node/lib/silent-metrics.ts";
 import {
   MemoryEngine,
   MemoryGeneration,
@@ -34,7 +34,7 @@ import { SealedEngine, withFlippedBit } from "./sealed-engine.ts";
 import { SnapshotRecords } from "./snapshot-records.ts";
 
 const heartbeatIntervalMs = 100;
-const memberDir = "/data/member";
+export const memberDir = "/data/member";
 const wallClockStartMs = 1_900_000_000_000;
 
 export interface MemberSettings {

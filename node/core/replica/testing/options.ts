@@ -2,7 +2,7 @@
 
 import { silentLogger } from "../../../lib/log.ts";
 import { SeededRandom } from "../../../lib/random.ts";
-import { silentMetrics } from "../../../lib/testing/silent-metrics.ts";
+import { silentMetrics } from "../../../lib/silent-metrics.ts";
 import type { ReplicaOptions } from "../options.ts";
 
 type Given = "nodeId" | "contents" | "log" | "engine" | "network" | "onRemoved" | "clock";

@@ -1,4 +1,6 @@
-import type { Counter, Histogram, Metrics } from "../metrics.ts";
+// Metrics that record nothing, for the replay of an archive and for tests.
+
+import type { Counter, Histogram, Metrics } from "./metrics.ts";
 
 const silentCounter: Counter = { increment() {} };
 const silentHistogram: Histogram = { observe() {} };

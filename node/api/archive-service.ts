@@ -1,0 +1,191 @@
+// Serves etcdlikepb.Archive: the committed entries and base snapshots of a continuous archive, and the revision at a time.
+// The member knows nothing of where an archive is stored. Tested end to end in test/e2e/archive.
+
+import { EntryFeed } from "../core/replica/entry-feed.ts";
+import type { WalEntries, WalSpan } from "../core/replica/log-store.ts";
+import { codecs } from "../wire/codecs.ts";
+import { WireError } from "../wire/error.ts";
+import { packEntries } from "../wire/packed-entries.ts";
+import type { Entry } from "../wire/raft.ts";
+import { Reader } from "../wire/reader.ts";
+import type { BaseResponse, EntriesResponse, RevisionAtResponse, TimeMark } from "../wire/rpc.ts";
+import type { Call } from "./call.ts";
+import { ApiError, apiError } from "./errors.ts";
+import type { MemberApi } from "./member-api.ts";
+import type { SnapshotService } from "./snapshot-service.ts";
+
+/** Each stream holds a batch of entries, and may keep deleted WAL segments open. */
+const streamsMax = 8;
+const stallSeconds = 60;
+/** Entries are sent in batches, which costs much less CPU than following each commit. */
+const pollMs = 100;
+const confirmEveryMs = 1_000;
+
+export interface ArchiveServiceOptions {
+  readonly api: MemberApi;
+  readonly snapshot: SnapshotService;
+  readonly readWal: (span: WalSpan) => WalEntries;
+  /** Unix time. */
+  readonly wallMs: () => number;
+}
+
+/** Every entry that was committed before the time has an index up to this one. */
+type Confirmation = Pick<TimeMark, "timeMs" | "index">;
+
+export class ArchiveService {
+  readonly #options: ArchiveServiceOptions;
+  #streamCount = 0;
+
+  constructor(options: ArchiveServiceOptions) {
+    this.#options = options;
+  }
+
+  async *entries(
+    { startIndex }: { readonly startIndex: number },
+    call: Call,
+  ): AsyncIterable<EntriesResponse> {
+    const { api, readWal } = this.#options;
+    const { replica } = api;
+    if (startIndex < 0) {
+      throw new ApiError("InvalidArgument", `etcdlike: start_index is ${startIndex}, expected 0 or more`);
+    }
+    const confirmed = await this.#confirm();
+    if (startIndex > confirmed.index + 1) {
+      const text = `etcdlike: start_index is ${startIndex}, but the Raft log ends at ${confirmed.index}`;
+      throw new ApiError("FailedPrecondition", text);
+    }
+    if (this.#streamCount >= streamsMax) throw apiError("tooManyRequests");
+    const start = startIndex || Math.max(replica.appliedIndex, replica.appliedLog.firstIndex);
+    const feed = new EntryFeed(() => replica.appliedLog, readWal, start);
+    this.#streamCount++;
+    try {
+      yield* this.#follow(feed, confirmed, call);
+    } finally {
+      feed.close();
+      this.#streamCount--;
+    }
+  }
+
+  async *base(call: Call): AsyncIterable<BaseResponse> {
+    const { api, snapshot, wallMs } = this.#options;
+    let mark: TimeMark | undefined;
+    const pieces = snapshot.snapshot({}, call, ({ state, revision }) => {
+      mark = { timeMs: wallMs(), index: state.index, revision };
+    });
+    const { minLeaseTtlSeconds } = api.replica;
+    for await (const { blob } of pieces) {
+      yield { header: api.header(api.currentRevision), mark, minLeaseTtlSeconds, blob };
+    }
+  }
+
+  async revisionAt({ timeMs }: { readonly timeMs: number }): Promise<RevisionAtResponse> {
+    const { api } = this.#options;
+    await api.readBarrier();
+    const mark = api.replica.timeMarks.at(timeMs);
+    if (mark === undefined) {
+      throw new ApiError(
+        "OutOfRange",
+        `etcdlike: this member does not remember its revision at ${timeMs} ms`,
+      );
+    }
+    return { header: api.header(api.currentRevision), revision: mark.revision };
+  }
+
+  async *#follow(feed: EntryFeed, first: Confirmation, call: Call): AsyncGenerator<EntriesResponse> {
+    const { api } = this.#options;
+    const { clock } = api.options;
+    const { auth } = api.replica.applier;
+    let unsent: Confirmation | undefined = first;
+    let confirmAtMs = clock.nowMs() + confirmEveryMs;
+    let sentMs = clock.nowMs();
+    let checkedAuth = "";
+    while (!call.isCancelled) {
+      if (clock.nowMs() >= confirmAtMs) {
+        confirmAtMs = Number.POSITIVE_INFINITY;
+        // Without a quorum there are no confirmations, and the client tries another member.
+        void this.#confirm()
+          .catch(() => undefined)
+          .then((confirmed) => {
+            unsent = confirmed ?? unsent;
+            confirmAtMs = clock.nowMs() + confirmEveryMs;
+          });
+      }
+      // The stream lasts for days, and must end when its user loses the root role.
+      const authState = `${auth.isEnabled} ${auth.revision}`;
+      if (authState !== checkedAuth) api.callers.requireRoot(call);
+      checkedAuth = authState;
+      const startIndex = feed.nextIndex;
+      const step = feed.step();
+      if (step.kind === "lost") {
+        throw new ApiError(
+          "OutOfRange",
+          `etcdlike: this member cannot send entry ${startIndex}: ${step.reason}`,
+        );
+      }
+      const entries = step.kind === "entries" ? step.entries : [];
+      const completeMs = unsent !== undefined && unsent.index < feed.nextIndex ? unsent.timeMs : 0;
+      if (completeMs > 0) unsent = undefined;
+      const isSearching = step.kind === "entries" && clock.nowMs() - sentMs >= confirmEveryMs;
+      const isUpToDate = step.kind === "upToDate" || feed.nextIndex > api.replica.appliedIndex;
+      if (entries.length > 0 || completeMs > 0 || isSearching) {
+        yield* this.#send({ startIndex, entries, completeMs }, call);
+        sentMs = clock.nowMs();
+      }
+      await (isUpToDate ? api.delay(pollMs) : api.givingWay());
+    }
+  }
+
+  *#send(
+    batch: { readonly startIndex: number; readonly entries: readonly Entry[]; readonly completeMs: number },
+    call: Call,
+  ): Generator<EntriesResponse> {
+    const { api } = this.#options;
+    const { startIndex, entries, completeMs } = batch;
+    const timer = api.options.clock.after(stallSeconds * 1000, () =>
+      call.abort(new ApiError("Aborted", `etcdlike: the client read no entries for ${stallSeconds}s`)),
+    );
+    try {
+      yield {
+        header: api.header(api.currentRevision),
+        startIndex,
+        entries: packEntries(entries.map(withoutToken)),
+        marks: api.replica.timeMarks.within(startIndex, startIndex + entries.length),
+        completeMs,
+      };
+    } finally {
+      timer.cancel();
+    }
+  }
+
+  async #confirm(): Promise<Confirmation> {
+    const { api, wallMs } = this.#options;
+    const timeMs = wallMs();
+    await api.readBarrier();
+    return { timeMs, index: api.replica.appliedIndex };
+  }
+}
+
+/** The field `authenticate` of InternalRaftRequest. */
+const loginField = 1012;
+
+/** A login entry holds a simple token that may still be valid. Tokens are not part of the store, so a replay needs none. */
+function withoutToken(entry: Entry): Entry {
+  if (entry.type !== "EntryNormal" || !hasLogin(entry.data)) return entry;
+  const request = codecs.InternalRaftRequest.decode(entry.data);
+  const authenticate = { name: request.authenticate?.name ?? "", password: "", simpleToken: "" };
+  return { ...entry, data: codecs.InternalRaftRequest.encode({ ...request, authenticate }) };
+}
+
+/** This runs for every entry, so it only skips over the fields. */
+function hasLogin(data: Uint8Array): boolean {
+  try {
+    for (const reader = new Reader(data); reader.position < reader.end; ) {
+      const tag = reader.tag();
+      if (tag >>> 3 === loginField) return true;
+      reader.skip(tag);
+    }
+  } catch (error) {
+    if (!(error instanceof WireError)) throw error;
+  }
+  return false;
+}

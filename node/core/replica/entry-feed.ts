@@ -1,0 +1,76 @@
+// Reads the applied entries in order from some index on, for an archive: from the Raft log in memory, and older ones from the
+// WAL. A feed keeps nothing from being compacted, so a slow reader cannot fill the member's memory or disk. It loses its
+// place instead. The cluster simulator reads feeds under all of its faults.
+
+import type { Entry } from "../../wire/raft.ts";
+import type { WalEntries, WalSpan } from "./log-store.ts";
+
+export interface AppliedLog {
+  readonly appliedIndex: number;
+  /** The first entry in memory. The WAL has synced all entries before it. */
+  readonly firstIndex: number;
+  /** Known from `firstIndex - 1` on. */
+  term(index: number): number | undefined;
+  /** Returns entries of `[start, end)`, at least one. Returns undefined if `start` is below `firstIndex`. */
+  slice(start: number, end: number, bytesMax: number): readonly Entry[] | undefined;
+}
+
+export type FeedStep =
+  /** The list is empty while the WAL is searched. */
+  | { readonly kind: "entries"; readonly entries: readonly Entry[] }
+  | { readonly kind: "upToDate" }
+  /** This member cannot provide the next entry, now or later. */
+  | { readonly kind: "lost"; readonly reason: string };
+
+const batchBytesMax = 512 * 1024;
+
+export class EntryFeed {
+  readonly #log: () => AppliedLog;
+  readonly #readWal: (span: WalSpan) => WalEntries;
+  #nextIndex: number;
+  #wal: WalEntries | undefined;
+
+  constructor(log: () => AppliedLog, readWal: (span: WalSpan) => WalEntries, startIndex: number) {
+    this.#log = log;
+    this.#readWal = readWal;
+    this.#nextIndex = startIndex;
+  }
+
+  get nextIndex(): number {
+    return this.#nextIndex;
+  }
+
+  /** Does a bounded amount of work. */
+  step(): FeedStep {
+    if (this.#wal !== undefined) return this.#stepWal(this.#wal);
+    const log = this.#log();
+    const start = this.#nextIndex;
+    if (start > log.appliedIndex) return { kind: "upToDate" };
+    const entries = log.slice(start, log.appliedIndex + 1, batchBytesMax);
+    if (entries !== undefined) return this.#deliver(entries);
+    const lastIndex = log.firstIndex - 1;
+    const lastTerm = log.term(lastIndex);
+    // A snapshot from the leader is being installed.
+    if (lastIndex > log.appliedIndex || lastTerm === undefined) return { kind: "upToDate" };
+    this.#wal = this.#readWal({ start, lastIndex, lastTerm });
+    return this.#stepWal(this.#wal);
+  }
+
+  /** Closes the WAL files that the feed is reading. */
+  close(): void {
+    this.#wal?.return(undefined);
+    this.#wal = undefined;
+  }
+
+  #stepWal(wal: WalEntries): FeedStep {
+    const { done, value } = wal.next();
+    if (done !== true) return this.#deliver(value);
+    this.#wal = undefined;
+    return value === undefined ? { kind: "entries", entries: [] } : { kind: "lost", reason: value };
+  }
+
+  #deliver(entries: readonly Entry[]): FeedStep {
+    this.#nextIndex += entries.length;
+    return { kind: "entries", entries };
+  }
+}

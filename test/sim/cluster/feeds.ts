@@ -1,0 +1,75 @@
+// Reads the entries of every member as an archiver does: one feed keeps up, and another starts far back, where it needs the
+// WAL. Whatever a feed delivers must be what the cluster committed, in order and without a hole.
+
+import { readEntry } from "../../../node/core/apply/entry.ts";
+import { EntryFeed } from "../../../node/core/replica/entry-feed.ts";
+import type { Replica } from "../../../node/core/replica/replica.ts";
+import { hexId } from "../../../node/lib/ids.ts";
+import { readCommitted } from "../../../node/storage/wal/committed.ts";
+import type { Entry } from "../../../node/wire/raft.ts";
+import type { History } from "./history.ts";
+import { RuleBroken } from "./rules.ts";
+import { memberDir, type SimMember } from "./sim-member.ts";
+
+/** The late feed is slow, so that compactions, snapshots and crashes happen while it reads. */
+const lateStepsMax = 3;
+
+export class Feeds {
+  readonly #history: History;
+  readonly #note: (what: string) => void;
+  readonly #feeds = new WeakMap<Replica, { current: EntryFeed | undefined; late: EntryFeed | undefined }>();
+  readonly #terms = new Map<number, number>();
+  #lateCount = 0;
+
+  constructor(history: History, note: (what: string) => void) {
+    this.#history = history;
+    this.#note = note;
+  }
+
+  read(member: SimMember): void {
+    const { replica } = member;
+    if (replica === undefined) return;
+    const open = (start: number) =>
+      new EntryFeed(
+        () => replica.appliedLog,
+        (span) => readCommitted(member.disk, `${memberDir}/wal`, span),
+        Math.max(1, start),
+      );
+    const { firstIndex } = replica.appliedLog;
+    // This takes no random numbers, so that a seed has the same course with and without it.
+    const { current = open(firstIndex), late = open(firstIndex - (this.#lateCount++ % 40) - 1) } =
+      this.#feeds.get(replica) ?? {};
+    this.#feeds.set(replica, {
+      current: this.#advance(replica, current, Number.POSITIVE_INFINITY) === "lost" ? undefined : current,
+      late: this.#advance(replica, late, lateStepsMax) === "entries" ? late : undefined,
+    });
+  }
+
+  #advance(replica: Replica, feed: EntryFeed, stepsMax: number): "entries" | "upToDate" | "lost" {
+    for (let i = 0; i < stepsMax; i++) {
+      const start = feed.nextIndex;
+      const step = feed.step();
+      if (step.kind !== "entries") return step.kind;
+      if (step.entries.length > 0 && start < replica.appliedLog.firstIndex) this.#note("feeds from the WAL");
+      for (const [offset, entry] of step.entries.entries()) this.#check(replica, entry, start + offset);
+    }
+    return "entries";
+  }
+
+  #check({ nodeId, appliedIndex }: Replica, entry: Entry, wantedIndex: number): void {
+    const { index, term, type, data } = entry;
+    const broken = (what: string) =>
+      new RuleBroken("entryFeed", `${hexId(nodeId)} feeds entry ${index} ${what}`);
+    this.#history.rules.ask("entryFeed");
+    if (index !== wantedIndex) throw broken(`instead of ${wantedIndex}`);
+    if (index > appliedIndex) throw broken(`but has applied only ${appliedIndex}`);
+    const known = this.#terms.get(index) ?? term;
+    if (known !== term) throw broken(`with term ${term}, others with ${known}`);
+    this.#terms.set(index, term);
+    this.#history.logMatching(nodeId, entry);
+    const request = type === "EntryNormal" && data.length > 0 ? readEntry(entry) : undefined;
+    const id = request && `${request.idHigh} ${request.idLow}`;
+    const applied = this.#history.requestAt(index);
+    if (id !== applied) throw broken(`with the request ${id}, but ${applied} was applied`);
+  }
+}
