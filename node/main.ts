@@ -75,6 +75,14 @@ async function offlineCommand(
       const { runSnapshotCommand } = await import("./commands/snapshot-command.ts");
       return (argv) => runSnapshotCommand(argv, log());
     }
+    case "archive": {
+      const { runArchiveCommand } = await import("./commands/archive-command.ts");
+      return (argv) => runArchiveCommand(argv, { log: log(), environment, write: writeAll });
+    }
+    case "undo": {
+      const { runUndo } = await import("./commands/undo-command.ts");
+      return (argv) => runUndo(argv, { log: log(), environment, write: writeAll });
+    }
     case "check-peers": {
       const { runCheckPeers } = await import("./commands/check-peers-command.ts");
       return (argv) => runCheckPeers(argv, log());

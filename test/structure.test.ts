@@ -53,7 +53,8 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   "node/network/tls": ["node/lib", "node/config"],
   "node/observe": ["node/lib", "node/wire", "node/api"],
   "node/migrate": ["node/lib", "node/wire", "node/config", ...core, "node/storage"],
-  "node/backup": ["node/lib", "node/wire", "node/core/mvcc", "node/storage", "node/migrate"],
+  "node/client": ["node/lib", "node/wire"],
+  "node/backup": ["node/lib", "node/wire", ...core, "node/storage", "node/migrate", "node/client"],
   "node/member": [
     "node/lib",
     "node/wire",
@@ -69,7 +70,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     "node/observe",
     "node/migrate",
   ],
-  "node/commands": ["node/lib", "node/config", "node/migrate", "node/backup", "node/member"],
+  "node/commands": ["node/lib", "node/config", "node/migrate", "node/client", "node/backup", "node/member"],
   node: ["node/lib", "node/config", "node/observe", "node/member", "node/commands"],
 
   "operator/lib": [],

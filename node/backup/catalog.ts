@@ -1,5 +1,6 @@
 // Lists the snapshots in a folder with their manifests, and chooses among them.
 
+import { isArchiveFile } from "./archive/format.ts";
 import { type Manifest, ManifestError, manifestSuffix, readManifest } from "./manifest.ts";
 import type { ArtifactStore, StoredFile } from "./store.ts";
 
@@ -14,7 +15,7 @@ export interface ListedSnapshot extends StoredFile {
   readonly problem?: string;
 }
 
-/** Returns all files below `folder` except manifests, oldest first. Rejects with the store's error. */
+/** Returns all files below `folder` except manifests and the files of archives, oldest first. Rejects with the store's error. */
 export async function listSnapshots(folder: ArtifactStore): Promise<readonly ListedSnapshot[]> {
   const files = await filesOf(folder);
   const names = new Set(files.map(({ name }) => name));
@@ -32,7 +33,7 @@ export async function listSnapshots(folder: ArtifactStore): Promise<readonly Lis
 async function filesOf(folder: ArtifactStore): Promise<readonly StoredFile[]> {
   const files: StoredFile[] = [];
   for await (const file of folder.list()) {
-    if (files.push(file) > filesMax) {
+    if (!isArchiveFile(file.name) && files.push(file) > filesMax) {
       throw new Error(`the location has more than ${filesMax} files: name a folder below it`);
     }
   }

@@ -1,6 +1,6 @@
 // Chooses the member from which a snapshot is taken. To spare the leader, it prefers another one that is up to date.
 
-import type { MemberStatus } from "./member-client.ts";
+import type { MemberStatus } from "../client/member-client.ts";
 
 /** A member whose log is this many entries behind the newest is not chosen, because its snapshot would be too old. */
 const lagMax = 10_000;

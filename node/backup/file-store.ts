@@ -1,13 +1,16 @@
 // Keeps an artifact as a file. It is written under a temporary name, synced, and linked to its own if that is free.
 
+import { randomBytes } from "node:crypto";
 import { createReadStream } from "node:fs";
-import { link, mkdir, open, readdir, rename, stat, unlink } from "node:fs/promises";
+import { link, mkdir, open, readdir, rename, rmdir, stat, unlink } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { refuseStaleFile } from "../migrate/open-snapshot.ts";
 import { nodeDisk, syncParent } from "../storage/disk.ts";
-import type { ArtifactStore, StoredFile } from "./store.ts";
+import { type ArtifactStore, MissingArtifact, type Pieces, type StoredFile } from "./store.ts";
 
 const partSuffix = ".part";
+const partPattern = /\.[0-9a-f]{16}\.part$/;
+const partAgeMsMax = 24 * 3_600_000;
 const blockBytes = 1 << 20;
 const linkUnknown = ["EPERM", "ENOTSUP", "EOPNOTSUPP", "ENOSYS"];
 
@@ -22,7 +25,7 @@ export class FileStore implements ArtifactStore {
     return (await sizeOf(this.#path)) !== undefined;
   }
 
-  write(pieces: AsyncIterable<Uint8Array>): Promise<boolean> {
+  write(pieces: Pieces): Promise<boolean> {
     return this.#writePart(pieces, (part) => this.#publish(part));
   }
 
@@ -45,14 +48,12 @@ export class FileStore implements ArtifactStore {
     return new FileStore(this.#path + suffix);
   }
 
-  async #writePart<T>(
-    pieces: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
-    publish: (part: string) => Promise<T>,
-  ): Promise<T> {
+  async #writePart<T>(pieces: Pieces, publish: (part: string) => Promise<T>): Promise<T> {
     const folder = dirname(this.#path);
     await mkdir(folder, { recursive: true });
     await this.#removeParts();
-    const part = `${this.#path}.${process.pid}${partSuffix}`;
+    // Two archivers may write the same file, and in containers they can have the same process id.
+    const part = `${this.#path}.${randomBytes(8).toString("hex")}${partSuffix}`;
     try {
       const file = await open(part, "wx", 0o640);
       try {
@@ -68,13 +69,15 @@ export class FileStore implements ArtifactStore {
   }
 
   async *read(): AsyncGenerator<Uint8Array> {
-    if (!(await this.exists())) throw new Error(`there is no artifact at ${this.#path}`);
+    if (!(await this.exists())) throw new MissingArtifact(this.#path);
     // The copy could no longer be recognised.
     refuseStaleFile(this.#path);
     yield* createReadStream(this.#path, { highWaterMark: blockBytes });
   }
 
   async remove(): Promise<void> {
+    // A folder that is not empty stays.
+    if (this.#path.endsWith("/")) return rmdir(this.#path).catch(() => {});
     await unlink(this.#path).catch(ignoreMissing);
     await this.#removeParts();
   }
@@ -94,7 +97,7 @@ export class FileStore implements ArtifactStore {
     return true;
   }
 
-  /** Removes what killed attempts have left. Only one artifact uses this path, so nobody is writing these files now. */
+  /** Removes what killed attempts have left. If somebody else is writing this file now, that attempt fails. */
   async #removeParts(): Promise<void> {
     const folder = dirname(this.#path);
     const names = await readdir(folder).catch((error: unknown) => {
@@ -106,6 +109,12 @@ export class FileStore implements ArtifactStore {
       (name) => name.startsWith(`${basename(this.#path)}.`) && name.endsWith(partSuffix),
     );
     for (const name of own) await unlink(join(folder, name)).catch(ignoreMissing);
+    // An archive never tries the same snapshot again.
+    for (const name of names.filter((one) => partPattern.test(one))) {
+      const found = await stat(join(folder, name)).catch(ignoreMissing);
+      if (found !== undefined && Date.now() - found.mtimeMs > partAgeMsMax)
+        await unlink(join(folder, name)).catch(() => {});
+    }
   }
 }
 

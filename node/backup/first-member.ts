@@ -19,6 +19,8 @@ export interface FirstMemberOptions {
   readonly bumpRevision: number;
   /** The new password of the user root; undefined keeps the one in the snapshot. */
   readonly rootPassword: string | undefined;
+  /** The private keys for a snapshot that is encrypted with age. */
+  readonly identities?: readonly string[];
   readonly log: Logger;
 }
 
@@ -40,7 +42,7 @@ export async function formFirstMember(
   options: FirstMemberOptions,
   obtain: (folder: string) => Promise<SnapshotFile>,
 ): Promise<Bootstrapped> {
-  const { dataDir, name, peerUrl, clusterToken, bumpRevision, rootPassword, log } = options;
+  const { dataDir, name, peerUrl, clusterToken, bumpRevision, rootPassword, identities, log } = options;
   // If an existing cluster lost the disk of its first member, restoring old data here would start a second cluster.
   if (options.clusterState !== "new") return { restored: false, reason: "ClusterExists" };
   await mkdir(dataDir, { recursive: true, mode: 0o700 });
@@ -63,6 +65,7 @@ export async function formFirstMember(
       hashCheck,
       bumpRevision,
       rootPassword,
+      identities,
       log,
     });
     return { restored: true, ...digest };

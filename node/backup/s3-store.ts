@@ -21,11 +21,13 @@ import {
 } from "@aws-sdk/client-s3";
 import { concatBytes } from "../lib/bytes.ts";
 import { type ArtifactLocation, type S3Server, uriOf } from "./location.ts";
-import type { ArtifactStore, StoredFile } from "./store.ts";
+import { type ArtifactStore, MissingArtifact, type Pieces, type StoredFile } from "./store.ts";
 
 /** S3 accepts 10,000 parts, which makes 160 GB at this size. One part at a time is in memory. */
 const partBytes = 16 << 20;
 const attemptsMax = 5;
+/** Without these, a connection whose packets are dropped hangs for a quarter of an hour. */
+const timeoutsMs = { connectionTimeout: 20_000, socketTimeout: 120_000 };
 
 export class S3Store implements ArtifactStore {
   readonly #server: S3Server;
@@ -59,7 +61,7 @@ export class S3Store implements ArtifactStore {
     }
   }
 
-  async write(pieces: AsyncIterable<Uint8Array>): Promise<boolean> {
+  async write(pieces: Pieces): Promise<boolean> {
     // Some servers do not know conditional writes. This check keeps them from replacing an object that was there.
     if (await this.exists()) return false;
     try {
@@ -153,7 +155,7 @@ export class S3Store implements ArtifactStore {
       const { Body } = await this.#ask((client) => client.send(new GetObjectCommand(this.#at)));
       return Body as Readable;
     } catch (error) {
-      if (statusOf(error) === 404) throw new Error(`there is no artifact at ${this.#uri}`, { cause: error });
+      if (statusOf(error) === 404) throw new MissingArtifact(this.#uri, { cause: error });
       throw this.#failed("reading", error);
     }
   }
@@ -260,7 +262,7 @@ function clientOf({ endpoint, isPathStyle }: S3Server, region: string): S3Client
     requestChecksumCalculation: "WHEN_REQUIRED",
     responseChecksumValidation: "WHEN_REQUIRED",
     // NODE_EXTRA_CA_CERTS may hold an intermediate CA without its root.
-    requestHandler: { httpsAgent: { allowPartialTrustChain: true } },
+    requestHandler: { httpsAgent: { allowPartialTrustChain: true }, ...timeoutsMs },
     ...(endpoint === undefined ? {} : { endpoint }),
   });
 }
@@ -293,7 +295,7 @@ async function* untilStopped(
 }
 
 /** Joins pieces to parts of the full size; the last one may be shorter. */
-async function* partsOf(pieces: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+async function* partsOf(pieces: Pieces): AsyncGenerator<Uint8Array> {
   let held: Uint8Array[] = [];
   let bytes = 0;
   for await (const piece of pieces) {

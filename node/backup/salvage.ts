@@ -10,6 +10,7 @@ import { createServer } from "node:net";
 import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { setTimeout as sleep } from "node:timers/promises";
+import { type Login, MemberClient } from "../client/member-client.ts";
 import type { Logger } from "../lib/log.ts";
 import { commitLog } from "../migrate/commit-log.ts";
 import { dataDirPaths } from "../storage/data-dir.ts";
@@ -18,7 +19,6 @@ import { logExists } from "../storage/wal/open-log.ts";
 import { DigestOf } from "./digest.ts";
 import { FileStore } from "./file-store.ts";
 import { type Bootstrapped, type FirstMemberOptions, formFirstMember } from "./first-member.ts";
-import { type Login, MemberClient } from "./member-client.ts";
 
 export interface SalvageOptions extends FirstMemberOptions {
   /** The data directory of the survivor. */

@@ -9,14 +9,22 @@ export interface StoredFile {
   readonly modifiedMs: number;
 }
 
+export type Pieces = AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
+
+export class MissingArtifact extends Error {
+  constructor(uri: string, options?: ErrorOptions) {
+    super(`there is no artifact at ${uri}`, options);
+  }
+}
+
 export interface ArtifactStore {
   /** Says whether there is an artifact. Rejects when that cannot be found out. */
   exists(): Promise<boolean>;
   /** Writes the artifact as a whole or not at all. Returns false, and changes nothing, when there is one already. */
-  write(pieces: AsyncIterable<Uint8Array>): Promise<boolean>;
-  /** Returns the bytes in order. Rejects with an Error when there is no artifact. */
+  write(pieces: Pieces): Promise<boolean>;
+  /** Returns the bytes in order. Rejects with MissingArtifact when there is none. */
   read(): AsyncIterable<Uint8Array>;
-  /** Removes the artifact, if there is one. */
+  /** Removes the artifact, if there is one. If this location is a folder, removes it if it is empty. */
   remove(): Promise<void>;
   /** Writes a small file as a whole, in place of any that is there. */
   replace(bytes: Uint8Array): Promise<void>;

@@ -1,9 +1,10 @@
 // Takes a snapshot from a member and sends it straight to the place where it is kept, without a copy on the local disk.
 
+import { type MemberAccess, MemberClient, type MemberStatus } from "../client/member-client.ts";
 import type { Logger } from "../lib/log.ts";
 import { chooseMember } from "./choose-member.ts";
 import { type Digest, DigestOf, digestOf } from "./digest.ts";
-import { type MemberAccess, MemberClient, type MemberStatus } from "./member-client.ts";
+import { type Packing, pack } from "./packing.ts";
 import type { ArtifactStore } from "./store.ts";
 
 export interface Uploaded extends Digest {
@@ -17,12 +18,13 @@ export interface UploadOptions {
   readonly store: ArtifactStore;
   readonly endpoints: readonly string[];
   readonly access: MemberAccess;
+  readonly packing: Packing;
   readonly log: Logger;
 }
 
 /** Rejects with an Error. In that case no artifact was written. */
 export async function upload(options: UploadOptions): Promise<Uploaded> {
-  const { store, access, log } = options;
+  const { store, access, packing, log } = options;
   // Each snapshot has its own location. So an artifact that is there comes from an attempt that could not report it.
   if (await store.exists()) return { ...(await digestOf(store.read())), member: undefined };
   const member = await memberToAsk(options);
@@ -31,7 +33,7 @@ export async function upload(options: UploadOptions): Promise<Uploaded> {
   try {
     const digest = new DigestOf();
     const takenMs = Date.now();
-    const isWritten = await store.write(digest.through(client.snapshot()));
+    const isWritten = await store.write(digest.through(pack(client.snapshot(), packing)));
     if (!isWritten) return { ...(await digestOf(store.read())), member: undefined };
     return { ...digest.result(), member, takenMs };
   } finally {

@@ -5,6 +5,8 @@ import { createWriteStream } from "node:fs";
 import { mkdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
+import type { HashAnswer } from "../client/member-client.ts";
+import { KeyError } from "../lib/age.ts";
 import { emptyBytes, textOf } from "../lib/bytes.ts";
 import type { Logger } from "../lib/log.ts";
 import { withSnapshot } from "../migrate/open-snapshot.ts";
@@ -13,7 +15,6 @@ import { contentsOfBolt } from "../migrate/store-summary.ts";
 import { BoltReader } from "../storage/bbolt/reader.ts";
 import { dataDirPaths } from "../storage/data-dir.ts";
 import { type Digest, DigestOf } from "./digest.ts";
-import type { HashAnswer } from "./member-client.ts";
 import { hashOfStore } from "./scratch-store.ts";
 import type { ArtifactStore } from "./store.ts";
 
@@ -49,6 +50,8 @@ export type Fault = "DigestDiffers" | "NotRestorable" | "ContentDiffers";
 export interface VerifyOptions {
   readonly store: ArtifactStore;
   readonly expected: Expected;
+  /** The private keys for a snapshot that is encrypted with age. */
+  readonly identities: readonly string[];
   /** The folder for temporary files. Its subfolder `verify` is removed before and after. */
   readonly scratchFolder: string;
   /**
@@ -72,12 +75,12 @@ export async function verify(options: VerifyOptions): Promise<Verdict> {
 }
 
 async function verifyIn(work: string, options: VerifyOptions): Promise<Verdict> {
-  const { expected, log } = options;
+  const { expected } = options;
   const file = join(work, "snapshot.db");
   const digest = await fetchTo(options.store, file);
   const differing = digestFault(digest, expected.sha256);
   if (differing !== undefined) return differing;
-  const restored = await restoredContent(file, join(work, "data"), expected.sha256 !== undefined, log);
+  const restored = await restoredContent(file, join(work, "data"), options);
   if ("isSound" in restored) return restored;
   return (
     contentFault(restored, expected, await options.hashOfCluster(restored.revision)) ?? {
@@ -109,8 +112,7 @@ export function hashCheckOf(isSumKnown: boolean): RestoreOptions["hashCheck"] {
 async function restoredContent(
   file: string,
   dataDir: string,
-  isSumKnown: boolean,
-  log: Logger,
+  { expected, identities, log }: VerifyOptions,
 ): Promise<Content | (Verdict & { readonly isSound: false })> {
   const name = "verify";
   const url = "http://localhost:2380";
@@ -123,19 +125,20 @@ async function restoredContent(
       initialCluster: [{ name, url }],
       initialClusterToken: name,
       initialAdvertisePeerUrls: [url],
-      hashCheck: hashCheckOf(isSumKnown),
+      hashCheck: hashCheckOf(expected.sha256 !== undefined),
       bumpRevision: 0,
+      identities,
       log,
     });
     const { hash, hashRevision, compactRevision, keyCount } = await hashOfStore(dataDirPaths(dataDir).member);
-    const version = await withSnapshot({ path: file, scratchDir: dataDir }, (snapshot) =>
+    const version = await withSnapshot({ path: file, scratchDir: dataDir, identities }, (snapshot) =>
       contentsOfBolt(new BoltReader(snapshot.file)).small("meta").get("storageVersion"),
     );
     const storageVersion = textOf(version ?? emptyBytes);
     return { revision: hashRevision, compactRevision, hash, totalKeys: keyCount, storageVersion };
   } catch (error) {
-    // An error of the disk, such as a full one, says nothing about the artifact.
-    if (!(error instanceof Error) || isSystemError(error)) throw error;
+    // An error of the disk, such as a full one, says nothing about the artifact. Nor does a missing or wrong key.
+    if (!(error instanceof Error) || isSystemError(error) || error instanceof KeyError) throw error;
     return { isSound: false, reason: "NotRestorable", message: error.message };
   }
 }

@@ -8,7 +8,7 @@ import { test } from "node:test";
 import { chooseMember } from "../backup/choose-member.ts";
 import { FileStore } from "../backup/file-store.ts";
 import { parseLocation } from "../backup/location.ts";
-import type { MemberStatus } from "../backup/member-client.ts";
+import type { MemberStatus } from "../client/member-client.ts";
 import { recordKey } from "../core/mvcc/revision.ts";
 import { concatBytes, utf8 } from "../lib/bytes.ts";
 import { silentLogger } from "../lib/log.ts";

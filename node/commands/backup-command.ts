@@ -6,14 +6,15 @@ import { bootstrap } from "../backup/bootstrap.ts";
 import { earlierNamesake, latestVerified, listSnapshots, takenMsOf } from "../backup/catalog.ts";
 import { locationIn, splitLocation, uriOf } from "../backup/location.ts";
 import { removeManifest } from "../backup/manifest.ts";
-import { type HashAnswer, MemberClient } from "../backup/member-client.ts";
 import { openStore } from "../backup/open-store.ts";
 import { type Findings, recordFindings } from "../backup/record.ts";
 import { salvage } from "../backup/salvage.ts";
 import { type ArtifactStore, isUnlistable } from "../backup/store.ts";
 import { upload } from "../backup/upload.ts";
 import { digestFault, type Expected, fetchTo, type Verdict, verify } from "../backup/verify.ts";
+import { type HashAnswer, MemberClient } from "../client/member-client.ts";
 import type { Environment } from "../config/sources.ts";
+import { newIdentity } from "../lib/age.ts";
 import type { Logger } from "../lib/log.ts";
 import { plainLine, plainText } from "../lib/text/plain-text.ts";
 import {
@@ -21,18 +22,20 @@ import {
   count,
   endpointsOf,
   folderOf,
+  formatOf,
   type Inputs,
   locationOf,
   loginOf,
   onlyArgument,
   readInputs,
   required,
-  timeOf,
   usageText,
 } from "./backup-flags.ts";
 import { type OfflineArguments, OfflineUsageError, usageWith } from "./offline-flags.ts";
+import { packingOf } from "./packing-flags.ts";
 import type { CommandResult } from "./snapshot-command.ts";
 import { snapshotJson, snapshotTable } from "./snapshot-list.ts";
+import { timeOf } from "./times.ts";
 
 const defaultResultFile = "/dev/termination-log";
 /** Kubernetes keeps only a part of this size of a container's termination message. */
@@ -65,11 +68,16 @@ export async function runBackupCommand(
     if (error instanceof OfflineUsageError) {
       return { exitCode: error.wantsHelp ? 0 : 2, stdout: "", stderr: usageWith(error, usageText) };
     }
-    return reported({ error: error.message.slice(0, messageCharsMax) }, resultFile, 1);
+    return reportedFailure(error, resultFile);
   }
 }
 
-function reported(result: Result, given: string, exitCode: number): CommandResult {
+export function reportedFailure({ message }: Error, resultFile: string): CommandResult {
+  return reported({ error: message.slice(0, messageCharsMax) }, resultFile, 1);
+}
+
+/** Prints the result, and writes it to the file that --result-file has `given`, or to the termination log. */
+export function reported(result: Result, given: string, exitCode: number): CommandResult {
   const line = `${plainText(JSON.stringify(result))}\n`;
   const path = given === "" && existsSync(defaultResultFile) ? defaultResultFile : given;
   if (path !== "") writeFileSync(path, line);
@@ -77,10 +85,7 @@ function reported(result: Result, given: string, exitCode: number): CommandResul
 }
 
 async function list(given: OfflineArguments): Promise<CommandResult> {
-  const format = given.text("write-out");
-  if (format !== "table" && format !== "json") {
-    throw new OfflineUsageError(`--write-out must be table or json, not "${format}"`);
-  }
+  const format = formatOf(given);
   try {
     const listed = await listSnapshots(await openStore(folderOf(given)));
     return {
@@ -105,7 +110,7 @@ async function run(word: string, given: Inputs, log: Logger): Promise<Result> {
       return runUpload(given, log);
     case "verify": {
       const { store, sha256, artifact } = await choose(given);
-      const verdict = await verified(store, given, log, sha256);
+      const verdict = await verified(store, given, log, { sha256, identities: given.identities() });
       const digest = verdict.isSound ? verdict.digest : undefined;
       const findings = { digest, verdict, clusterId: undefined, takenMs: undefined };
       const warning = given.isSet("record") ? await record(store, given, findings) : {};
@@ -125,6 +130,7 @@ async function run(word: string, given: Inputs, log: Logger): Promise<Result> {
       let chosen: Chosen | undefined;
       const result = await bootstrap({
         ...newMemberOf(given, log),
+        identities: given.identities(),
         choose: async () => {
           chosen = await choose(given);
           return chosen;
@@ -174,20 +180,27 @@ async function choose(given: OfflineArguments): Promise<Chosen> {
   return { store: folder.extendedBy(name), sha256: sha256 ?? manifest.sha256, artifact };
 }
 
-async function runUpload(given: OfflineArguments, log: Logger): Promise<Result> {
+async function runUpload(given: Inputs, log: Logger): Promise<Result> {
   const [endpoints, access] = [endpointsOf(given), accessOf(given)];
+  const { compression, recipients } = await packingOf(given);
+  const isVerified = given.text("scratch-dir") !== "";
+  const known = given.identities();
+  // Without the private key, the file is also encrypted to a key that exists only in this process, so that it can be verified.
+  const own = isVerified && recipients.length > 0 && known.length === 0 ? [await newIdentity()] : [];
+  const packing = { compression, recipients: [...recipients, ...own.map(({ recipient }) => recipient)] };
   const earlier = await earlierFile(given, log);
   const location = earlier?.location ?? locationOf(given);
   const stopping = new AbortController();
   const store = await openStore(location, stopping.signal);
   const stop = () => stopping.abort(new Error("the upload was stopped by SIGTERM"));
   process.once("SIGTERM", stop);
-  const taking = upload({ store, endpoints, access, log });
+  const taking = upload({ store, endpoints, access, packing, log });
   const { member, takenMs, ...digest } = await taking.finally(() => process.off("SIGTERM", stop));
   // The cluster that runs now may have other data than an earlier file.
   const asked = earlier === undefined ? given : { ...given, text: withoutEndpoints(given) };
   const sha256 = earlier?.manifest?.sha256 ?? digest.sha256;
-  const verdict = given.text("scratch-dir") === "" ? undefined : await verified(store, asked, log, sha256);
+  const identities = [...known, ...own.map(({ identity }) => identity)];
+  const verdict = isVerified ? await verified(store, asked, log, { sha256, identities }) : undefined;
   return {
     artifact: { uri: uriOf(location), ...digest },
     ...(earlier && { reused: { name: earlier.name, takenAt: new Date(takenMsOf(earlier)).toISOString() } }),
@@ -234,7 +247,7 @@ async function record(
   }
 }
 
-function newMemberOf(given: Inputs, log: Logger) {
+export function newMemberOf(given: Inputs, log: Logger) {
   return {
     dataDir: required(given, "data-dir"),
     name: required(given, "name"),
@@ -251,12 +264,13 @@ function verified(
   store: ArtifactStore,
   given: OfflineArguments,
   log: Logger,
-  sha256: string | undefined,
+  { sha256, identities }: { readonly sha256: string | undefined; readonly identities: readonly string[] },
 ): Promise<Verdict> {
   const expected: Expected = { sha256, revision: count(given, "revision"), hash: count(given, "hash") };
   return verify({
     store,
     expected,
+    identities,
     scratchFolder: required(given, "scratch-dir"),
     hashOfCluster: (revision) => hashOfCluster(given, revision, log),
     log,

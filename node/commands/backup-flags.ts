@@ -2,7 +2,7 @@
 // OfflineUsageError for a wrong value.
 
 import { type ArtifactLocation, parseFolder, parseLocation, type S3Server } from "../backup/location.ts";
-import type { Login, MemberAccess, MemberTls } from "../backup/member-client.ts";
+import type { Login, MemberAccess, MemberTls } from "../client/member-client.ts";
 import type { Environment } from "../config/sources.ts";
 import {
   type OfflineArguments,
@@ -10,6 +10,7 @@ import {
   OfflineUsageError,
   readOfflineArguments,
 } from "./offline-flags.ts";
+import { identitiesOf, packingFlags } from "./packing-flags.ts";
 import { readPasswordFile } from "./password-file.ts";
 
 export const usageText = `Usage:
@@ -29,7 +30,7 @@ Commands:
              it. An existing file is never overwritten. With --scratch-dir, also verify the uploaded file.
   list       List the snapshots under FOLDER, oldest first, with the details from their manifests.
   verify     Download the snapshot, restore it in --scratch-dir, and check its checksum and content.
-  fetch      Download the snapshot to --out.
+  fetch      Download the snapshot to --out, as it is stored.
   bootstrap  Restore the snapshot into --data-dir. Does nothing if that directory already contains data.
   salvage    Create --data-dir from DIR, the data directory of a stopped member, after the cluster has lost quorum.
              Does not modify DIR, and does nothing if --data-dir already contains data.
@@ -48,6 +49,10 @@ Options:
                              credentials of a user with the root role, if authentication is enabled
                              (env: ETCDCTL_USER and ETCDCTL_PASSWORD)
   --scratch-dir DIR          directory for temporary files: the snapshot and the store restored from it
+  --compression none|zstd    upload: compress the snapshot (default "none")
+  --age-recipient KEY        upload: encrypt the snapshot to this age public key; may be repeated
+  --age-identity FILE        verify, bootstrap: file with the age private key
+                             (env: ETCDLIKE_AGE_IDENTITY, which holds the key itself)
   --sha256 HEX               expected SHA-256 checksum of the snapshot file
   --revision N, --hash N     expected revision and HashKV hash of the restored store
   --latest                   verify, fetch, bootstrap: treat LOCATION as a FOLDER and use its newest verified snapshot
@@ -68,10 +73,15 @@ Options:
 `;
 
 const text = { kind: "string", default: "" } as const;
-const flags: OfflineFlags = {
+export const s3Flags = {
   "s3-endpoint": text,
   "s3-region": { kind: "string", default: "us-east-1" },
   "s3-path-style": { kind: "boolean", default: "false" },
+} as const;
+const snapshotFlags: OfflineFlags = {
+  ...s3Flags,
+  ...packingFlags,
+  "age-identity": text,
   endpoints: text,
   "trusted-ca-file": text,
   "cert-file": text,
@@ -112,16 +122,19 @@ const variables: Readonly<Record<string, string>> = {
 export interface Inputs extends OfflineArguments {
   /** Returns the new password of root, if any. Throws when its file cannot be read. */
   rootPassword(): string | undefined;
+  /** Returns the private keys of age, if any. Throws when their file cannot be read. */
+  identities(): readonly string[];
 }
 
 /** Reads the arguments after the command's word; variables stand in for absent flags. Throws OfflineUsageError. */
-export function readInputs(argv: readonly string[], environment: Environment): Inputs {
+export function readInputs(argv: readonly string[], environment: Environment, flags = snapshotFlags): Inputs {
   const given = readOfflineArguments(argv, flags);
   const text = (name: string): string => given.text(name) || environment[variables[name] ?? ""] || "";
   return {
     ...given,
     text,
     isSet: (name) => given.isSet(name) || text(name) === "true",
+    identities: () => identitiesOf(given, environment),
     rootPassword: () =>
       readPasswordFile(given.text("root-password-file")) ??
       (environment["ETCDLIKE_ROOT_PASSWORD"] || undefined),
@@ -136,7 +149,7 @@ export function folderOf(given: OfflineArguments): ArtifactLocation {
   return parseFolder(onlyArgument(given, "FOLDER"), serverOf(given));
 }
 
-function serverOf(given: OfflineArguments): S3Server {
+export function serverOf(given: OfflineArguments): S3Server {
   return {
     endpoint: given.text("s3-endpoint") || undefined,
     region: given.text("s3-region"),
@@ -144,16 +157,10 @@ function serverOf(given: OfflineArguments): S3Server {
   };
 }
 
-/** Returns Unix time in milliseconds. A time without a zone is rejected as ambiguous. */
-export function timeOf(given: OfflineArguments, name: string): number | undefined {
-  const value = given.text(name);
-  if (value === "") return undefined;
-  const isComplete = /^\d{4}-\d\d-\d\d[T ]\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:\d\d)$/i.test(value);
-  const ms = isComplete ? Date.parse(value.toUpperCase().replace(" ", "T")) : Number.NaN;
-  if (Number.isFinite(ms)) return ms;
-  throw new OfflineUsageError(
-    `--${name} must be a time with a zone, such as 2026-03-10T02:00:00Z, not "${value}"`,
-  );
+export function formatOf(given: OfflineArguments): "table" | "json" {
+  const format = given.text("write-out");
+  if (format === "table" || format === "json") return format;
+  throw new OfflineUsageError(`--write-out must be table or json, not "${format}"`);
 }
 
 export function onlyArgument(given: OfflineArguments, what: string): string {
@@ -172,7 +179,7 @@ export function accessOf(given: OfflineArguments): MemberAccess {
 }
 
 /** Reads the login as etcdctl does: a password of its own leaves colons to the name. */
-export function loginOf(given: OfflineArguments): Login | undefined {
+export function loginOf(given: Pick<OfflineArguments, "text">): Login | undefined {
   const user = given.text("user");
   if (user === "") return undefined;
   const password = given.text("password");

@@ -4,15 +4,15 @@ import { existsSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { plainLine } from "../lib/text/plain-text.ts";
-import { type OpenedSnapshot, withSnapshot } from "../migrate/open-snapshot.ts";
+import { type OpenedSnapshot, type SnapshotPlace, withSnapshot } from "../migrate/open-snapshot.ts";
 
 /** Returns the output of a command that prints one text about a snapshot. A stale file is described, with a warning. */
 export function describeSnapshot(
-  path: string,
+  { path, identities }: Omit<SnapshotPlace, "scratchDir">,
   describe: (file: OpenedSnapshot["file"]) => string,
 ): Promise<{ readonly stdout: string; readonly stderr: string }> {
   refuseOwnStore(path);
-  return withSnapshot({ path, scratchDir: tmpdir() }, ({ file, warning }) => ({
+  return withSnapshot({ path, scratchDir: tmpdir(), identities }, ({ file, warning }) => ({
     stdout: `${describe(file)}\n`,
     stderr: warning === undefined ? "" : `Warning: ${plainLine(warning)}\n`,
   }));

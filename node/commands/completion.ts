@@ -2,6 +2,7 @@
 // script holds, for every command, the words that may follow.
 
 import { flagGroups } from "../config/flags.ts";
+import { archiveFlags, undoFlags } from "./archive-flags.ts";
 import { hashFlags, restoreFlags, statusFlags } from "./snapshot-flags.ts";
 
 export const shells = ["bash", "zsh", "fish", "powershell"] as const;
@@ -12,12 +13,27 @@ const named = (flags: object): readonly string[] => Object.keys(flags).map((name
 /** The words after a command, by the words of that command. The empty one starts a member. */
 const followers: Readonly<Record<string, readonly string[]>> = {
   "": [
-    ...["check-peers", "completion", "defrag", "export-datadir", "hashkv", "inspect", "snapshot", "version"],
+    ...[
+      "archive",
+      "check-peers",
+      "completion",
+      "defrag",
+      "export-datadir",
+      "hashkv",
+      "inspect",
+      "snapshot",
+      "undo",
+      "version",
+    ],
     ...flagGroups
       .filter(([title]) => title !== "Ignored flags" && title !== "Deprecated aliases")
       .flatMap(([, specs]) => specs.map(({ name }) => `--${name}`)),
     ...["--help", "--version"],
   ],
+  archive: Object.keys(archiveFlags).sort(),
+  ...Object.fromEntries(
+    Object.entries(archiveFlags).map(([word, flags]) => [`archive ${word}`, named(flags)]),
+  ),
   "check-peers": [
     ...["--advertise-url", "--auto-tls", "--cert-file", "--key-file"],
     ...["--listen-url", "--timeout-seconds", "--trusted-ca-file"],
@@ -30,6 +46,7 @@ const followers: Readonly<Record<string, readonly string[]>> = {
   snapshot: ["bootstrap", "delete", "fetch", "list", "restore", "salvage", "status", "upload", "verify"],
   "snapshot restore": named(restoreFlags),
   "snapshot status": named(statusFlags),
+  undo: named(undoFlags),
   version: [],
 };
 

@@ -4,7 +4,8 @@ import { parseBoolean, parseInteger, uint64 } from "../config/values.ts";
 import { plainLine } from "../lib/text/plain-text.ts";
 
 export interface OfflineFlag {
-  readonly kind: "string" | "uint" | "boolean";
+  /** The values of a list that is given several times are joined by commas. */
+  readonly kind: "string" | "list" | "uint" | "boolean";
   readonly default: string;
   /** The short name of the flag, which is one letter. */
   readonly short?: string;
@@ -17,6 +18,8 @@ export interface OfflineArguments {
   text(name: string): string;
   number(name: string): number;
   isSet(name: string): boolean;
+  /** Whether the flag was given, with any value. */
+  has(name: string): boolean;
 }
 
 /** Thrown when the arguments cannot be read, and when they ask for help. */
@@ -71,12 +74,13 @@ export function readOfflineArguments(argv: readonly string[], flags: OfflineFlag
     }
     if (text === undefined) throw new OfflineUsageError(`flag needs an argument: ${dashes}${word}`);
     check(name, flag, text);
-    given.set(name, text);
+    given.set(name, flag.kind === "list" && given.has(name) ? `${given.get(name)},${text}` : text);
   }
   const text = (name: string): string => given.get(name) ?? (flags[name] as OfflineFlag).default;
   return {
     positionals,
     text,
+    has: (name) => given.has(name),
     number(name) {
       const parsed = parseInteger(text(name), uint64);
       return parsed.ok ? parsed.value : 0;
@@ -94,7 +98,7 @@ function nameOf(flags: OfflineFlags, dashes: string, word: string): string | und
 }
 
 function check(name: string, flag: OfflineFlag, text: string): void {
-  if (flag.kind === "string") return;
+  if (flag.kind === "string" || flag.kind === "list") return;
   const parsed = flag.kind === "uint" ? parseInteger(text, uint64) : parseBoolean(text);
   if (!parsed.ok)
     throw new OfflineUsageError(`invalid argument "${text}" for "--${name}" flag: ${parsed.error}`);

@@ -4,10 +4,16 @@ import { parseInitialCluster } from "../config/member-config.ts";
 import { parseUrls } from "../config/values.ts";
 import type { Logger } from "../lib/log.ts";
 import { plainLine } from "../lib/text/plain-text.ts";
-import { restoreSnapshot } from "../migrate/snapshot-restore.ts";
+import { type RestoreOptions, restoreSnapshot } from "../migrate/snapshot-restore.ts";
 import { formatStatus, outputFormat, snapshotStatus } from "../migrate/snapshot-status.ts";
 import { describeSnapshot, refuseOwnStore } from "./bolt-file.ts";
-import { OfflineUsageError, readOfflineArguments, usageWith } from "./offline-flags.ts";
+import {
+  type OfflineArguments,
+  OfflineUsageError,
+  readOfflineArguments,
+  usageWith,
+} from "./offline-flags.ts";
+import { identitiesOf } from "./packing-flags.ts";
 import { readPasswordFile } from "./password-file.ts";
 import { restoreFlags, statusFlags } from "./snapshot-flags.ts";
 
@@ -23,6 +29,7 @@ const usageText = `Usage:
 
 status prints the hash, revision, key count and size of a snapshot. restore creates a data directory from it.
 FILE is a snapshot file (plain, gzip, zstd, tar or zip) or the data directory of a stopped etcdlike member.
+For a file that is encrypted with age, both commands take --age-identity FILE, a file with the private key.
 
 Options for restore:
   --data-dir DIR                     data directory to create (default: NAME.etcd)
@@ -80,25 +87,36 @@ function failed(error: unknown): CommandResult {
 }
 
 function status(argv: readonly string[]): Promise<Omit<CommandResult, "exitCode">> {
-  const { text, positionals } = readOfflineArguments(argv, statusFlags);
+  const given = readOfflineArguments(argv, statusFlags);
+  const { text, positionals } = given;
   const path = onlyArgument(positionals, "status");
   const format = outputFormat(text("write-out"));
-  return describeSnapshot(path, (file) => formatStatus(snapshotStatus(file), format));
+  return describeSnapshot({ path, identities: identitiesOf(given) }, (file) =>
+    formatStatus(snapshotStatus(file), format),
+  );
 }
 
 async function restore(argv: readonly string[], log: Logger): Promise<void> {
-  const { text, number, isSet, positionals } = readOfflineArguments(argv, restoreFlags);
-  const path = onlyArgument(positionals, "restore");
+  const given = readOfflineArguments(argv, restoreFlags);
+  const path = onlyArgument(given.positionals, "restore");
+  const options = restoreOptionsOf(given, log);
+  refuseOwnStore(path);
+  await restoreSnapshot({ ...options, path, identities: identitiesOf(given) });
+}
+
+/** Reads the flags of `snapshot restore`. Throws an Error for a wrong value. */
+export function restoreOptionsOf(
+  { text, number, isSet }: OfflineArguments,
+  log: Logger,
+): Omit<RestoreOptions, "path"> {
   const bumpRevision = number("bump-revision");
   if (bumpRevision > 0 !== isSet("mark-compacted")) {
     throw new BadArguments("--mark-compacted required if --revision-bump > 0");
   }
-  refuseOwnStore(path);
   const advertised = parseUrls(text("initial-advertise-peer-urls"));
   if (!advertised.ok) throw new Error(advertised.error);
   const name = text("name");
-  await restoreSnapshot({
-    path,
+  return {
     name,
     dataDir: text("data-dir") === "" ? `${name}.etcd` : text("data-dir"),
     walDir: text("wal-dir") === "" ? undefined : text("wal-dir"),
@@ -109,7 +127,7 @@ async function restore(argv: readonly string[], log: Logger): Promise<void> {
     bumpRevision,
     rootPassword: readPasswordFile(text("root-password-file")),
     log,
-  });
+  };
 }
 
 function onlyArgument(positionals: readonly string[], command: string): string {

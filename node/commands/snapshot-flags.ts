@@ -1,9 +1,12 @@
 // The flags of `etcdlike snapshot status|restore` and of `etcdlike hashkv`, which are those of etcdutl, and
-// `--root-password-file`.
+// `--root-password-file` and `--age-identity`.
 
 import type { OfflineFlags } from "./offline-flags.ts";
 
-export const statusFlags: OfflineFlags = { "write-out": { kind: "string", default: "simple", short: "w" } };
+export const statusFlags: OfflineFlags = {
+  "write-out": { kind: "string", default: "simple", short: "w" },
+  "age-identity": { kind: "string", default: "" },
+};
 
 export const hashFlags: OfflineFlags = { ...statusFlags, rev: { kind: "uint", default: "0" } };
 

@@ -1,16 +1,14 @@
 // Formats the output of `etcdlike snapshot list`.
 
 import { type ListedSnapshot, takenMsOf } from "../backup/catalog.ts";
-import { plainLine, plainText } from "../lib/text/plain-text.ts";
+import { plainText } from "../lib/text/plain-text.ts";
+import { tableText } from "./table.ts";
 
 const headings = ["TAKEN", "CLUSTER", "REVISION", "BYTES", "VERSION", "VERIFIED", "SHA256", "FILE"];
 
 /** Returns one row for each snapshot. `-` stands for what only a manifest could tell. */
 export function snapshotTable(listed: readonly ListedSnapshot[]): string {
-  const rows = [headings, ...listed.map((one) => cellsOf(one).map((cell) => plainLine(String(cell ?? "-"))))];
-  const widths = headings.map((_, i) => rows.reduce((most, row) => Math.max(most, row[i]?.length ?? 0), 0));
-  const lineOf = (row: readonly string[]) => row.map((cell, i) => cell.padEnd(widths[i] ?? 0)).join("  ");
-  return rows.map((row) => `${lineOf(row).trimEnd()}\n`).join("");
+  return tableText([headings, ...listed.map(cellsOf)]);
 }
 
 function cellsOf(one: ListedSnapshot): readonly (string | number | undefined)[] {

@@ -7,6 +7,7 @@ import { outputFormat } from "../migrate/snapshot-status.ts";
 import { describeSnapshot, migrateRefusal } from "./bolt-file.ts";
 import { completionScript, shells } from "./completion.ts";
 import { OfflineUsageError, readOfflineArguments, usageWith } from "./offline-flags.ts";
+import { identitiesOf } from "./packing-flags.ts";
 import type { CommandResult } from "./snapshot-command.ts";
 import { hashFlags } from "./snapshot-flags.ts";
 
@@ -18,7 +19,8 @@ Prints the KV hash of a snapshot file, or of member/snap/db in an etcd data dire
 and the compact revision. Members with the same history return the same hash from HashKV.
 
 Options:
-  --rev N   last revision to hash (default: the latest revision in the file)
+  --rev N              last revision to hash (default: the latest revision in the file)
+  --age-identity FILE  file with the age private key, for an encrypted snapshot
 `,
   version: `Usage:
   etcdlike version
@@ -51,10 +53,13 @@ export async function runToolCommand(command: ToolCommand, argv: readonly string
 }
 
 function hashKv(argv: readonly string[]): Promise<Omit<CommandResult, "exitCode">> {
-  const { positionals, text, number } = readOfflineArguments(argv, hashFlags);
+  const given = readOfflineArguments(argv, hashFlags);
+  const { positionals, text, number } = given;
   const path = onlyArgument(positionals, 1);
   const format = outputFormat(text("write-out"));
-  return describeSnapshot(path, (file) => formatHash(hashOfFile(file, number("rev")), format));
+  return describeSnapshot({ path, identities: identitiesOf(given) }, (file) =>
+    formatHash(hashOfFile(file, number("rev")), format),
+  );
 }
 
 function outputOf(command: Exclude<ToolCommand, "hashkv">, argv: readonly string[]): string {

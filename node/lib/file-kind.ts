@@ -5,8 +5,8 @@ export interface FileKind {
   readonly name: string;
   /** What to do to get at the content; undefined when the file is simply the wrong one. */
   readonly advice?: string;
-  /** Set for the formats that Node can unpack. */
-  readonly packing?: "gzip" | "zstd" | "tar" | "zip";
+  /** Set for the formats that etcdlike can unpack. */
+  readonly packing?: "gzip" | "zstd" | "tar" | "zip" | "age";
 }
 
 /** This many bytes of a file are enough to recognise it. */
@@ -51,7 +51,8 @@ const signatures: readonly (readonly [offset: number, pattern: RegExp, kind: Fil
 ];
 
 const textSignatures: readonly (readonly [pattern: RegExp, kind: FileKind])[] = [
-  [/^(age-encryption\.org\/|-----BEGIN AGE ENCRYPTED FILE)/, encrypted("age", "age --decrypt")],
+  [/^age-encryption\.org\//, { ...encrypted("age", "age --decrypt"), packing: "age" }],
+  [/^-----BEGIN AGE ENCRYPTED FILE/, encrypted("age", "age --decrypt")],
   [/^-----BEGIN PGP MESSAGE/, encrypted("OpenPGP", "gpg --decrypt")],
   [/^\$ANSIBLE_VAULT;/, encrypted("Ansible Vault", "ansible-vault decrypt")],
   [/^version https:\/\/git-lfs/, { name: "a Git LFS pointer", advice: "fetch its content (git lfs pull)" }],

@@ -50,7 +50,7 @@ export async function decompress(
   }
 }
 
-function* blocksOf(range: FileRange): Generator<Uint8Array> {
+export function* blocksOf(range: FileRange): Generator<Uint8Array> {
   for (let at = 0; at < range.bytes; at += blockBytes) yield readAt(range, at, blockBytes);
 }
 

@@ -4,6 +4,7 @@
 import { randomUUID } from "node:crypto";
 import { existsSync, statSync } from "node:fs";
 import { constants, inflateRawSync } from "node:zlib";
+import { decrypted, KeyError } from "../lib/age.ts";
 import { fileKindOf, headBytes, insteadOf } from "../lib/file-kind.ts";
 import { silentLogger } from "../lib/log.ts";
 import { systemWords } from "../lib/text/system-errors.ts";
@@ -13,7 +14,15 @@ import { type FileRange, openRange, StoredSnapshot } from "../storage/bbolt/snap
 import { dataDirPaths, openDataDir } from "../storage/data-dir.ts";
 import { type DiskFile, nodeDisk } from "../storage/disk.ts";
 import { findLiveStore } from "../storage/lmdb/store-folder.ts";
-import { type ArchivedFile, type Compression, decompress, readAt, tarFiles, zipFiles } from "./archives.ts";
+import {
+  type ArchivedFile,
+  blocksOf,
+  type Compression,
+  decompress,
+  readAt,
+  tarFiles,
+  zipFiles,
+} from "./archives.ts";
 import { etcdStorePath, readEtcdStore } from "./etcd-store.ts";
 import { writeBuckets } from "./export-data-dir.ts";
 import { staleNoteName, stalenessOf } from "./stale-store.ts";
@@ -28,6 +37,13 @@ export interface OpenedSnapshot {
   readonly warning: string | undefined;
 }
 
+export interface SnapshotPlace {
+  readonly path: string;
+  readonly scratchDir: string;
+  /** The private keys for a file that is encrypted with age. */
+  readonly identities?: readonly string[] | undefined;
+}
+
 /** A tar.gz in a zip has three layers. The bound ends an archive that contains itself. */
 const layersMax = 4;
 
@@ -36,10 +52,10 @@ const layersMax = 4;
  * name, so that even a killed command leaves nothing. Rejects with an Error that says what the file is instead.
  */
 export async function withSnapshot<T>(
-  { path, scratchDir }: { readonly path: string; readonly scratchDir: string },
+  { path, scratchDir, identities = [] }: SnapshotPlace,
   use: (snapshot: OpenedSnapshot) => T | Promise<T>,
 ): Promise<T> {
-  const files = new OpenFiles(scratchDir);
+  const files = new OpenFiles(scratchDir, identities);
   try {
     if (existsSync(dataDirPaths(path).member)) {
       const file = new StoredSnapshot(nodeDisk, await storeOfDataDir(path, files));
@@ -110,17 +126,23 @@ async function unpack(range: FileRange, label: string, files: OpenFiles, layers:
         "mode: copy it again as binary data",
     );
   }
-  if (layers === 0) throw new Error(`${label} is ${insteadOf(kind, "an etcd snapshot")}`);
+  const refusal = `${label} is ${insteadOf(kind, "an etcd snapshot")}`;
+  if (layers === 0) throw new Error(refusal);
+  if (kind.packing === "age" && !files.canDecrypt) throw new KeyError(`${refusal}, or pass --age-identity`);
   const { packing } = kind;
   const attempt = async <T>(read: () => T | Promise<T>): Promise<T> => {
     try {
       return await read();
     } catch (error) {
       if (error instanceof Error && "syscall" in error) throw files.failure(label, error);
+      if (error instanceof KeyError) throw new KeyError(`${label} cannot be decrypted: ${error.message}`);
       const why = (error as Error).message;
       throw new Error(`${label} is ${kind.name}, but cannot be unpacked: ${why}; ${kind.advice}`);
     }
   };
+  if (packing === "age") {
+    return unpack(await attempt(() => files.decrypt(range)), `the content of ${label}`, files, layers - 1);
+  }
   if (packing === "gzip" || packing === "zstd") {
     return unpack(
       await attempt(() => files.decompress(range, packing)),
@@ -215,8 +237,15 @@ class OpenFiles {
   readonly #scratchDir: string;
   readonly #files: DiskFile[] = [];
 
-  constructor(scratchDir: string) {
+  readonly #identities: readonly string[];
+
+  constructor(scratchDir: string, identities: readonly string[]) {
     this.#scratchDir = scratchDir;
+    this.#identities = identities;
+  }
+
+  get canDecrypt(): boolean {
+    return this.#identities.length > 0;
   }
 
   open(path: string): FileRange {
@@ -233,10 +262,20 @@ class OpenFiles {
     return file;
   }
 
-  async decompress(range: FileRange, compression: Compression): Promise<FileRange> {
+  decompress(range: FileRange, compression: Compression): Promise<FileRange> {
+    return this.#filled((write) => decompress(range, compression, write));
+  }
+
+  decrypt(range: FileRange): Promise<FileRange> {
+    return this.#filled(async (write) => {
+      for await (const block of decrypted(blocksOf(range), this.#identities)) write(block);
+    });
+  }
+
+  async #filled(fill: (write: (block: Uint8Array) => void) => Promise<void>): Promise<FileRange> {
     const file = this.create();
     let bytes = 0;
-    await decompress(range, compression, (block) => {
+    await fill((block) => {
       nodeDisk.pwrite(file, block, bytes);
       bytes += block.length;
     });

@@ -48,6 +48,8 @@ export interface RestoreOptions {
   readonly bumpRevision: number;
   /** The new password of the user root. Without it, the one in the snapshot stays. */
   readonly rootPassword?: string | undefined;
+  /** As in SnapshotPlace. */
+  readonly identities?: readonly string[] | undefined;
   readonly log: Logger;
 }
 
@@ -66,7 +68,7 @@ interface NewCluster {
 
 /** Rejects with an Error or FatalError, and then leaves nothing behind. */
 export async function restoreSnapshot(options: RestoreOptions): Promise<void> {
-  const { path, dataDir, walDir, log } = options;
+  const { path, dataDir, walDir, identities, log } = options;
   const cluster = await newCluster(options);
   checkTarget(options);
   const fields = {
@@ -76,7 +78,7 @@ export async function restoreSnapshot(options: RestoreOptions): Promise<void> {
     "snap-dir": `${dataDir}/member/snap`,
   };
   log.info("restoring snapshot", fields);
-  await withSnapshot({ path, scratchDir: nearestDirectory(dataDir) }, (snapshot) => {
+  await withSnapshot({ path, scratchDir: nearestDirectory(dataDir), identities }, (snapshot) => {
     refuseStale(snapshot);
     const reader = checkedReader(snapshot.file, options);
     checkContent(reader);
@@ -86,7 +88,13 @@ export async function restoreSnapshot(options: RestoreOptions): Promise<void> {
   log.info("restored snapshot", fields);
 }
 
-async function newCluster(options: RestoreOptions): Promise<NewCluster> {
+/** Rejects as `restoreSnapshot` would for the new cluster and its directories, and changes nothing. */
+export async function checkRestore(options: Omit<RestoreOptions, "path">): Promise<void> {
+  await newCluster(options);
+  checkTarget(options);
+}
+
+async function newCluster(options: Omit<RestoreOptions, "path">): Promise<NewCluster> {
   const { initialCluster, initialClusterToken } = options;
   const problem = await ownMemberProblem(options, new SameUrls(options.log));
   if (problem !== undefined) throw new Error(problem);
@@ -112,7 +120,7 @@ async function newCluster(options: RestoreOptions): Promise<NewCluster> {
   };
 }
 
-function checkTarget({ dataDir, walDir }: RestoreOptions): void {
+function checkTarget({ dataDir, walDir }: Omit<RestoreOptions, "path">): void {
   const stat = nodeDisk.stat(dataDir);
   if (stat !== undefined && (!stat.isDirectory || nodeDisk.readdir(dataDir).length > 0)) {
     throw new Error(`data-dir "${dataDir}" not empty or could not be read`);
@@ -122,7 +130,7 @@ function checkTarget({ dataDir, walDir }: RestoreOptions): void {
 }
 
 /** A packed file is unpacked on the volume of the data directory, since a container may have no other that is writable. */
-function nearestDirectory(path: string): string {
+export function nearestDirectory(path: string): string {
   return nodeDisk.stat(path) === undefined ? nearestDirectory(dirname(path)) : path;
 }
 

@@ -1,18 +1,20 @@
 // Generates the reference of the subcommands by running each with --help, in this process.
 
 import assert from "node:assert/strict";
+import { runArchiveCommand } from "../../node/commands/archive-command.ts";
 import { runBackupCommand } from "../../node/commands/backup-command.ts";
 import { runCheckPeers } from "../../node/commands/check-peers-command.ts";
 import { runDefrag, runExport, runInspect } from "../../node/commands/data-dir-command.ts";
 import { runSnapshotCommand } from "../../node/commands/snapshot-command.ts";
 import { runToolCommand } from "../../node/commands/tool-commands.ts";
+import { runUndo } from "../../node/commands/undo-command.ts";
 import { usage } from "../../node/config/usage.ts";
 import { silentLogger as log } from "../../node/lib/log.ts";
 import { codeBlock } from "./markdown.ts";
 import { type Page, page } from "./page.ts";
 
 const introduction = `Without a subcommand, \`etcdlike\` starts a member, which is configured with [flags](flags.md). The subcommands work on
-snapshots and data directories, as etcdutl does. This page shows what each one prints with \`--help\`.`;
+snapshots and data directories, as etcdutl does, and on continuous archives. This page shows what each one prints with \`--help\`.`;
 
 export async function commandsPage(): Promise<Page> {
   const helps = [...(await helpTexts())];
@@ -33,12 +35,15 @@ export async function commandsPage(): Promise<Page> {
 /** Returns each help text by the subcommands that share it. */
 export async function helpTexts(): Promise<ReadonlyMap<string, string>> {
   const help = ["--help"];
+  const terminal = { log, environment: {}, write() {} };
   const results = {
     "snapshot status, restore": await runSnapshotCommand(help, log),
     "snapshot upload, list, verify, fetch, bootstrap, salvage, delete": await runBackupCommand(
       ["list", ...help],
       { log, environment: {} },
     ),
+    archive: await runArchiveCommand(help, terminal),
+    undo: await runUndo(help, terminal),
     "check-peers": await runCheckPeers(help, log),
     inspect: await runInspect(help),
     "export-datadir": await runExport(help, log),

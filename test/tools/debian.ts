@@ -15,6 +15,8 @@ interface Program {
 const programs: Readonly<Record<string, Program>> = {
   "etcdctl-3.4": { path: "/usr/bin/etcdctl", debianPackage: "etcd-client" },
   unzip: { path: "/usr/bin/unzip", debianPackage: "unzip" },
+  age: { path: "/usr/bin/age", debianPackage: "age" },
+  zstd: { path: "/usr/bin/zstd", debianPackage: "zstd" },
   buildah: { path: "/usr/bin/buildah", debianPackage: "buildah" },
   debootstrap: { path: "/usr/sbin/debootstrap", debianPackage: "debootstrap" },
   registry: { path: "/usr/bin/docker-registry", debianPackage: "docker-registry" },

@@ -1,0 +1,73 @@
+// Lists the changes of keys in an archive. What an entry changed depends on the state before it, so this is a replay.
+
+import type { Store } from "../../core/mvcc/store.ts";
+import { equalBytes } from "../../lib/bytes.ts";
+import { KeyValueScan } from "../../wire/hot-kv.ts";
+import type { Archive } from "./archive.ts";
+import { ArchiveError, type BaseRecord } from "./format.ts";
+import { overviewOf, rangeFor } from "./points.ts";
+import { type Replayed, type Workspace, withReplay } from "./replay.ts";
+
+export interface Change {
+  /** The change was made no later than this. Undefined if the archive does not say. */
+  readonly timeMs: number | undefined;
+  readonly timeline: number;
+  readonly revision: number;
+  /** Empty without authentication. */
+  readonly user: string;
+  /** "revoke" is the deletion of a key whose lease expired or was revoked. */
+  readonly type: "put" | "delete" | "revoke";
+  readonly key: Uint8Array;
+  readonly valueBytes: number;
+}
+
+export interface ChangeFilter {
+  readonly prefix: Uint8Array;
+  /** Unix time. */
+  readonly sinceMs: number;
+  readonly untilMs: number;
+  readonly timeline: number | undefined;
+}
+
+const slice = { recordsMax: 1_000, bytesMax: 4 << 20 };
+
+/** Calls `onChange` for each change, oldest first. Rejects as `withReplay` does. */
+export async function listChanges(
+  { archive, workspace }: { readonly archive: Archive; readonly workspace: Workspace },
+  { prefix, sinceMs, untilMs, timeline }: ChangeFilter,
+  onChange: (change: Change) => void,
+): Promise<void> {
+  const overview = await overviewOf(archive);
+  rangeFor(overview, { kind: "latest", timeline });
+  for (const { record, bases, first, last, lastIndex, lastSequence, problem } of overview.ranges) {
+    if ((timeline ?? record.timeline) !== record.timeline || last.timeMs < sinceMs || first.timeMs > untilMs)
+      continue;
+    const base = bases.findLast(({ mark }) => mark.timeMs < sinceMs) ?? (bases[0] as BaseRecord);
+    const point = { range: record, base, lastSequence, end: { index: lastIndex } };
+    const onRevision = ({ request, store, timeMs }: Replayed): boolean => {
+      if (timeMs !== undefined && (timeMs < sinceMs || timeMs > untilMs)) return timeMs > untilMs;
+      const about = {
+        timeMs,
+        timeline: record.timeline,
+        revision: store.currentRevision,
+        user: request.username,
+      };
+      for (const { type, key, kv } of lastEventsOf(store)) {
+        if (!equalBytes(key.subarray(0, prefix.length), prefix)) continue;
+        const valueBytes = new KeyValueScan(kv).value.length;
+        onChange({ ...about, type: request.leaseRevoke === undefined ? type : "revoke", key, valueBytes });
+      }
+      return false;
+    };
+    await withReplay({ archive, point, workspace }, () => {}, onRevision);
+    if (problem !== undefined && last.timeMs < untilMs) throw new ArchiveError(problem);
+  }
+}
+
+function* lastEventsOf({ history, currentRevision: revision }: Store) {
+  for (let sub: number | undefined = 0; sub !== undefined; ) {
+    const { events, nextSub } = history.readPart({ revision, sub }, slice);
+    for (const { event } of events) yield event;
+    sub = nextSub;
+  }
+}

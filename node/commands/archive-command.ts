@@ -1,0 +1,238 @@
+// The commands `etcdlike archive run|status|log|restore|verify|rehearse|bootstrap`.
+
+import { createReadStream, existsSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, resolve } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { Archive } from "../backup/archive/archive.ts";
+import { Archiver } from "../backup/archive/archiver.ts";
+import { listChanges } from "../backup/archive/changes.ts";
+import { ArchiveError } from "../backup/archive/format.ts";
+import { findPoint, overviewOf } from "../backup/archive/points.ts";
+import { rehearse } from "../backup/archive/rehearse.ts";
+import { type Reached, restoreOnTrial, restoreToSnapshot } from "../backup/archive/restore.ts";
+import { serveStatus } from "../backup/archive/status-server.ts";
+import { verifyArchive } from "../backup/archive/verify.ts";
+import { digestOf } from "../backup/digest.ts";
+import { FileStore } from "../backup/file-store.ts";
+import { formFirstMember } from "../backup/first-member.ts";
+import { parseFolder, uriOf } from "../backup/location.ts";
+import { openStore } from "../backup/open-store.ts";
+import { MemberClient } from "../client/member-client.ts";
+import { bytesOfString } from "../lib/text/go-string.ts";
+import { plainLine } from "../lib/text/plain-text.ts";
+import { checkRestore, nearestDirectory, restoreSnapshot } from "../migrate/snapshot-restore.ts";
+import { archiveFlags, archiveUsage, clusterOf, listenAddressOf, targetOf } from "./archive-flags.ts";
+import { changeHeading, changeJson, changeLine, statusJson, statusText } from "./archive-output.ts";
+import { newMemberOf, reported, reportedFailure } from "./backup-command.ts";
+import { count, formatOf, type Inputs, onlyArgument, readInputs, serverOf } from "./backup-flags.ts";
+import { OfflineUsageError } from "./offline-flags.ts";
+import { packingOf } from "./packing-flags.ts";
+import { type CommandResult, restoreOptionsOf } from "./snapshot-command.ts";
+import { failureOf, inWorkspace, progressOn, type Terminal } from "./terminal.ts";
+import { durationOf, timeOf } from "./times.ts";
+
+/** After a signal, the archiver may take this long to store what it holds. Kubernetes waits for 30 s. */
+const shutdownMs = 20_000;
+
+interface Context {
+  readonly given: Inputs;
+  readonly terminal: Terminal;
+  readonly archive: Archive;
+  readonly uri: string;
+}
+
+type Word = keyof typeof archiveFlags;
+
+const commands: Readonly<Record<Word, (context: Context) => Promise<CommandResult>>> = {
+  run,
+  status,
+  log,
+  restore,
+  verify,
+  rehearse: (context) => withResult(context, runRehearsal),
+  bootstrap: (context) => withResult(context, bootstrap),
+};
+
+/** `argv` holds the arguments after the word "archive". */
+export async function runArchiveCommand(argv: readonly string[], terminal: Terminal): Promise<CommandResult> {
+  const [word = "help", ...rest] = argv;
+  try {
+    if (!Object.hasOwn(commands, word)) {
+      const wantsHelp = ["help", "-h", "--help"].includes(word);
+      throw new OfflineUsageError(`unknown command "${word}" for "etcdlike archive"`, wantsHelp);
+    }
+    const given = readInputs(rest, terminal.environment, archiveFlags[word as Word]);
+    const location = parseFolder(onlyArgument(given, "LOCATION"), serverOf(given));
+    const archive = new Archive(await openStore(location));
+    return await commands[word as Word]({ given, terminal, archive, uri: uriOf(location) });
+  } catch (error) {
+    return failureOf(error, archiveUsage);
+  }
+}
+
+const printed = (stdout: string): CommandResult => ({ exitCode: 0, stdout, stderr: "" });
+
+function withProblems(stdout: string, problems: readonly string[]): CommandResult {
+  const stderr = problems.map((problem) => `Error: ${plainLine(problem)}\n`).join("");
+  return { exitCode: problems.length === 0 ? 0 : 1, stdout, stderr };
+}
+
+async function run({ given, terminal, archive }: Context): Promise<CommandResult> {
+  const { log, environment } = terminal;
+  const cluster = clusterOf(given, environment);
+  // A malformed endpoint or an unreadable certificate is an error now, not something to retry.
+  for (const endpoint of cluster.endpoints) new MemberClient(endpoint, cluster.access).close();
+  const ending = Promise.withResolvers<Error | undefined>();
+  const archiver = new Archiver({
+    archive,
+    cluster,
+    packing: await packingOf(given),
+    windowMs: durationOf(given, "window", 1_000),
+    baseIntervalMs: durationOf(given, "base-interval", 1_000),
+    segmentIntervalMs: durationOf(given, "segment-interval", 100),
+    log,
+    onRejected: ending.resolve,
+  });
+  const address = listenAddressOf(given);
+  if (address !== undefined) await serveStatus(address, () => archiver.state);
+  const stopping = new AbortController();
+  for (const signal of ["SIGTERM", "SIGINT"]) process.on(signal, () => ending.resolve(undefined));
+  const givenUp = ending.promise.then(async () => {
+    log.info("stopping; storing the remaining entries");
+    stopping.abort();
+    await sleep(shutdownMs);
+    return new Error(`the remaining entries were not stored within ${shutdownMs / 1000} s`);
+  });
+  const unfinished = await Promise.race([archiver.run(stopping.signal), givenUp]);
+  const error = (await ending.promise) ?? unfinished;
+  return error === undefined ? printed("") : reportedFailure(error, "");
+}
+
+async function status({ given, archive, uri }: Context): Promise<CommandResult> {
+  const format = formatOf(given);
+  const { ranges, problems } = await overviewOf(archive);
+  const all = [...problems, ...ranges.flatMap(({ problem }) => problem ?? [])];
+  if (ranges.length === 0)
+    return withProblems("", [...all, `there is no archive with a base snapshot at ${uri}`]);
+  return withProblems(format === "json" ? statusJson(ranges) : statusText(ranges), all);
+}
+
+async function verify({ given, terminal, archive }: Context): Promise<CommandResult> {
+  const options = { identities: given.identities(), onProgress: progressOn(terminal) };
+  const { baseCount, segmentCount, problems } = await verifyArchive(archive, options);
+  const verdict = problems.length === 0 ? "the archive is intact" : "the archive is damaged";
+  return withProblems(
+    `Checked ${baseCount} base snapshots and ${segmentCount} segments: ${verdict}.\n`,
+    problems,
+  );
+}
+
+async function log(context: Context): Promise<CommandResult> {
+  const { given, terminal, archive } = context;
+  const isJson = formatOf(given) === "json";
+  const filter = {
+    prefix: bytesOfString(given.text("prefix")),
+    sinceMs: timeOf(given, "since") ?? 0,
+    untilMs: timeOf(given, "until") ?? Number.POSITIVE_INFINITY,
+    timeline: count(given, "timeline"),
+  };
+  let heading = isJson ? "" : changeHeading;
+  await inWorkspace(workplaceOf(context, tmpdir()), (workspace) =>
+    listChanges({ archive, workspace }, filter, (change) => {
+      terminal.write(1, heading + (isJson ? changeJson(change) : changeLine(change)));
+      heading = "";
+    }),
+  );
+  return printed(heading);
+}
+
+function workplaceOf({ given, terminal }: Context, fallback: string) {
+  const parent = given.text("scratch-dir") || fallback;
+  return { parent, identities: given.identities(), terminal };
+}
+
+/** The output is created only after the whole replay has succeeded. */
+async function restore(context: Context): Promise<CommandResult> {
+  const { given, terminal, archive } = context;
+  const target = targetOf(given);
+  const out = given.text("out");
+  const misplaced = ["data-dir", "wal-dir", "bump-revision", "root-password-file"].find((name) =>
+    given.has(name),
+  );
+  if (out !== "" && misplaced !== undefined)
+    throw new OfflineUsageError(`--out and --${misplaced} exclude each other`);
+  const options = out === "" ? restoreOptionsOf(given, terminal.log) : undefined;
+  if (options !== undefined) await checkRestore(options);
+  if (existsSync(out)) throw new Error(`${out} exists`);
+  const point = await findPoint(archive, target);
+  const output = options?.dataDir ?? out;
+  const workplace = workplaceOf(context, nearestDirectory(dirname(resolve(output))));
+  return inWorkspace(workplace, async (workspace) => {
+    const { path, revision, timeline } = await restoreToSnapshot({ archive, point, workspace });
+    if (options !== undefined) await restoreSnapshot({ ...options, path });
+    else if (!(await new FileStore(out).write(createReadStream(path, { highWaterMark: 1 << 20 }))))
+      throw new Error(`${out} exists`);
+    return printed(`Restored revision ${revision} of timeline ${timeline} to ${plainLine(output)}\n`);
+  });
+}
+
+type Result = Readonly<Record<string, unknown>>;
+
+/** Reports as the agent's snapshot commands do, for the operator. */
+async function withResult(
+  context: Context,
+  work: (context: Context) => Promise<Result>,
+): Promise<CommandResult> {
+  const resultFile = context.given.text("result-file");
+  try {
+    return reported(await work(context), resultFile, 0);
+  } catch (error) {
+    if (!(error instanceof Error) || error instanceof OfflineUsageError) throw error;
+    return reportedFailure(error, resultFile);
+  }
+}
+
+/** As with `snapshot verify`, the exit code says whether there is a verdict, and `verification` says which. */
+async function runRehearsal(context: Context): Promise<Result> {
+  const { given, terminal, archive, uri } = context;
+  const target = targetOf(given);
+  const cluster = given.has("endpoints") ? clusterOf(given, terminal.environment) : undefined;
+  if (cluster !== undefined && (target.kind !== "latest" || target.timeline !== undefined)) {
+    throw new OfflineUsageError(
+      "--endpoints compares the cluster's current revision, so it excludes a target",
+    );
+  }
+  try {
+    const restored = await inWorkspace(workplaceOf(context, tmpdir()), async (workspace) =>
+      cluster === undefined
+        ? restoreOnTrial({ archive, point: await findPoint(archive, target), workspace })
+        : rehearse(archive, cluster, workspace),
+    );
+    return { archive: { uri }, verification: { isSound: true, ...restored } };
+  } catch (error) {
+    if (!(error instanceof ArchiveError)) throw error;
+    const message = error.message.slice(0, 2_000);
+    return { archive: { uri }, verification: { isSound: false, reason: "NotRestorable", message } };
+  }
+}
+
+async function bootstrap({ given, terminal, archive, uri }: Context): Promise<Result> {
+  const target = targetOf(given);
+  let reached: Reached | undefined;
+  const result = await formFirstMember(newMemberOf(given, terminal.log), async (directory) => {
+    const workspace = { directory, identities: given.identities(), onProgress: progressOn(terminal) };
+    const { path, ...rest } = await restoreToSnapshot({
+      archive,
+      point: await findPoint(archive, target),
+      workspace,
+    });
+    reached = rest;
+    return {
+      path,
+      digest: await digestOf(createReadStream(path, { highWaterMark: 1 << 20 })),
+      hashCheck: "required",
+    };
+  });
+  return { ...result, ...(reached && { archive: { uri, ...reached } }) };
+}

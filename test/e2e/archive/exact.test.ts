@@ -1,0 +1,313 @@
+// An archive restores exactly what the cluster had, through leader changes, killed archivers and two archivers at once.
+
+import assert from "node:assert/strict";
+import { createWriteStream, globSync, mkdirSync, readFileSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { pipeline } from "node:stream/promises";
+import { test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { Archive } from "../../../node/backup/archive/archive.ts";
+import { findPoint } from "../../../node/backup/archive/points.ts";
+import { restoreToSnapshot } from "../../../node/backup/archive/restore.ts";
+import { FileStore } from "../../../node/backup/file-store.ts";
+import { type MemberClient, RequestError } from "../../../node/client/member-client.ts";
+import { utf8 } from "../../../node/lib/bytes.ts";
+import { type LeaseId, leaseId } from "../../../node/lib/ids.ts";
+import { SeededRandom } from "../../../node/lib/random.ts";
+import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
+import { hashOfFile } from "../../../node/migrate/file-hash.ts";
+import { withSnapshot } from "../../../node/migrate/open-snapshot.ts";
+import { codecs } from "../../../node/wire/codecs.ts";
+import { CompareResult, CompareTarget, type RequestOp } from "../../../node/wire/rpc.ts";
+import { services } from "../../../node/wire/services.ts";
+import { etcdctl, startMember, tool } from "../snapshot/support.ts";
+import { TestCluster } from "../support/clusters.ts";
+import { runCommand } from "../support/command.ts";
+import { isFull } from "../support/mode.ts";
+import {
+  bucketsOf,
+  connect,
+  put,
+  startArchiver,
+  statusWhen,
+  stopArchiver,
+  succeeding,
+  untilArchived,
+  valuesOf,
+} from "./support.ts";
+
+const { kv, lease, auth } = services;
+const login = { name: "root", password: "secret" };
+
+/** Makes one random change of keys, leases, users or history. */
+function workload(seed: number): (client: MemberClient) => Promise<unknown> {
+  const random = new SeededRandom(seed);
+  const key = () => `k/${random.below(4)}/${random.below(8)}`;
+  const someLease = (): LeaseId => leaseId(BigInt(1 + random.below(6)));
+  const someUser = () => `user${random.below(4)}`;
+  const putOp = (name: string): RequestOp => ({
+    request: { case: "requestPut", value: codecs.PutRequest.create({ key: utf8(name), value: utf8(key()) }) },
+  });
+  const changes: readonly ((client: MemberClient) => Promise<unknown>)[] = [
+    (client) => put(client, key(), "v".repeat(random.below(3000))),
+    (client) => put(client, key(), "leased", { lease: someLease() }),
+    (client) => client.call(lease.leaseGrant, { ID: someLease(), TTL: 3_000 + random.below(100) }),
+    (client) => client.call(lease.leaseRevoke, { ID: someLease() }),
+    (client) => {
+      const prefix = `k/${random.below(4)}`;
+      return client.call(kv.deleteRange, {
+        key: utf8(`${prefix}/`),
+        rangeEnd: utf8(`${prefix}0`),
+        prevKv: false,
+      });
+    },
+    (client) => {
+      const compare = codecs.Compare.create({
+        ...{ key: utf8(key()), target: CompareTarget.VERSION, result: CompareResult.GREATER },
+        targetUnion: { case: "version", value: 0 },
+      });
+      return client.call(kv.txn, {
+        compare: [compare],
+        success: [putOp("t/a"), putOp("t/b")],
+        failure: [putOp(key())],
+      });
+    },
+    (client) =>
+      client.call(auth.userAdd, codecs.AuthUserAddRequest.create({ name: someUser(), password: key() })),
+    (client) => client.call(auth.userDelete, { name: someUser() }),
+    async (client) =>
+      client.call(kv.compact, { revision: (await put(client, key(), "")) - random.below(5), physical: true }),
+  ];
+  const expected = /lease not found|lease already exists|user name|has been compacted/;
+  return (client) =>
+    changes[random.below(changes.length)]?.(client).catch((error: unknown) => {
+      if (!(error instanceof RequestError) || !expected.test(error.details)) throw error;
+    }) as Promise<unknown>;
+}
+
+test("random revisions have the cluster's keys, leases, users and hash, whatever failed meanwhile", async (t) => {
+  const sampleCount = isFull ? 100 : 20;
+  const folder = scratchFolder(t);
+  const location = join(folder, "archive");
+  const cluster = await TestCluster.start(t, {
+    kinds: ["etcdlike", "etcdlike", "etcdlike"],
+    flags: ["--bcrypt-cost=4"],
+  });
+  for (const command of ["user add root:secret", "user grant-role root root", "auth enable"]) {
+    await cluster.etcdctl(cluster.place(0), command.split(" "));
+  }
+  const endpoints = `--endpoints=${cluster.places.map(({ endpoint }) => endpoint).join()}`;
+  const args = [location, endpoints, "--user=root:secret", "--base-interval=5s"];
+  const archivers = [startArchiver(t, args), startArchiver(t, args)];
+  await untilArchived([location], 1);
+
+  const leaderOf = async () => {
+    for (let attempt = 0; attempt < 100; attempt++, await sleep(200)) {
+      for (const place of cluster.places) {
+        const status = await connect(t, place.process.clientUrl, { login })
+          .status()
+          .catch(() => undefined);
+        if (status?.isLeader === true) return place;
+      }
+    }
+    return assert.fail("there is no leader");
+  };
+  const change = workload(29);
+  const samples = [];
+  const tokens: string[] = [];
+  let client = connect(t, (await leaderOf()).process.clientUrl, { login });
+  for (let i = 0; i < sampleCount; i++) {
+    for (let j = 0; j <= (i * 7) % 10; j++) await change(client);
+    tokens.push((await client.call(auth.authenticate, login)).token);
+    const revision = await put(client, "sample", String(i));
+    const path = join(folder, "live.db");
+    await pipeline(client.snapshot(), createWriteStream(path));
+    samples.push({ revision, buckets: await bucketsOf(path), hash: (await client.hashKv(revision)).hash });
+    if (i % (sampleCount / 2) === 4) {
+      const leader = await leaderOf();
+      await leader.kill();
+      await leader.start("existing");
+      client = connect(t, (await leaderOf()).process.clientUrl, { login });
+    }
+    if (i % 10 === 7) {
+      archivers.shift()?.child.kill("SIGKILL");
+      archivers.push(startArchiver(t, args));
+    }
+  }
+  const { ranges } = await untilArchived([location], samples.at(-1)?.revision ?? 0);
+  assert.equal(ranges.length, 1, "there is no gap");
+  const rehearsal = JSON.parse(
+    await succeeding(["archive", "rehearse", location, endpoints, "--user=root:secret"]),
+  );
+  assert.deepEqual(
+    [rehearsal.verification.isSound, rehearsal.verification.hash],
+    [true, samples.at(-1)?.hash],
+  );
+  await Promise.all(archivers.map(stopArchiver));
+  assert.match(await succeeding(["archive", "verify", location]), /the archive is intact/);
+
+  const archive = new Archive(new FileStore(`${location}/`));
+  for (const { revision, buckets, hash } of samples) {
+    const directory = join(folder, "work");
+    mkdirSync(directory);
+    const point = await findPoint(archive, { kind: "revision", revision });
+    const { path } = await restoreToSnapshot({
+      archive,
+      point,
+      workspace: { directory, identities: [], onProgress() {} },
+    });
+    assert.deepEqual(await bucketsOf(path), buckets, `at revision ${revision}`);
+    assert.equal(
+      await withSnapshot({ path, scratchDir: directory }, ({ file }) => hashOfFile(file, 0).hash),
+      hash,
+    );
+    rmSync(directory, { recursive: true });
+  }
+  t.diagnostic(
+    `${samples.length} revisions up to ${samples.at(-1)?.revision}, from ${ranges[0]?.bases.length} bases`,
+  );
+
+  const stored = Buffer.concat(globSync(`${location}/**/*.{seg,db,json}`).map((path) => readFileSync(path)));
+  assert.ok(stored.includes("leased"), "the archive is not compressed, so a token would be found");
+  for (const token of tokens) assert.ok(!stored.includes(token.split(".")[0] as string), "a token is stored");
+  const log = await succeeding(["archive", "log", location, "--prefix=sample", "-w", "json"]);
+  assert.deepEqual(
+    log
+      .trim()
+      .split("\n")
+      .map((line) => `${JSON.parse(line).revision} ${JSON.parse(line).user}`),
+    samples.map(({ revision }) => `${revision} root`),
+  );
+});
+
+test("a restore to a second has exactly the writes up to it, also those made while no archiver ran", async (t) => {
+  const folder = scratchFolder(t);
+  const location = join(folder, "archive");
+  const member = await startMember(t, { kind: "etcdlike" });
+  const client = connect(t, member.clientUrl);
+  const args = [location, "--endpoints", member.clientUrl];
+  const first = startArchiver(t, args);
+  await untilArchived([location], 1);
+  const writes: { readonly revision: number; readonly sentMs: number; readonly acknowledgedMs: number }[] =
+    [];
+  const secondMs = Math.ceil(Date.now() / 1000) * 1000 + 1000;
+  const writeUntil = async (endMs: number) => {
+    while (Date.now() < endMs) {
+      const sentMs = Date.now();
+      writes.push({
+        revision: await put(client, "n", String(writes.length)),
+        sentMs,
+        acknowledgedMs: Date.now(),
+      });
+    }
+  };
+  await writeUntil(secondMs + 500);
+  first.child.kill("SIGKILL");
+  await writeUntil(secondMs + 1500);
+  const second = startArchiver(t, args);
+  await untilArchived([location], await put(client, "n", "last"));
+
+  for (const timeMs of [secondMs, secondMs + 1000]) {
+    const out = join(folder, `${timeMs}.db`);
+    await succeeding([
+      "archive",
+      "restore",
+      location,
+      "--to-time",
+      new Date(timeMs).toISOString(),
+      "--out",
+      out,
+    ]);
+    const { revision } = JSON.parse(await tool("etcdutl", "snapshot", "status", out, "-w", "json"));
+    assert.ok(revision >= (writes.findLast(({ acknowledgedMs }) => acknowledgedMs <= timeMs)?.revision ?? 1));
+    assert.ok(revision <= (writes.findLast(({ sentMs }) => sentMs <= timeMs)?.revision ?? 1));
+  }
+
+  const files = () => globSync(`${location}/**/*.*`).length;
+  const before = files();
+  await sleep(2_000);
+  assert.equal(files(), before, "an idle cluster adds no files");
+  await stopArchiver(second);
+
+  await succeeding(["archive", "restore", location, "--out", join(folder, "latest.db")]);
+  await tool("etcdutl", "snapshot", "restore", join(folder, "latest.db"), "--data-dir", join(folder, "etcd"));
+  const etcd = await startMember(t, { kind: "etcd", dataDir: join(folder, "etcd") });
+  assert.equal(await etcdctl(etcd, "get", "n", "--print-value-only"), "last\n");
+  assert.deepEqual(await connect(t, etcd.clientUrl).hashKv(0), await client.hashKv(0));
+});
+
+test("a gap starts a new range, and a restore with the same cluster ID a new timeline", async (t) => {
+  const folder = scratchFolder(t);
+  const location = join(folder, "archive");
+  const flags = ["--snapshot-count=20", "--snapshot-catchup-entries=5", "--wal-segment-bytes=65536"];
+  const member = await startMember(t, { kind: "etcdlike", flags });
+  const client = connect(t, member.clientUrl);
+  const args = [location, "--endpoints", member.clientUrl];
+  const archived = async (revision: number) => {
+    const archiver = startArchiver(t, args);
+    const status = await untilArchived([location], revision);
+    await stopArchiver(archiver);
+    return status;
+  };
+  const early = await put(client, "a", "early");
+  await archived(early);
+
+  let revision = 0;
+  for (let i = 0; i < 60; i++) revision = await put(client, "small", String(i));
+  await sleep(300);
+  assert.equal((await archived(revision)).ranges.length, 1, "entries that left the memory come from the WAL");
+
+  const beforeGap = revision;
+  for (let i = 0; i < 90; i++) revision = await put(client, "large", "x".repeat(10_000));
+  await sleep(300);
+  const { ranges, gaps } = await archived(revision);
+  assert.deepEqual(
+    ranges.map(({ timeline }) => timeline),
+    [1, 1],
+  );
+  assert.deepEqual(
+    gaps.map(({ after, before }) => [after.revision, before.revision]),
+    [[beforeGap, revision]],
+  );
+  const inGap = await runCommand([
+    "archive",
+    "restore",
+    location,
+    `--to-revision=${beforeGap + 1}`,
+    "--out",
+    join(folder, "no"),
+  ]);
+  assert.match(inGap.stderr, /does not hold revision \d+\. It has .*timeline 1, revisions/);
+
+  const archiver = startArchiver(t, args);
+  await archiver.printed("archiving");
+  const { clusterId } = await client.status();
+  await member.kill();
+  const dataDir = join(folder, "restored");
+  const peerUrl = `http://127.0.0.1:${member.ports.peer}`;
+  const identity = [`--initial-cluster=default=${peerUrl}`, `--initial-advertise-peer-urls=${peerUrl}`];
+  await succeeding([
+    "archive",
+    "restore",
+    location,
+    `--to-revision=${early}`,
+    "--data-dir",
+    dataDir,
+    ...identity,
+  ]);
+  const restored = await startMember(t, { kind: "etcdlike", dataDir, ports: member.ports });
+  const again = connect(t, restored.clientUrl);
+  assert.equal((await again.status()).clusterId, clusterId);
+  assert.deepEqual(await valuesOf(again), { a: "early" });
+  await statusWhen([location], (status) => status.ranges.at(-1)?.timeline === 2);
+  const both = await put(again, "a", "second history");
+  await statusWhen([location], (status) => status.ranges.at(-1)?.last.revision === both);
+
+  const restore = (...more: string[]) =>
+    runCommand(["archive", "rehearse", location, `--to-revision=${both}`, ...more]);
+  assert.match((await restore()).stdout, /is on several timelines/);
+  const keyCounts = [];
+  for (const timeline of [1, 2])
+    keyCounts.push(JSON.parse((await restore(`--timeline=${timeline}`)).stdout).verification.totalKeys);
+  assert.deepEqual(keyCounts, [2, 1]);
+});

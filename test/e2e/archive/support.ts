@@ -1,0 +1,115 @@
+// Archivers, clients and comparisons for the tests of continuous archives.
+
+import assert from "node:assert/strict";
+import { createHash } from "node:crypto";
+import type { TestContext } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { type MemberAccess, MemberClient } from "../../../node/client/member-client.ts";
+import { textOf, utf8 } from "../../../node/lib/bytes.ts";
+import { withSnapshot } from "../../../node/migrate/open-snapshot.ts";
+import { BoltReader } from "../../../node/storage/bbolt/reader.ts";
+import { codecs } from "../../../node/wire/codecs.ts";
+import type { PutRequest } from "../../../node/wire/rpc.ts";
+import { services } from "../../../node/wire/services.ts";
+import { type CommandOptions, type Running, runCommand, startCommand } from "../support/command.ts";
+
+const timeoutMs = 300_000;
+
+export function connect(t: TestContext, url: string, access: Partial<MemberAccess> = {}): MemberClient {
+  const client = new MemberClient(url, { tls: undefined, login: undefined, ...access });
+  t.after(() => client.close());
+  return client;
+}
+
+/** Returns the new revision. */
+export async function put(
+  client: MemberClient,
+  key: string,
+  value: string,
+  more: Partial<PutRequest> = {},
+): Promise<number> {
+  const request = codecs.PutRequest.create({ key: utf8(key), value: utf8(value), ...more });
+  return (await client.call(services.kv.put, request)).header?.revision ?? 0;
+}
+
+export async function valuesOf(client: MemberClient): Promise<Readonly<Record<string, string>>> {
+  const everything = codecs.RangeRequest.create({ key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0) });
+  const { kvs } = await client.call(services.kv.range, everything);
+  return Object.fromEntries(kvs.map(({ key, value }) => [textOf(key), textOf(value)]));
+}
+
+/** It closes segments quickly, and is killed at the end of the test. */
+export function startArchiver(
+  t: TestContext,
+  args: readonly string[],
+  env: CommandOptions["env"] = {},
+): Running {
+  const archiver = startCommand(["archive", "run", "--segment-interval=200ms", ...args], { env, timeoutMs });
+  t.after(() => archiver.child.kill("SIGKILL"));
+  return archiver;
+}
+
+export async function stopArchiver(archiver: Running): Promise<void> {
+  archiver.child.kill("SIGTERM");
+  const { code, stderr } = await archiver.finished;
+  assert.equal(code, 0, stderr);
+}
+
+/** Runs a command that must succeed, and returns its standard output. */
+export async function succeeding(args: readonly string[], env: CommandOptions["env"] = {}): Promise<string> {
+  const { code, stdout, stderr } = await runCommand(args, { env, timeoutMs });
+  assert.equal(code, 0, `${args.join(" ")}: ${stdout}${stderr}`);
+  return stdout;
+}
+
+interface Moment {
+  readonly time: string;
+  readonly revision: number;
+}
+
+export interface Status {
+  readonly ranges: readonly {
+    readonly timeline: number;
+    readonly first: Moment;
+    readonly last: Moment;
+    readonly bases: readonly Moment[];
+  }[];
+  readonly gaps: readonly { readonly after: Moment; readonly before: Moment }[];
+}
+
+/** `place` is the location with its flags. */
+export async function statusWhen(
+  place: readonly string[],
+  isReached: (status: Status) => boolean,
+  env: CommandOptions["env"] = {},
+): Promise<Status> {
+  for (const deadline = performance.now() + 120_000; ; await sleep(200)) {
+    const { code, stdout, stderr } = await runCommand(["archive", "status", ...place, "-w", "json"], { env });
+    if (code === 0 && isReached(JSON.parse(stdout))) return JSON.parse(stdout);
+    assert.ok(performance.now() < deadline, `the archive stays at ${stdout}${stderr}`);
+  }
+}
+
+export function untilArchived(
+  place: readonly string[],
+  revision: number,
+  env: CommandOptions["env"] = {},
+): Promise<Status> {
+  return statusWhen(place, ({ ranges }) => (ranges.at(-1)?.last.revision ?? 0) >= revision, env);
+}
+
+/** Returns the number of records and their hash, for each bucket that a restore keeps. */
+export function bucketsOf(path: string): Promise<Readonly<Record<string, string>>> {
+  return withSnapshot({ path, scratchDir: "/nonexistent" }, ({ file }) => {
+    file.verifyDigest();
+    const reader = new BoltReader(file);
+    const digestOf = (bucket: string) => {
+      const records = [...reader.records(bucket)];
+      const sha = createHash("sha256");
+      for (const { key, value } of records)
+        sha.update(`${key.length} ${value.length} `).update(key).update(value);
+      return [bucket, `${records.length} ${sha.digest("hex")}`];
+    };
+    return Object.fromEntries(["key", "lease", "auth", "authUsers", "authRoles", "alarm"].map(digestOf));
+  });
+}

@@ -1,0 +1,117 @@
+// `etcdlike undo` against our members and a real etcd, from the cluster's history, an archive and a snapshot.
+
+import assert from "node:assert/strict";
+import { join } from "node:path";
+import { test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { utf8 } from "../../../node/lib/bytes.ts";
+import { leaseId } from "../../../node/lib/ids.ts";
+import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
+import { Authority } from "../../../node/network/tls/testing/authority.ts";
+import { services } from "../../../node/wire/services.ts";
+import { freePorts } from "../../tools/ports.ts";
+import { etcdctl, startMember } from "../snapshot/support.ts";
+import { runCommand, startCommand } from "../support/command.ts";
+import { connect, put, startArchiver, succeeding, untilArchived, valuesOf } from "./support.ts";
+
+for (const kind of ["etcdlike", "etcd"] as const) {
+  test(`${kind}: only the prefix is put back, after a confirmation, without keys that changed or lost their lease`, async (t) => {
+    const member = await startMember(t, { kind });
+    const client = connect(t, member.clientUrl);
+    const [alive, gone, late] = [1n, 2n, 3n].map(leaseId) as [never, never, never];
+    for (const [name, ID] of Object.entries({ alive, gone, late })) {
+      await client.call(services.lease.leaseGrant, { ID, TTL: 600 });
+      await put(client, `app/${name}`, "leased", { lease: ID });
+    }
+    for (let i = 0; i < 100; i++) await put(client, `app/${i}`, "old");
+    await put(client, "app/hostile", "", { key: Uint8Array.of(...utf8("app/\u001b[2J\n"), 0xff) });
+    const revision = await put(client, "other", "old");
+    const { "app/gone": _, "app/late": __, ...wanted } = await valuesOf(client);
+    await etcdctl(member, "del", "--prefix", "app/");
+    await client.call(services.lease.leaseRevoke, { ID: gone });
+    for (const key of ["app/1", "app/2", "app/new", "other"]) await put(client, key, "new");
+    await put(client, "app/3", "old");
+    const broken = await valuesOf(client);
+
+    const args = ["undo", "--prefix=app/", `--to-revision=${revision}`, "--endpoints", member.endpoint];
+    const declined = startCommand(args);
+    declined.child.stdin.end();
+    const { code, stdout } = await declined.finished;
+    assert.equal(code, 1);
+    assert.match(stdout, /^100 to create, 2 to change, 1 to delete, 1 to skip\.$/m);
+    assert.ok(stdout.includes("create  app/\\u001b[2J\\u000a\\xff\n"));
+    assert.deepEqual(await valuesOf(client), broken);
+
+    const confirmed = startCommand(args);
+    await confirmed.printed("[y/N]");
+    await put(client, "app/2", "meanwhile");
+    await client.call(services.lease.leaseRevoke, { ID: late });
+    confirmed.child.stdin.end("yes\n");
+    const result = await confirmed.finished;
+    assert.equal(result.code, 3, result.stderr);
+    assert.deepEqual(result.stdout.match(/^skip.*$/gm), [
+      "skip    app/gone (its lease no longer exists)",
+      "skip    app/2 (it has changed since the preview)",
+      "skip    app/late (its lease no longer exists)",
+    ]);
+    assert.deepEqual(await valuesOf(client), { ...wanted, "app/2": "meanwhile", other: "new" });
+    assert.match(await etcdctl(member, "lease", "timetolive", "--keys", "1"), /app\/alive/);
+    assert.match(
+      await succeeding([...args, "--dry-run"]),
+      /^0 to create, 1 to change, 0 to delete, 2 to skip\.$/m,
+    );
+  });
+}
+
+test("a tenant with TLS and a login undoes by time, and from an archive or a snapshot after a compaction", async (t) => {
+  const folder = scratchFolder(t);
+  const authority = await Authority.create(folder);
+  const pair = await authority.issue({ name: "server", hosts: ["127.0.0.1"] });
+  const [ports, { client: port }] = [await freePorts(), await freePorts()];
+  const urls = `--listen-client-urls=http://127.0.0.1:${ports.client},https://127.0.0.1:${port}`;
+  const flags = [urls, "--cert-file", pair.certFile, "--key-file", pair.keyFile, "--bcrypt-cost=4"];
+  const member = await startMember(t, { kind: "etcdlike", ports, flags });
+  for (const command of [
+    ...["user add root:r", "user grant-role root root", "user add tenant:t", "role add app"],
+    ...["role grant-permission app readwrite app/ --prefix", "user grant-role tenant app", "auth enable"],
+  ]) {
+    await etcdctl(member, ...command.split(" "));
+  }
+  const root = connect(t, member.clientUrl, { login: { name: "root", password: "r" } });
+  const env = {
+    ETCDCTL_ENDPOINTS: `127.0.0.1:${port}`,
+    ETCDCTL_CACERT: authority.caFile,
+    ETCDCTL_USER: "tenant:t",
+  };
+  const location = join(folder, "archive");
+  const denied = await startArchiver(t, [join(folder, "denied")], env).finished;
+  assert.deepEqual([denied.code, /permission denied/.test(denied.stdout)], [1, true]);
+  startArchiver(t, [location, "--user=root:r"], env);
+  await untilArchived([location], 1);
+  const revision = await put(root, "app/a", "good");
+  await etcdctl(member, "--user=root:r", "snapshot", "save", join(folder, "s.db"));
+  await sleep(200);
+  const time = `--to-time=${new Date().toISOString()}`;
+  await sleep(200);
+
+  const undo = ["undo", "--prefix=app/", "--yes"];
+  const undone = async (source: RegExp, ...more: string[]) => {
+    await put(root, "app/a", "bad");
+    assert.match(await succeeding([...undo, ...more], env), source);
+    assert.deepEqual(await valuesOf(root), { "app/a": "good" });
+  };
+  await undone(/from the cluster's history/, time);
+  const last = await put(root, "app/a", "good");
+  await root.call(services.kv.compact, { revision: last, physical: true });
+  await untilArchived([location], last);
+  assert.match(
+    (await runCommand([...undo, `--to-revision=${revision}`], { env })).stderr,
+    /is compacted .* pass --archive/,
+  );
+  await undone(/from timeline 1 of the archive/, time, "--archive", location);
+  await undone(/from the snapshot/, "--snapshot", join(folder, "s.db"));
+  const foreign = await runCommand(["undo", "--prefix=", "--yes", "--snapshot", join(folder, "s.db")], {
+    env,
+  });
+  assert.match(foreign.stderr, /permission denied/);
+});
