@@ -4,7 +4,7 @@ kind: CustomResourceDefinition
 metadata:
   name: etcdlikemembers.etcdlike.io
   annotations:
-    etcdlike.io/schema-revision: "15"
+    etcdlike.io/schema-revision: "16"
 spec:
   group: etcdlike.io
   scope: Namespaced
@@ -184,6 +184,41 @@ spec:
                           type: string
                           format: date-time
                           description: If set, only snapshots taken before this time (RFC 3339) are considered.
+                    archive:
+                      type: object
+                      description: If set, source is the directory of a continuous archive, and this is the point to restore.
+                      properties:
+                        toTime:
+                          type: string
+                          format: date-time
+                          description: Restores the state at this time (RFC 3339) from a continuous archive.
+                        toRevision:
+                          type: integer
+                          format: int64
+                          description: Restores the state right after this revision from a continuous archive.
+                          minimum: 1
+                          maximum: 999999999999999
+                        timeline:
+                          type: integer
+                          format: int32
+                          description: The timeline to restore. It is required only if several timelines have the target.
+                          minimum: 1
+                        position:
+                          type: string
+                          description: The entry of the archive that the trial restore reached, as RANGE:INDEX.
+                          maxLength: 32
+                          pattern: ^[0-9]+:[0-9]+$
+                    identitySecretRef:
+                      type: object
+                      description: Private key for an encrypted source.
+                      properties:
+                        name:
+                          type: string
+                          description: Name of a Secret in the same namespace. Its key named identity holds an age identity file.
+                          maxLength: 253
+                          minLength: 1
+                      required:
+                        - name
                     survivor:
                       type: object
                       description: The surviving member of the previous cluster whose data is restored.

@@ -1,6 +1,8 @@
 // Computes the metrics about the objects that the operator watches.
+
 import type { Cluster } from "./model/objects.ts";
 import type { Schedule, Snapshot } from "./model/snapshot-objects.ts";
+import type { ArchiveMetricValues } from "./runtime/archive-metrics.ts";
 import type { ClusterMetricValues } from "./runtime/cluster-metrics.ts";
 import type { ScheduleMetricValues, SnapshotMetricValues } from "./runtime/snapshot-metrics.ts";
 
@@ -39,6 +41,31 @@ export function snapshotMetricValues({ metadata, spec, status }: Snapshot): Snap
     name: metadata.name,
     cluster: spec.clusterRef.name,
     isRefuted: verified?.status === "False",
+  };
+}
+
+/** The lag is computed here, so that it also grows while no archiver reports. */
+export function archiveMetricValues(
+  { metadata, spec, status }: Cluster,
+  nowMs: number,
+): ArchiveMetricValues | undefined {
+  if (status?.archive === undefined) return undefined;
+  const {
+    enabledAt,
+    archivedUntil = enabledAt,
+    firstRecoverableTime,
+    lastRecoverableTime,
+    lastGapAt,
+    rehearsal,
+  } = status.archive;
+  return {
+    namespace: metadata.namespace,
+    name: metadata.name,
+    lagSeconds: spec.replicas === 0 ? undefined : Math.max(0, nowMs / 1_000 - secondsOf(archivedUntil)),
+    firstSeconds: secondsOf(firstRecoverableTime) || undefined,
+    lastSeconds: secondsOf(lastRecoverableTime) || undefined,
+    lastGapSeconds: secondsOf(lastGapAt) || undefined,
+    isRehearsalFailed: rehearsal && rehearsal.result === "Failed",
   };
 }
 

@@ -1,4 +1,5 @@
 // Everything put together: reflectors fill copies and a queue, the leader's workers pass over clusters.
+
 import { randomBytes, randomUUID } from "node:crypto";
 import { hostname } from "node:os";
 import { AccountCopies } from "./account-copies.ts";
@@ -23,10 +24,17 @@ import { pause } from "./lib/clock.ts";
 import type { Logger } from "./lib/log.ts";
 import { realClock } from "./lib/real-clock.ts";
 import { GrpcMembers } from "./member/grpc-members.ts";
+import { fetchPage } from "./member/metrics-page.ts";
 import type { Cluster } from "./model/objects.ts";
 import type { Schedule, Snapshot } from "./model/snapshot-objects.ts";
-import { clusterMetricValues, scheduleMetricValues, snapshotMetricValues } from "./object-metrics.ts";
+import {
+  archiveMetricValues,
+  clusterMetricValues,
+  scheduleMetricValues,
+  snapshotMetricValues,
+} from "./object-metrics.ts";
 import { createPki } from "./pki/issuer.ts";
+import { registerArchiveMetrics } from "./runtime/archive-metrics.ts";
 import { registerClusterMetrics } from "./runtime/cluster-metrics.ts";
 import { runController } from "./runtime/controller.ts";
 import { EventRecorder } from "./runtime/events.ts";
@@ -73,6 +81,9 @@ export async function runOperator(
     () => objectsOf<Schedule>(scope.accessible, kinds.schedule).map(scheduleMetricValues),
     () => objectsOf<Snapshot>(scope.accessible, kinds.snapshot).map(snapshotMetricValues),
   );
+  registerArchiveMetrics(metrics.registry, () =>
+    clustersOf(scope.accessible).flatMap((cluster) => archiveMetricValues(cluster, clock.wallMs()) ?? []),
+  );
   let answeredAtMs = clock.nowMs();
   const client = createTransport(access, {
     userAgent: "etcdlike-operator",
@@ -107,7 +118,7 @@ export async function runOperator(
   });
   const placeOf = (namespace: string | undefined): Place => {
     const copiesFor = (resources: readonly Resource[]) =>
-      resources.map((resource) => watchedOf({ client, queue, log, namespace, resource }));
+      resources.map((resource) => watchedOf({ client, queue, log, namespace, resource, snapshots }));
     const ofSnapshots = snapshots.watched.filter((one) => one.namespace === namespace);
     const paths = accountKinds.map((kind) => resourcePath(kind, { namespace }));
     return {
@@ -180,6 +191,7 @@ export async function runOperator(
         holder: identity,
         settings: memberSettings,
         memory: new Memory(),
+        archiveOf: (cluster) => snapshots.archiveOf(cluster),
         readCached: (namespace, name) =>
           readCopies(copiesOf(scope.accessible), namespace, name, scope.accountsObstacleOf(namespace)),
         readFresh: (namespace, name) => readFresh(client, namespace, name),
@@ -194,6 +206,7 @@ export async function runOperator(
         {
           client: fenced,
           settings: memberSettings,
+          fetchPage,
           tell: (resource, about, event) => void recorder.tell(resource, about, event),
         },
         ended.signal,
@@ -237,8 +250,9 @@ function watchedOf(of: {
   readonly log: Logger;
   readonly namespace: string | undefined;
   readonly resource: Resource;
+  readonly snapshots: SnapshotController;
 }): Watched {
-  const { client, queue, log, namespace, resource } = of;
+  const { client, queue, log, namespace, resource, snapshots } = of;
   const reflector = new Reflector<KubeObject>({
     client,
     path: resourcePath(resource, { namespace }),
@@ -250,6 +264,11 @@ function watchedOf(of: {
       const object = now ?? before;
       const key = object === undefined ? undefined : clusterKeyOf(resource, object);
       if (key !== undefined) queue.add(key);
+      const isNewSpec =
+        before?.metadata.generation !== now?.metadata.generation ||
+        before?.metadata.uid !== now?.metadata.uid;
+      if (object !== undefined && resource.kind === kinds.cluster.kind && isNewSpec)
+        snapshots.onClusterChanged(object);
     },
   });
   return {

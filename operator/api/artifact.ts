@@ -1,5 +1,16 @@
 // Declares where snapshots are stored, in the form that several custom resources share.
-import { boolean, dateTime, type Infer, integer, object, optional, type Rule, string } from "./schema.ts";
+import {
+  boolean,
+  dateTime,
+  type Infer,
+  integer,
+  list,
+  object,
+  oneOf,
+  optional,
+  type Rule,
+  string,
+} from "./schema.ts";
 
 const name = (description: string) => string({ description, minLength: 1, maxLength: 253 });
 const oneIdentity: readonly Rule[] = [
@@ -104,21 +115,127 @@ const folder = {
 
 /** A place for snapshots. Each snapshot gets a name of its own there. */
 export const destination = object(folder, {
-  description: "Where the snapshot file is stored. Set exactly one of s3 and pvc.",
+  description: "Where the files are stored. Set exactly one of s3 and pvc.",
   rules: exactlyOne,
 });
 
 export type Destination = Infer<typeof destination>;
 
+export const identitySecretRef = (description: string) =>
+  object(
+    {
+      name: name(
+        "Name of a Secret in the same namespace. Its key named identity holds an age identity file.",
+      ),
+    },
+    { description },
+  );
+
+/** How new files are compressed and encrypted. */
+export const packing = {
+  compression: optional(
+    oneOf(["None", "Zstd"], {
+      description: "Compression of the stored files. If unset, they are not compressed.",
+    }),
+  ),
+  encryption: optional(
+    object(
+      {
+        recipients: list(
+          string({ description: "An age public key.", maxLength: 2048, pattern: "^age1[0-9a-z]{58,}$" }),
+          {
+            description: "Public keys to encrypt to. Any one of their private keys can decrypt.",
+            rules: [{ rule: "size(self) > 0", message: "at least one recipient is required" }],
+            maxItems: 8,
+          },
+        ),
+        identitySecretRef: optional(
+          identitySecretRef(
+            "Private key for restores, rehearsals and later verifications. Writing a backup does not need it.",
+          ),
+        ),
+      },
+      { description: "Encrypts the stored files with age. Requires spec.version 0.2.0 or newer." },
+    ),
+  ),
+};
+
+const packed = object(packing, { description: "Compression and encryption." });
+export type Packing = Infer<typeof packed>;
+export type SecretRef = { readonly name: string };
+
+const clusterName = (description: string) =>
+  string({ description, maxLength: 107, pattern: "^([a-z0-9][-a-z0-9]*/)?[a-z][-a-z0-9]*$" });
+
+const timeline = optional(
+  integer({
+    description: "The timeline to restore. It is required only if several timelines have the target.",
+    minimum: 1,
+  }),
+);
+
+const target = {
+  toTime: optional(dateTime("Restores the state at this time (RFC 3339) from a continuous archive.")),
+  toRevision: optional(
+    integer({
+      description: "Restores the state right after this revision from a continuous archive.",
+      minimum: 1,
+      maximum: 999_999_999_999_999,
+      format: "int64",
+    }),
+  ),
+};
+
+const archiveSource = object(
+  {
+    ...folder,
+    cluster: optional(
+      clusterName(
+        "The cluster that was archived, as NAME or NAMESPACE/NAME. Defaults to the cluster that is being restored.",
+      ),
+    ),
+  },
+  {
+    description:
+      "Restores from a continuous archive. Set s3 or pvc as in spec.backup.continuous.destination of " +
+      "the archived cluster. Without toTime and toRevision, the latest state is restored.",
+    rules: exactlyOne,
+  },
+);
+
+/** The fields of a restore for archives and for encrypted files. */
+export const pointInTime = {
+  archive: optional(archiveSource),
+  ...target,
+  timeline,
+  identitySecretRef: optional(
+    identitySecretRef(
+      "Private key for an encrypted snapshot or archive. Defaults to encryption.identitySecretRef of " +
+        "the EtcdLikeSnapshot or of the cluster's spec.backup.continuous.",
+    ),
+  ),
+};
+
+const declaredPoint = object(pointInTime, { description: "A point in an archive." });
+export type PointInTime = Infer<typeof declaredPoint>;
+
+export const oneTarget: Rule = {
+  rule: "!has(self.toTime) || !has(self.toRevision)",
+  message: "toTime and toRevision exclude each other",
+};
+
+export const archivePosition = string({
+  description: "The entry of the archive that the trial restore reached, as RANGE:INDEX.",
+  maxLength: 32,
+  pattern: "^[0-9]+:[0-9]+$",
+});
+
 const choice = {
   cluster: optional(
-    string({
-      description:
-        "The cluster that the snapshots were taken from, as NAME or NAMESPACE/NAME. Defaults to the " +
+    clusterName(
+      "The cluster that the snapshots were taken from, as NAME or NAMESPACE/NAME. Defaults to the " +
         "name of the cluster that is being restored.",
-      maxLength: 107,
-      pattern: "^([a-z0-9][-a-z0-9]*/)?[a-z][-a-z0-9]*$",
-    }),
+    ),
   ),
   before: optional(dateTime("If set, only snapshots taken before this time (RFC 3339) are considered.")),
 };
@@ -203,6 +320,16 @@ export const restoreOrigin = object(
         description: "If set, source is a directory, and the newest verified snapshot in it is restored.",
       }),
     ),
+    archive: optional(
+      object(
+        { ...target, timeline, position: optional(archivePosition) },
+        {
+          description:
+            "If set, source is the directory of a continuous archive, and this is the point to restore.",
+        },
+      ),
+    ),
+    identitySecretRef: optional(identitySecretRef("Private key for an encrypted source.")),
     survivor: optional(
       object(
         { volumeName: name("Name of the surviving member's PersistentVolumeClaim.") },

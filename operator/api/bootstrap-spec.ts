@@ -1,6 +1,6 @@
 // spec.bootstrap of EtcdLikeCluster: the source of a new cluster's initial data.
 
-import { artifactSource, bumpRevision, latestSource } from "./artifact.ts";
+import { artifactSource, bumpRevision, latestSource, oneTarget, pointInTime } from "./artifact.ts";
 import { migrationSpec } from "./migration-spec.ts";
 import { object, optional, string } from "./schema.ts";
 import { snapshotRef } from "./snapshot.ts";
@@ -32,17 +32,23 @@ export const bootstrapSpec = object(
           snapshotRef: optional(snapshotRef),
           source: optional(artifactSource),
           latest: optional(latestSource),
+          ...pointInTime,
           bumpRevision,
         },
         {
           description:
-            "Restores the first member from an etcdlike or etcd snapshot. Set exactly one of snapshotRef, " +
-            "source and latest.",
+            "Restores the first member from a snapshot or a continuous archive. Set exactly one of " +
+            "snapshotRef, source, latest and archive.",
           rules: [
             {
-              rule: "[has(self.snapshotRef), has(self.source), has(self.latest)].filter(given, given).size() == 1",
-              message: "exactly one of snapshotRef, source and latest must be set",
+              rule: "[has(self.snapshotRef), has(self.source), has(self.latest), has(self.archive)].filter(given, given).size() == 1",
+              message: "exactly one of snapshotRef, source, latest and archive must be set",
             },
+            {
+              rule: "has(self.archive) || !(has(self.toTime) || has(self.toRevision) || has(self.timeline))",
+              message: "toTime, toRevision and timeline need archive",
+            },
+            oneTarget,
           ],
         },
       ),

@@ -1,6 +1,7 @@
 // The spec of EtcdLikeCluster: what a user declares.
 
 import { authSpec } from "./auth-spec.ts";
+import { backupSpec } from "./backup-spec.ts";
 import { bootstrapSpec } from "./bootstrap-spec.ts";
 import { thresholds } from "./defrag.ts";
 import { optionsSpec } from "./options-spec.ts";
@@ -342,6 +343,7 @@ export const clusterSpec = object(
     healing,
     maintenance,
     monitoring,
+    backup: optional(backupSpec),
     bootstrap: optional(bootstrapSpec),
     restartedAt: optional(
       smallText(

@@ -1,5 +1,6 @@
 // The status of EtcdLikeCluster: the state that was observed, and the record of the one operation that is under way.
 
+import { archiveStatus } from "./backup-spec.ts";
 import { bindingStatus } from "./binding.ts";
 import { conditions } from "./conditions.ts";
 import { migrationStatus } from "./migration-status.ts";
@@ -257,6 +258,7 @@ export const clusterStatus = object(
         { description: "The newest verified snapshot of this cluster." },
       ),
     ),
+    archive: optional(archiveStatus),
     binding: optional(bindingStatus),
     plaintextMembers: optional(
       list(name("Name of a member."), {

@@ -5,7 +5,7 @@ export const version = "v1alpha1";
 export const apiVersion = `${group}/${version}`;
 
 /** This number goes up with every change of a schema. */
-export const schemaRevision = 15;
+export const schemaRevision = 16;
 /**
  * The revision of the first release. The operator refuses to act while the API server has definitions of a lower one.
  * They would prune fields that the operator depends on, such as its record of the operation in flight. It goes on
@@ -46,7 +46,7 @@ export const labels = {
   quarantined: `${group}/quarantined`,
   /** On Pods: `false` if the chart's PodMonitor should ignore them. */
   scrape: `${group}/scrape`,
-  /** On Jobs and their Pods: the snapshot or restore that they work for. */
+  /** On Jobs and their Pods: the snapshot or restore that they work for, or CLUSTER.archive. */
   snapshot: `${group}/snapshot`,
   /** On snapshots: the schedule that created them. */
   schedule: `${group}/schedule`,

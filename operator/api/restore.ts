@@ -1,7 +1,14 @@
-// EtcdLikeRestore: replaces the content of an existing cluster by that of a snapshot, or by what one of its members has
+// EtcdLikeRestore: replaces the content of an existing cluster by that of a snapshot or an archive, or by what one of its members has
 // left. The old members are removed and their volumes are kept. New members begin as another cluster under the same
 // name.
-import { artifactSource, bumpRevision, latestSource } from "./artifact.ts";
+import {
+  archivePosition,
+  artifactSource,
+  bumpRevision,
+  latestSource,
+  oneTarget,
+  pointInTime,
+} from "./artifact.ts";
 import { conditions } from "./conditions.ts";
 import { dateTime, type Infer, integer, list, object, oneOf, optional, string } from "./schema.ts";
 import { clusterRef, deadline, snapshotRef } from "./snapshot.ts";
@@ -22,6 +29,7 @@ export const restoreSpec = object(
     snapshotRef: optional(snapshotRef),
     source: optional(artifactSource),
     latest: optional(latestSource),
+    ...pointInTime,
     survivor: optional(
       object(
         {
@@ -63,7 +71,7 @@ export const restoreSpec = object(
   {
     description:
       "The cluster to restore and the source of its data. Set exactly one of snapshotRef, source, " +
-      "latest and survivor. Immutable.",
+      "latest, archive and survivor, or only toTime or toRevision for the cluster's own archive. Immutable.",
     rules: [
       { rule: "self == oldSelf", message: "the spec of a restore cannot change" },
       {
@@ -72,9 +80,13 @@ export const restoreSpec = object(
         fieldPath: ".consent",
       },
       {
-        rule: "[has(self.snapshotRef), has(self.source), has(self.latest), has(self.survivor)].filter(given, given).size() == 1",
-        message: "exactly one of snapshotRef, source, latest and survivor must be set",
+        rule:
+          "[has(self.snapshotRef), has(self.source), has(self.latest), has(self.survivor), " +
+          "has(self.archive) || has(self.toTime) || has(self.toRevision) || has(self.timeline)].filter(given, given).size() == 1",
+        message:
+          "exactly one of snapshotRef, source, latest and survivor must be set, or else archive, toTime or toRevision",
       },
+      oneTarget,
     ],
   },
 );
@@ -88,7 +100,7 @@ export const restoreStatus = object(
         description: "Phase of the restore.",
       }),
     ),
-    revision: optional(integer({ description: "Revision of the snapshot.", minimum: 0, format: "int64" })),
+    revision: optional(integer({ description: "Revision that is restored.", minimum: 0, format: "int64" })),
     chosen: optional(
       object(
         {
@@ -99,6 +111,12 @@ export const restoreStatus = object(
           sha256: string({ description: "SHA-256 of the file, in hexadecimal.", maxLength: 64 }),
         },
         { description: "The snapshot that was selected and verified, if spec.latest is set." },
+      ),
+    ),
+    point: optional(
+      object(
+        { source: artifactSource, position: archivePosition },
+        { description: "The point of the archive that was verified. Exactly this point is restored." },
       ),
     ),
     members: optional(

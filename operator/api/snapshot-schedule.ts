@@ -1,5 +1,5 @@
 // EtcdLikeSnapshotSchedule: when snapshots of a cluster are taken, and how long they are kept.
-import { destination } from "./artifact.ts";
+import { destination, packing } from "./artifact.ts";
 import { conditions } from "./conditions.ts";
 import { boolean, dateTime, type Infer, integer, list, object, oneOf, optional, string } from "./schema.ts";
 import { clusterRef, deadline, deletionPolicy } from "./snapshot.ts";
@@ -13,6 +13,7 @@ export const scheduleNameMax = 41;
 const template = object(
   {
     destination,
+    ...packing,
     deletionPolicy: deletionPolicy("Delete"),
     activeDeadlineSeconds: deadline,
   },
@@ -52,25 +53,29 @@ const retention = object(
   },
 );
 
+export const cronFields = {
+  schedule: string({
+    description:
+      "Schedule in cron format, with five fields: minute, hour, day of month, month and day of week. " +
+      "For example, 0 3 * * * runs every day at 03:00.",
+    minLength: 9,
+    maxLength: 128,
+    pattern: "^(\\S+\\s+){4}\\S+$",
+  }),
+  timeZone: string({
+    description:
+      "IANA time zone in which the schedule is evaluated, such as Europe/Berlin. Defaults to Etc/UTC.",
+    minLength: 1,
+    maxLength: 64,
+    pattern: "^[A-Za-z][A-Za-z0-9_+/-]*$",
+    default: "Etc/UTC",
+  }),
+};
+
 export const scheduleSpec = object(
   {
     clusterRef,
-    schedule: string({
-      description:
-        "Schedule in cron format, with five fields: minute, hour, day of month, month and day of week. " +
-        "For example, 0 3 * * * runs every day at 03:00.",
-      minLength: 9,
-      maxLength: 128,
-      pattern: "^(\\S+\\s+){4}\\S+$",
-    }),
-    timeZone: string({
-      description:
-        "IANA time zone in which the schedule is evaluated, such as Europe/Berlin. Defaults to Etc/UTC.",
-      minLength: 1,
-      maxLength: 64,
-      pattern: "^[A-Za-z][A-Za-z0-9_+/-]*$",
-      default: "Etc/UTC",
-    }),
+    ...cronFields,
     suspend: boolean({
       description:
         "If true, the schedule starts no new snapshots. Running snapshots are not affected. Defaults to false.",

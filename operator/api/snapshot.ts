@@ -1,6 +1,6 @@
 // EtcdLikeSnapshot: one snapshot of a cluster, which is taken once. It records where the snapshot is stored and whether
 // it is sound.
-import { destination } from "./artifact.ts";
+import { destination, packing } from "./artifact.ts";
 import { conditions } from "./conditions.ts";
 import { dateTime, type Infer, integer, object, oneOf, optional, string } from "./schema.ts";
 
@@ -58,6 +58,7 @@ export const snapshotSpec = object(
   {
     clusterRef,
     destination,
+    ...packing,
     deletionPolicy: deletionPolicy("Retain"),
     activeDeadlineSeconds: deadline,
   },

@@ -43,6 +43,8 @@ export interface ObservePorts {
   readonly memory: Memory;
   readonly secrets: SecretReader;
   readonly crdRevision: Pick<CrdRevision, "read">;
+  /** Returns the latest status of the cluster's archive, if it is known. */
+  readonly archiveOf?: (cluster: Cluster) => Observation["archive"];
 }
 
 export async function observe(ports: ObservePorts, state: ClusterState): Promise<Observation> {
@@ -115,6 +117,7 @@ export async function observe(ports: ObservePorts, state: ClusterState): Promise
     defrags: state.defrags,
     snapshots: state.snapshots,
     restores: state.restores,
+    archive: ports.archiveOf?.(cluster),
     pods,
     volumes,
     probes,
@@ -217,9 +220,9 @@ async function brokenReferenceOf(
     const isStarted = pods.some(({ name }) => name === metadata.name);
     return spec.restoreFrom?.source !== undefined && spec.clusterId === undefined && !isStarted;
   });
-  const source = seed?.spec.restoreFrom?.source;
+  const { source, identitySecretRef } = seed?.spec.restoreFrom ?? {};
   if (source === undefined) return undefined;
-  return findBrokenReference(client, cluster.metadata.namespace, referencesOf(source));
+  return findBrokenReference(client, cluster.metadata.namespace, referencesOf(source, identitySecretRef));
 }
 
 /** Only others hold its object back: the operator has put away everything else. */

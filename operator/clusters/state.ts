@@ -111,7 +111,7 @@ export function podFactOf(pod: Pod): PodFact {
     ...(exit === undefined ? {} : { exit }),
     restarts: container?.restartCount ?? 0,
     ...pick("restoreError", restoreErrorOf(restore)),
-    ...pick("restoredFrom", restored?.chosen?.uri.slice(0, 2_048)),
+    ...pick("restoredFrom", (restored?.chosen?.uri ?? restored?.archiveUri)?.slice(0, 2_048)),
     ...(args.some((arg) => arg.startsWith("--advertise-client-urls=http://")) ? { isPlaintext: true } : {}),
     ...(learnersMax >= 2 ? { takesTwoLearners: true } : {}),
   };

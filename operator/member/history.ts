@@ -1,7 +1,7 @@
 // Reads from a member's metrics how much history its store holds. etcd's Status does not tell the compacted revision.
 import type { Clock } from "../lib/clock.ts";
 import type { History } from "../model/observation.ts";
-import { fetchMetrics, figureOf } from "./metrics-page.ts";
+import { fetchPage, figureOf } from "./metrics-page.ts";
 
 const freshMs = 60_000;
 
@@ -17,7 +17,7 @@ export class HistoryCache {
   /** Resolves to figures that are at most a minute old, or to undefined when the metrics could not be read. */
   async read(metricsAddress: string): Promise<History | undefined> {
     if (this.#clock.nowMs() - this.#readAtMs >= freshMs) {
-      this.#history = historyOf((await fetchMetrics(metricsAddress)) ?? "");
+      this.#history = historyOf((await fetchPage(metricsAddress, "/metrics")) ?? "");
       this.#readAtMs = this.#clock.nowMs();
     }
     return this.#history;

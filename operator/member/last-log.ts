@@ -1,7 +1,7 @@
 // Asks a member where its log ends. etcd's Status only says which entries the member knows to be committed, and the
 // member may have acknowledged more to a leader. So our members report the end of the log among their metrics.
 import type { Probe } from "../model/observation.ts";
-import { fetchMetrics, figureOf } from "./metrics-page.ts";
+import { fetchPage, figureOf } from "./metrics-page.ts";
 
 const prefix = "etcdlike_raft_last_log_";
 
@@ -11,7 +11,7 @@ type LastLog = Pick<Probe & { isAnswered: true }, "lastLog" | "isLastLogUnknown"
 /** `address` is ADDRESS:PORT of the member's metrics. */
 export async function askLastLog(address: string): Promise<LastLog> {
   const unknown = { isLastLogUnknown: true } as const;
-  const text = await fetchMetrics(address);
+  const text = await fetchPage(address, "/metrics");
   if (text === undefined) return unknown;
   const [term, index] = [figureOf(text, `${prefix}term`), figureOf(text, `${prefix}index`)];
   if (term !== undefined && index !== undefined && term >= 0 && index >= 0)

@@ -1,14 +1,14 @@
-// Reads a member's metrics, which hold what etcd's API has no field for.
+// Reads a member's metrics, which hold what etcd's API has no field for, or an archiver's status.
 
 const timeoutMs = 3_000;
 /** This is many times the size of a member's metrics. */
 const bodyBytesMax = 4 << 20;
 
 /** `address` is ADDRESS:PORT. Resolves to undefined when the request fails or the body is too large. */
-export async function fetchMetrics(address: string): Promise<string | undefined> {
+export async function fetchPage(address: string, path: string): Promise<string | undefined> {
   try {
     const signal = AbortSignal.timeout(timeoutMs);
-    const response = await fetch(`http://${address}/metrics`, { signal, redirect: "error" });
+    const response = await fetch(`http://${address}${path}`, { signal, redirect: "error" });
     const pieces: Uint8Array[] = [];
     let bytes = 0;
     for await (const piece of response.body ?? []) {

@@ -1,7 +1,7 @@
 // Finds out which etcdlike release a member runs. etcd's Status only has the etcd version that it is compatible with.
 import type { Clock } from "../lib/clock.ts";
 import { firstRelease } from "../model/releases.ts";
-import { fetchMetrics } from "./metrics-page.ts";
+import { fetchPage } from "./metrics-page.ts";
 
 /** A metrics port that a NetworkPolicy blocks must not delay every reconcile. */
 const retryMs = 60_000;
@@ -20,7 +20,7 @@ export class ReleaseCache {
   /** Resolves to undefined for a real etcd, and while the metrics cannot be read. */
   async read(metricsAddress: string, run: string): Promise<string | undefined> {
     if (this.#known?.run !== run || this.#clock.nowMs() >= this.#known.untilMs) {
-      const metrics = await fetchMetrics(metricsAddress);
+      const metrics = await fetchPage(metricsAddress, "/metrics");
       this.#known =
         metrics === undefined
           ? { run, release: undefined, untilMs: this.#clock.nowMs() + retryMs }

@@ -1,5 +1,6 @@
 // Everything a decision is made from, read once into plain data.
 
+import type { ArchiveStatus } from "../api/backup-spec.ts";
 import type { ProblemReason } from "../api/reasons.ts";
 import type { Json } from "../api/schema.ts";
 import type { OwnerReference } from "../kube/objects.ts";
@@ -69,6 +70,8 @@ export interface Observation {
   readonly settings: Settings;
   /** The schema revision of the installed CRDs; undefined when it could not be read. */
   readonly crdRevision?: number | undefined;
+  /** From the reconcile of the continuous archive; undefined until that has run. */
+  readonly archive?: ArchiveStatus | undefined;
   /** Why the snapshot that the first member begins with is out of reach. */
   readonly brokenReference?: BrokenReference;
   /** The actions that were refused and have not been done since, oldest first. */

@@ -16,8 +16,17 @@ interface Origin {
 
 /** Returns 16 hexadecimal digits that stay the same when the restore is created again from the same manifest. */
 export function restoreIdOf({ metadata, spec }: Pick<Restore, "metadata" | "spec">): string {
-  const { snapshotRef, source, latest, survivor } = spec;
-  const from = snapshotRef ?? source ?? latest ?? survivor ?? {};
+  const {
+    snapshotRef,
+    source,
+    latest,
+    survivor,
+    archive = {},
+    toTime = "",
+    toRevision = 0,
+    timeline = 0,
+  } = spec;
+  const from = snapshotRef ?? source ?? latest ?? survivor ?? { archive, toTime, toRevision, timeline };
   return noteOf(`${metadata.name} ${canonical(from)}`);
 }
 

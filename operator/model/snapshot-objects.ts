@@ -54,6 +54,10 @@ export interface JobFact {
   readonly isRunning: boolean;
   /** The reason why its Pod does not run, or is not created. */
   readonly problem?: Problem;
+  /** The IP address of a Pod that is running. */
+  readonly address?: string;
+  /** The error with which the container last exited, in a Pod that restarts it. */
+  readonly lastError?: string;
   /** The termination message of its last Pod; undefined when no Pod with one is left. */
   readonly result: AgentResult | undefined;
 }
@@ -76,6 +80,8 @@ export interface AgentResult {
   readonly artifact?: { readonly sizeBytes: number; readonly sha256: string };
   /** The path of the file below its folder, when the agent chose it as the latest. */
   readonly chosen?: { readonly name: string; readonly uri: string };
+  /** The URI of the archive that the agent restored from. */
+  readonly archiveUri?: string;
   /** The earlier file that an upload found instead of taking a snapshot. */
   readonly reused?: { readonly name: string; readonly takenAt: string };
   readonly warning?: string;
@@ -91,6 +97,8 @@ export interface AgentResult {
         readonly totalKeys: number;
         readonly storageVersion: string;
         readonly sha256?: string;
+        /** RANGE:INDEX in an archive. */
+        readonly position?: string;
       }
     | { readonly isSound: false; readonly reason: string; readonly message: string };
 }
@@ -114,6 +122,7 @@ function checkedResult(given: Fields): AgentResult {
   const { error, artifact, endpoint, clusterId, verification, warning } = given;
   const { name, uri } = (artifact ?? {}) as Fields;
   const { name: reused, takenAt } = (given["reused"] ?? {}) as Fields;
+  const { uri: archiveUri } = (given["archive"] ?? {}) as Fields;
   const log = checkedLog(given["log"]);
   const digest = checkedDigest(artifact);
   const verdict = checkedVerdict(verification);
@@ -124,6 +133,7 @@ function checkedResult(given: Fields): AgentResult {
     ...(typeof reused === "string" && typeof takenAt === "string"
       ? { reused: { name: reused, takenAt } }
       : {}),
+    ...(typeof archiveUri === "string" ? { archiveUri } : {}),
     ...(typeof warning === "string" ? { warning } : {}),
     ...(typeof endpoint === "string" ? { endpoint } : {}),
     ...(typeof clusterId === "string" ? { clusterId } : {}),
@@ -149,7 +159,8 @@ function checkedDigest(given: unknown): AgentResult["artifact"] {
 }
 
 function checkedVerdict(given: unknown): AgentResult["verification"] {
-  const { isSound, reason, message, revision, hash, totalKeys, storageVersion } = (given ?? {}) as Fields;
+  const { isSound, reason, message, revision, hash, totalKeys, storageVersion, position } = (given ??
+    {}) as Fields;
   if (isSound === false) return { isSound, reason: String(reason), message: String(message) };
   const numbers = [revision, hash, totalKeys];
   if (isSound !== true || !numbers.every((one) => Number.isSafeInteger(one))) return undefined;
@@ -158,6 +169,7 @@ function checkedVerdict(given: unknown): AgentResult["verification"] {
   return {
     isSound,
     ...(sha256 === undefined ? {} : { sha256 }),
+    ...(typeof position === "string" && /^\d{1,6}:\d{1,16}$/.test(position) ? { position } : {}),
     revision: checkedRevision,
     hash: checkedHash,
     totalKeys: checkedKeys,

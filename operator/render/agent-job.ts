@@ -1,7 +1,7 @@
 // The Job that works on an artifact: one Pod under the restricted security standard, with no rights in the cluster. The
 // operator itself moves none of the bytes.
 
-import type { ArtifactSource, RestoreOrigin } from "../api/artifact.ts";
+import type { ArtifactSource, Packing, RestoreOrigin, SecretRef } from "../api/artifact.ts";
 import { annotations, apiVersion, labels } from "../api/group.ts";
 import type { Json } from "../api/schema.ts";
 import { fnv1a } from "../lib/fnv1a.ts";
@@ -9,7 +9,14 @@ import type { Cluster } from "../model/objects.ts";
 import type { Settings } from "../model/observation.ts";
 import type { Snapshot, StoredMeta, Task } from "../model/snapshot-objects.ts";
 import { agentResourcesOf } from "./agent-resources.ts";
-import { accessTo, latestArgsOf } from "./artifact.ts";
+import {
+  type Access,
+  accessTo,
+  identityEnvOf,
+  latestArgsOf,
+  packingArgsOf,
+  pointArgsOf,
+} from "./artifact.ts";
 import { imageOf } from "./image.ts";
 import { loginEnvOf } from "./login.ts";
 import { restrictedContainer, restrictedPodOf } from "./restricted.ts";
@@ -25,6 +32,10 @@ export interface AgentJob {
   readonly source: ArtifactSource;
   /** The source is a folder, in which the agent chooses. */
   readonly latest?: RestoreOrigin["latest"];
+  /** The source is the folder of a continuous archive. */
+  readonly archive?: RestoreOrigin["archive"];
+  readonly packing?: Packing;
+  readonly identitySecretRef?: SecretRef | undefined;
   /** NAMESPACE/NAME of the cluster, for the manifest. With it, a verification writes its result there. */
   readonly recordsAs?: string;
   /** A file of the snapshot's name from before this time is reported instead of taking a snapshot. */
@@ -47,6 +58,7 @@ export interface AgentJob {
 export const agentContainer = "agent";
 
 const scratchFolder = "/scratch";
+export const scratchArg = `--scratch-dir=${scratchFolder}`;
 const tlsFolder = "/etc/etcdlike/client-tls";
 const retriesMax = 3;
 /** The operator deletes a Job that succeeded once it has the result. One that failed stays this long, for its log. */
@@ -70,15 +82,19 @@ export function verifyRequestOf({ metadata }: Snapshot): string | undefined {
 }
 
 export function agentJobOf(job: AgentJob): JsonObject {
-  return jobAround(job, podSpecOf(job, job.cluster));
+  return jobAround(job, podSpecOf(job));
 }
 
-/** A Job that works for a snapshot or a restore, whose label it carries. */
+/** A Job with the name of its owner as its label, unless `label` is set. Without a deadline, it runs until it is deleted. */
 export function jobAround(
-  job: Pick<AgentJob, "name" | "owner" | "activeDeadlineSeconds" | "cluster"> & { readonly retries?: number },
+  job: Pick<AgentJob, "name" | "owner" | "cluster"> & {
+    readonly activeDeadlineSeconds?: number;
+    readonly retries?: number;
+    readonly label?: string;
+  },
   podSpec: JsonObject,
 ): JsonObject {
-  const { owner } = job;
+  const { owner, activeDeadlineSeconds } = job;
   const { name, namespace, uid } = owner.metadata;
   // Not those of members: Services of the user's may select Pods by them.
   const { agentLabels = {}, agentAnnotations = {} } = job.cluster?.spec.template ?? {};
@@ -87,7 +103,7 @@ export function jobAround(
     "app.kubernetes.io/name": "etcdlike",
     "app.kubernetes.io/component": "snapshot",
     "app.kubernetes.io/managed-by": "etcdlike-operator",
-    [labels.snapshot]: name,
+    [labels.snapshot]: job.label ?? name,
   };
   return {
     apiVersion: "batch/v1",
@@ -100,13 +116,16 @@ export function jobAround(
     },
     spec: {
       backoffLimit: job.retries ?? retriesMax,
-      activeDeadlineSeconds: job.activeDeadlineSeconds,
+      ...(activeDeadlineSeconds === undefined ? {} : { activeDeadlineSeconds }),
       ttlSecondsAfterFinished: keptSeconds,
       template: {
         metadata: {
           labels: own,
-          // Where nothing runs but this, its node may go.
-          annotations: { ...agentAnnotations, "cluster-autoscaler.kubernetes.io/safe-to-evict": "false" },
+          // The autoscaler waits for a Job that ends, and may move one that does not.
+          annotations: {
+            ...agentAnnotations,
+            "cluster-autoscaler.kubernetes.io/safe-to-evict": String(activeDeadlineSeconds === undefined),
+          },
         },
         spec: podSpec,
       },
@@ -114,30 +133,64 @@ export function jobAround(
   };
 }
 
-function podSpecOf(job: AgentJob, cluster: Cluster | undefined): JsonObject {
-  const { task, source, settings, tlsSecret } = job;
+function podSpecOf(job: AgentJob): JsonObject {
+  const { task, source, cluster, settings, identitySecretRef } = job;
   const access = accessTo(source, { isReadOnly: task === "Verify" && job.recordsAs === undefined });
-  // Only one that asks members needs a certificate.
-  const isTls = tlsSecret !== undefined && task === "Take";
-  const items = tlsItems.filter(({ key }) => job.isCaOnly !== true || key === "ca.crt");
+  const [args, env] = [argsOf(job, access.args), manifestEnvOf(job)];
+  return agentPodOf({
+    cluster,
+    settings,
+    access,
+    args,
+    env,
+    identitySecretRef,
+    ...(task === "Take" && { members: job }),
+  });
+}
+
+export interface AgentPod extends Pick<AgentJob, "cluster" | "settings" | "identitySecretRef"> {
+  readonly access: Access;
+  readonly args: readonly string[];
+  readonly env?: readonly JsonObject[];
+  /** Only an agent that connects to members gets their certificate and login. */
+  readonly members?: Pick<AgentJob, "endpoints" | "tlsSecret" | "isCaOnly">;
+}
+
+export function agentPodOf({
+  cluster,
+  settings,
+  access,
+  args,
+  env = [],
+  identitySecretRef,
+  members,
+}: AgentPod): JsonObject {
+  const secretName = members?.tlsSecret;
+  const items = tlsItems.filter(({ key }) => members?.isCaOnly !== true || key === "ca.crt");
   return {
     ...podBasicsOf(cluster, settings),
     ...access.identity,
     containers: [
       {
         ...containerBasicsOf(cluster, settings),
-        args: ["snapshot", ...argsOf(job, access.args)],
+        args: [
+          ...args,
+          ...(members === undefined
+            ? []
+            : [`--endpoints=${members.endpoints.join(",")}`, ...tlsArgs(members)]),
+        ],
         env: [
           { name: "AWS_EC2_METADATA_DISABLED", value: "true" },
           ...access.env,
-          ...(task === "Take" ? loginEnvOf(cluster) : []),
-          ...manifestEnvOf(job),
+          ...(members === undefined ? [] : loginEnvOf(cluster)),
+          ...env,
+          ...identityEnvOf(identitySecretRef),
         ],
         volumeMounts: [
           { name: "scratch", mountPath: scratchFolder },
           { name: "tmp", mountPath: "/tmp" },
           ...access.mounts,
-          ...(isTls ? [{ name: "client-tls", mountPath: tlsFolder, readOnly: true }] : []),
+          ...(secretName === undefined ? [] : [{ name: "client-tls", mountPath: tlsFolder, readOnly: true }]),
         ],
       },
     ],
@@ -145,7 +198,7 @@ function podSpecOf(job: AgentJob, cluster: Cluster | undefined): JsonObject {
       { name: "scratch", emptyDir: {} },
       { name: "tmp", emptyDir: { sizeLimit: "64Mi" } },
       ...access.volumes,
-      ...(isTls ? [{ name: "client-tls", secret: { secretName: tlsSecret, items } }] : []),
+      ...(secretName === undefined ? [] : [{ name: "client-tls", secret: { secretName, items } }]),
     ],
   };
 }
@@ -187,25 +240,25 @@ export function containerBasicsOf(cluster: Cluster | undefined, settings: Settin
 }
 
 function argsOf(job: AgentJob, location: readonly string[]): readonly string[] {
-  const { task, source, known, endpoints } = job;
-  const scratch = `--scratch-dir=${scratchFolder}`;
+  const { task, source, known, archive, packing = {} } = job;
+  if (archive !== undefined) return ["archive", "rehearse", ...location, scratchArg, ...pointArgsOf(archive)];
   switch (task) {
     case "Take":
-      return ["upload", ...location, scratch, `--endpoints=${endpoints.join(",")}`, ...tlsArgs(job)];
+      return ["snapshot", "upload", ...location, scratchArg, ...packingArgsOf(packing)];
     case "Verify": {
       const flags = [
         ["sha256", source.sha256],
         ["revision", known.revision],
         ["hash", known.hash],
       ].flatMap(([flag, value]) => (value === undefined ? [] : [`--${flag}=${value}`]));
-      return ["verify", ...location, scratch, ...flags, ...latestArgsOf(job.latest)];
+      return ["snapshot", "verify", ...location, scratchArg, ...flags, ...latestArgsOf(job.latest)];
     }
     case "Delete":
-      return ["delete", ...location];
+      return ["snapshot", "delete", ...location];
   }
 }
 
-function tlsArgs({ tlsSecret, isCaOnly }: AgentJob): readonly string[] {
+function tlsArgs({ tlsSecret, isCaOnly }: Pick<AgentJob, "tlsSecret" | "isCaOnly">): readonly string[] {
   if (tlsSecret === undefined) return [];
   const pair = [`--cert-file=${tlsFolder}/tls.crt`, `--key-file=${tlsFolder}/tls.key`];
   return [`--trusted-ca-file=${tlsFolder}/ca.crt`, ...(isCaOnly === true ? [] : pair)];

@@ -1,5 +1,5 @@
 // How a Pod reaches an artifact: what the agent is told, and the Secrets and volumes behind it.
-import type { ArtifactSource, Destination, RestoreOrigin } from "../api/artifact.ts";
+import type { ArtifactSource, Destination, Packing, RestoreOrigin, SecretRef } from "../api/artifact.ts";
 import { labels } from "../api/group.ts";
 import type { Json } from "../api/schema.ts";
 import type { Settings } from "../model/observation.ts";
@@ -19,6 +19,7 @@ export interface Access {
   readonly identity: JsonObject;
 }
 
+const identityKey = "identity";
 const volumeFolder = "/artifacts";
 const caFolder = "/etc/etcdlike/s3-ca";
 
@@ -51,8 +52,37 @@ export function latestArgsOf(latest: RestoreOrigin["latest"]): readonly string[]
   ];
 }
 
+/** Returns the agent's flags that choose a point of an archive. */
+export function pointArgsOf({
+  toTime,
+  toRevision,
+  timeline,
+  position,
+}: NonNullable<RestoreOrigin["archive"]>): readonly string[] {
+  const flags = { "to-time": toTime, "to-revision": toRevision, "to-position": position, timeline };
+  return Object.entries(flags).flatMap(([flag, value]) =>
+    value === undefined ? [] : [`--${flag}=${value}`],
+  );
+}
+
+/** These are flags and not variables, so that the agent of an older image fails instead of storing clear text. */
+export function packingArgsOf({ compression, encryption }: Packing): readonly string[] {
+  const recipients = (encryption?.recipients ?? []).map((key) => `--age-recipient=${key}`);
+  return [...(compression === "Zstd" ? ["--compression=zstd"] : []), ...recipients];
+}
+
+/** The key is optional, because a restore's init container runs again at each start of its Pod. */
+export function identityEnvOf(secret: SecretRef | undefined): readonly JsonObject[] {
+  if (secret === undefined) return [];
+  const secretKeyRef = { name: secret.name, key: identityKey, optional: true };
+  return [{ name: "ETCDLIKE_AGE_IDENTITY", valueFrom: { secretKeyRef } }];
+}
+
 export function uriOf(snapshot: Snapshot): string {
-  const { s3, pvc } = sourceOf(snapshot);
+  return uriOfSource(sourceOf(snapshot));
+}
+
+export function uriOfSource({ s3, pvc }: ArtifactSource): string {
   return s3 === undefined ? `pvc://${pvc?.claimName}/${pvc?.path}` : `s3://${s3.bucket}/${s3.key}`;
 }
 
@@ -89,13 +119,15 @@ export function problemOfIdentity(
 }
 
 /** Returns the objects that have to exist before a Pod is made that reaches the artifact. */
-export function referencesOf({ s3, pvc }: ArtifactSource): References {
+export function referencesOf({ s3, pvc }: ArtifactSource, identity?: SecretRef): References {
+  const keys = identity === undefined ? [] : [{ name: identity.name, keys: [identityKey] }];
   if (s3 === undefined) {
-    return { secrets: [], claims: [{ name: pvc?.claimName ?? "", foreignLabel: labels.member }] };
+    return { secrets: keys, claims: [{ name: pvc?.claimName ?? "", foreignLabel: labels.member }] };
   }
   const { credentialsSecretRef, caSecretRef } = s3;
   return {
     secrets: [
+      ...keys,
       ...(credentialsSecretRef === undefined
         ? []
         : [{ name: credentialsSecretRef.name, keys: credentialKeys }]),

@@ -22,7 +22,7 @@ import type { Member } from "../model/objects.ts";
 import type { Observation } from "../model/observation.ts";
 import { secondsForStore, storeBytesOf } from "../model/time-limits.ts";
 import { agentResourcesOf } from "./agent-resources.ts";
-import { type Access, accessTo, latestArgsOf } from "./artifact.ts";
+import { type Access, accessTo, identityEnvOf, latestArgsOf, pointArgsOf } from "./artifact.ts";
 import { imageOf } from "./image.ts";
 import { jwtPartsOf } from "./jwt.ts";
 import { loginEnvOf, rootPasswordEnvOf } from "./login.ts";
@@ -32,6 +32,7 @@ import { problemOfTemplate, withTemplate } from "./pod-template.ts";
 import { restrictedContainer, restrictedPodOf } from "./restricted.ts";
 import { spreadOf, withPlacement } from "./spread.ts";
 import { tlsFlagsOf, tlsItems, tlsMountsOf, tlsVolumesOf } from "./tls.ts";
+import { withShortPatience } from "./tolerations.ts";
 
 /** A new member answers its probes only after it has received the store. */
 const startSecondsMax = 600;
@@ -125,7 +126,7 @@ function withRestore(
     image: imageOf(cluster, settings),
     imagePullPolicy: cluster.spec.image.pullPolicy,
     args: [
-      ...["snapshot", ...access.args, `--name=${name}`, `--data-dir=${dataFolder}/data`],
+      ...[...access.args, `--name=${name}`, `--data-dir=${dataFolder}/data`],
       `--initial-advertise-peer-urls=${peerUrlOf(cluster, name)}`,
       `--initial-cluster-token=${clusterToken}`,
       // Read at each start: once the cluster is formed, an empty disk is a lost one.
@@ -153,29 +154,22 @@ function withRestore(
   return { ...spec, ...access.identity, initContainers: [container, ...others], volumes, tolerations };
 }
 
-/**
- * The operator learns that a node is lost when Kubernetes evicts its Pods, by default after five minutes. The cluster is
- * down meanwhile, so a restore's first member is evicted sooner.
- */
-function withShortPatience(tolerations: readonly JsonObject[]): readonly JsonObject[] {
-  const added = ["node.kubernetes.io/unreachable", "node.kubernetes.io/not-ready"]
-    .filter((key) => !tolerations.some((one) => (one["key"] ?? key) === key))
-    .map((key) => ({ key, operator: "Exists", effect: "NoExecute", tolerationSeconds: 30 }));
-  return [...tolerations, ...added];
-}
-
 const survivorFolder = "/survivor";
 
 /** The command and what it needs. */
-function accessToOrigin({ source, latest, survivor }: RestoreOrigin): Access {
+function accessToOrigin({ source, latest, archive, identitySecretRef, survivor }: RestoreOrigin): Access {
   if (source !== undefined) {
     const access = accessTo(source, { isReadOnly: true });
     const known = source.sha256 === undefined ? [] : [`--sha256=${source.sha256}`];
-    return { ...access, args: ["bootstrap", ...access.args, ...known, ...latestArgsOf(latest)] };
+    const args =
+      archive === undefined
+        ? ["snapshot", "bootstrap", ...access.args, ...known, ...latestArgsOf(latest)]
+        : ["archive", "bootstrap", ...access.args, ...pointArgsOf(archive)];
+    return { ...access, args, env: [...access.env, ...identityEnvOf(identitySecretRef)] };
   }
   const { volumeName } = must(survivor, "data begins with a snapshot or a member of before");
   return {
-    args: ["salvage", `${survivorFolder}/data`],
+    args: ["snapshot", "salvage", `${survivorFolder}/data`],
     env: [],
     identity: {},
     volumes: [{ name: "survivor", persistentVolumeClaim: { claimName: volumeName } }],

@@ -1,24 +1,28 @@
 // Which snapshot a cluster or a restore begins with, and why it does not yet.
-import type { ArtifactSource, LatestSource, RestoreOrigin } from "../api/artifact.ts";
+
+import type { ArtifactSource, LatestSource, PointInTime, RestoreOrigin, SecretRef } from "../api/artifact.ts";
 import type { Cluster } from "../model/objects.ts";
 import type { Observation } from "../model/observation.ts";
 import { isAtLeast020 } from "../model/releases.ts";
 import type { Restore, Snapshot } from "../model/snapshot-objects.ts";
 import { isUsable } from "../model/volumes.ts";
+import { archiveIn } from "./archive.ts";
 import { sourceIn, sourceOf } from "./artifact.ts";
 
 export type FoundSource =
-  /** With `latest`, the source is a folder in which the agent chooses. */
+  /** With `latest` or `archive`, the source is a folder in which the agent chooses. */
   | {
       readonly ok: true;
       readonly source: ArtifactSource;
       readonly latest?: NonNullable<RestoreOrigin["latest"]>;
+      readonly archive?: NonNullable<RestoreOrigin["archive"]>;
+      readonly identitySecretRef?: SecretRef;
     }
   /** `isFinal`: waiting does not help. */
   | { readonly ok: false; readonly isFinal: boolean; readonly message: string };
 
-/** How it is declared: a snapshot of the namespace, a file that is there, or the latest in a destination. */
-interface Declared {
+/** How it is declared: a snapshot of the namespace, a file that is there, the latest in a destination, or an archive. */
+interface Declared extends PointInTime {
   readonly snapshotRef?: { readonly name: string };
   readonly source?: ArtifactSource;
   readonly latest?: LatestSource;
@@ -29,15 +33,57 @@ interface Context {
   readonly snapshots: readonly Snapshot[];
 }
 
-/** Once the trial restore has chosen the latest snapshot, that very file is restored, even if a newer one appears. */
+/** Once the trial restore has chosen a snapshot or a point of an archive, that is restored, even if a newer one appears. */
 export function findSourceOfRestore({ spec, status }: Restore, context: Context): FoundSource {
   const { latest, clusterRef } = spec;
-  if (latest === undefined || status?.chosen === undefined) return findSource(spec, context);
-  const { name, sha256 } = status.chosen;
-  return {
-    ok: true,
-    source: { ...sourceIn(latest, `${folderOf(latest, clusterRef.name)}/${name}`), sha256 },
+  const { chosen, point } = status ?? {};
+  if (point !== undefined) {
+    return {
+      ok: true,
+      source: point.source,
+      archive: { position: point.position },
+      ...identityOf(spec, context),
+    };
+  }
+  if (latest === undefined || chosen === undefined) return findSource(spec, context);
+  const { name, sha256 } = chosen;
+  const source = { ...sourceIn(latest, `${folderOf(latest, clusterRef.name)}/${name}`), sha256 };
+  return { ok: true, source, ...identityOf(spec, context) };
+}
+
+function isFromArchive({ archive, toTime, toRevision, timeline }: Declared): boolean {
+  return (archive ?? toTime ?? toRevision ?? timeline) !== undefined;
+}
+
+function identityOf(
+  declared: Declared,
+  { cluster, snapshots }: Context,
+): { readonly identitySecretRef?: SecretRef } {
+  const packing = isFromArchive(declared)
+    ? cluster?.spec.backup?.continuous
+    : snapshots.find(({ metadata }) => metadata.name === declared.snapshotRef?.name)?.spec;
+  const identitySecretRef = declared.identitySecretRef ?? packing?.encryption?.identitySecretRef;
+  return identitySecretRef === undefined ? {} : { identitySecretRef };
+}
+
+function findArchive(
+  { archive, toTime, toRevision, timeline }: Declared,
+  { metadata, spec }: Cluster,
+): FoundSource {
+  const waiting = (message: string) => ({ ok: false, isFinal: false, message }) as const;
+  if (!isAtLeast020(spec.version)) {
+    return waiting(`an archive needs etcdlike 0.2.0 or newer, but spec.version is ${spec.version}`);
+  }
+  const destination = archive ?? spec.backup?.continuous?.destination;
+  if (destination === undefined)
+    return waiting("the cluster has no spec.backup.continuous, so the restore needs spec.archive");
+  const [name = metadata.name, namespace = metadata.namespace] = archive?.cluster?.split("/").reverse() ?? [];
+  const point = {
+    ...(toTime && { toTime }),
+    ...(toRevision && { toRevision }),
+    ...(timeline && { timeline }),
   };
+  return { ok: true, source: archiveIn(destination, { namespace, name }), archive: point };
 }
 
 /** Snapshots are stored in a folder with the name of their cluster. */
@@ -55,7 +101,19 @@ function findLatest(latest: LatestSource, { metadata, spec }: Cluster): FoundSou
   return { ok: true, source, latest: { cluster, ...(before === undefined ? {} : { before }) } };
 }
 
-function findSource({ snapshotRef, source, latest }: Declared, { cluster, snapshots }: Context): FoundSource {
+function findSource(declared: Declared, context: Context): FoundSource {
+  const { cluster } = context;
+  const found =
+    isFromArchive(declared) && cluster !== undefined
+      ? findArchive(declared, cluster)
+      : findSnapshot(declared, context);
+  return found.ok ? { ...found, ...identityOf(declared, context) } : found;
+}
+
+function findSnapshot(
+  { snapshotRef, source, latest }: Declared,
+  { cluster, snapshots }: Context,
+): FoundSource {
   if (source !== undefined) return { ok: true, source };
   if (latest !== undefined && cluster !== undefined) return findLatest(latest, cluster);
   const name = snapshotRef?.name ?? "";

@@ -1,16 +1,21 @@
-// Runs the passes over snapshots, schedules and restores, with reflectors and a queue of its own. These passes change
+// Runs the passes over snapshots, schedules, restores and archives, with reflectors and a queue of its own. These passes change
 // no cluster, so they run beside the passes over clusters.
+import type { ArchiveStatus } from "../api/backup-spec.ts";
 import { labels } from "../api/group.ts";
 import type { KubeClient } from "../kube/client.ts";
 import { type KubeObject, kinds, type Resource, resourcePath } from "../kube/objects.ts";
 import { must } from "../lib/assert.ts";
 import type { Clock, Random } from "../lib/clock.ts";
 import type { Logger } from "../lib/log.ts";
+import type { Cluster } from "../model/objects.ts";
+import { clusterOfArchiveLabel } from "../render/archive.ts";
 import { runController } from "../runtime/controller.ts";
 import { Reflector } from "../runtime/reflector.ts";
 import { unfollowedRetryMs, type Watched } from "../runtime/watched.ts";
 import { WorkQueue } from "../runtime/work-queue.ts";
-import { restorePass, type SnapshotPorts, schedulePass, snapshotPass } from "./pass.ts";
+import { archivePass, rememberedArchive } from "./archive-pass.ts";
+import { restorePass, schedulePass, snapshotPass } from "./pass.ts";
+import type { ArchiveMemory, SnapshotPorts } from "./ports.ts";
 
 const workers = 2;
 
@@ -31,11 +36,13 @@ const passes: Readonly<Record<string, typeof snapshotPass>> = {
   [kinds.snapshot.plural]: snapshotPass,
   [kinds.schedule.plural]: schedulePass,
   [kinds.restore.plural]: restorePass,
+  [kinds.cluster.plural]: archivePass,
 };
 
 export class SnapshotController {
   readonly #options: SnapshotControllerOptions;
   readonly #queue: WorkQueue;
+  readonly #archives: ArchiveMemory = new Map();
   readonly watched: readonly Watched[];
 
   constructor(options: SnapshotControllerOptions) {
@@ -54,8 +61,18 @@ export class SnapshotController {
     this.#queue.retryNow();
   }
 
+  /** Called when a cluster appears, disappears or gets a new spec. */
+  onClusterChanged({ metadata }: KubeObject): void {
+    this.#queue.add(`${kinds.cluster.plural}/${metadata.namespace}/${metadata.name}`);
+  }
+
+  /** Returns undefined until this operator has reconciled the cluster's archive. */
+  archiveOf(cluster: Cluster): ArchiveStatus | undefined {
+    return rememberedArchive(this.#archives, cluster);
+  }
+
   /** Runs until the signal is aborted. The copies must be complete before. */
-  async run(ports: Omit<SnapshotPorts, "copies" | "clock">, signal: AbortSignal): Promise<void> {
+  async run(ports: Omit<SnapshotPorts, "copies" | "clock" | "archives">, signal: AbortSignal): Promise<void> {
     const { clock, log, clusters, isFollowed } = this.#options;
     const all = (kind: Resource) => () =>
       this.watched
@@ -69,7 +86,7 @@ export class SnapshotController {
       jobs: all(kinds.job),
       pods: all(kinds.pod),
     };
-    const given: SnapshotPorts = { ...ports, copies, clock };
+    const given: SnapshotPorts = { ...ports, copies, clock, archives: this.#archives };
     await runController(
       {
         queue: this.#queue,
@@ -123,8 +140,14 @@ function keysOf(resource: Resource, { metadata }: KubeObject): readonly string[]
   if (resource.kind === kinds.restore.kind) return [key(kinds.restore, metadata.name)];
   if (resource.kind !== kinds.snapshot.kind) {
     const name = metadata.labels?.[labels.snapshot];
-    // The label does not say whether the Job works for a snapshot or for a restore, so both are returned.
-    return name === undefined ? [] : [key(kinds.snapshot, name), key(kinds.restore, name)];
+    if (name === undefined) return [];
+    const cluster = clusterOfArchiveLabel(name);
+    // The label does not say what kind of object the Job works for, so all that it could be are returned.
+    return [
+      key(kinds.snapshot, name),
+      key(kinds.restore, name),
+      ...(cluster === undefined ? [] : [key(kinds.cluster, cluster)]),
+    ];
   }
   const schedule = metadata.labels?.[labels.schedule];
   const own = key(kinds.snapshot, metadata.name);

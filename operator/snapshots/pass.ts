@@ -2,25 +2,19 @@
 // Everything that is created has a name that is decided before, so that a repetition after a crash changes nothing
 // more.
 
-import type { ArtifactSource } from "../api/artifact.ts";
-import { group, labels, snapshotFinalizer } from "../api/group.ts";
-import { fieldManager, isStatus, type KubeClient, patchTypes } from "../kube/client.ts";
-import { type KubeObject, kinds, type Resource, resourcePath } from "../kube/objects.ts";
-import { findBrokenReference, type References } from "../kube/references.ts";
-import { refusalOf, refusalOfPod } from "../kube/refusal.ts";
-import { lastWarningOf } from "../kube/warnings.ts";
+import { labels, snapshotFinalizer } from "../api/group.ts";
+import { fieldManager, isStatus, patchTypes } from "../kube/client.ts";
+import { kinds, type Resource, resourcePath } from "../kube/objects.ts";
+import { refusalOf } from "../kube/refusal.ts";
 import { canonical } from "../lib/canonical.ts";
-import type { Clock } from "../lib/clock.ts";
-import { loginPlaceOf } from "../model/accounts.ts";
 import { isInPhase } from "../model/migration.ts";
 import type { Cluster } from "../model/objects.ts";
-import type { Settings } from "../model/observation.ts";
 import { restoreOriginToWrite, snapshotOriginToWrite } from "../model/origin.ts";
-import type { JobFact, Restore, Schedule, Snapshot } from "../model/snapshot-objects.ts";
+import type { Restore, Schedule, Snapshot } from "../model/snapshot-objects.ts";
 import { expectedBytesOf, secondsForStore, storeBytesOf } from "../model/time-limits.ts";
 import { clientSecretNameOf, hasTls } from "../model/tls-names.ts";
 import { type AgentJob, agentJobOf, jobNameOf, restoreJobNameOf } from "../render/agent-job.ts";
-import { problemOfIdentity, referencesOf, sourceOf, uriOf } from "../render/artifact.ts";
+import { sourceOf, uriOf } from "../render/artifact.ts";
 import { problemOfImage } from "../render/image.ts";
 import { inspectJobOf } from "../render/inspect-job.ts";
 import {
@@ -33,29 +27,16 @@ import {
 import { decideSchedule, type ScheduleAction, type ScheduleObservation } from "./decide/decide-schedule.ts";
 import {
   decideSnapshot,
-  type Obstacle,
   reuseBeforeOf,
   type SnapshotAction,
   type SnapshotDecision,
   type SnapshotObservation,
   statusOfRefusal,
 } from "./decide/decide-snapshot.ts";
-import { type Copies, clusterOf, findIn, jobsOf, snapshotsOf } from "./read.ts";
+import { findObstacle, isAnothers, jobsFor, type SnapshotPorts } from "./ports.ts";
+import { clusterOf, findIn, snapshotsOf } from "./read.ts";
 import { create, createJob, remove, unless, withOrigin } from "./requests.ts";
 import { findSilentVolumes } from "./silent-volumes.ts";
-
-export interface SnapshotPorts {
-  /** This client refuses changes while this operator does not lead. */
-  readonly client: KubeClient;
-  readonly copies: Copies;
-  readonly clock: Clock;
-  readonly settings: Settings;
-  readonly tell: (
-    resource: Resource,
-    about: KubeObject,
-    event: { readonly type: "Normal" | "Warning"; readonly reason: string; readonly message: string },
-  ) => void;
-}
 
 /** Returns after how many milliseconds the snapshot needs another pass; undefined waits for a change. */
 export async function snapshotPass(
@@ -109,71 +90,12 @@ export async function snapshotPass(
 const refusedMs = 10_000;
 
 const otherOperatorMs = 60_000;
-/**
- * An operator that has not probed a cluster for this long does not manage it any more. Clocks differ by less than this.
- */
-const silenceMaxMs = 15 * 60_000;
-
-/**
- * Tells whether another operator manages the cluster, and with it everything that concerns the cluster. This holds only
- * as long as the other operator shows that it is alive.
- */
-function isAnothers({ clock, settings }: SnapshotPorts, cluster: Cluster | undefined): boolean {
-  const { operator, lastProbeTime = "" } = cluster?.status ?? {};
-  if (operator === undefined || operator === settings.operator) return false;
-  return clock.wallMs() - Date.parse(lastProbeTime) < silenceMaxMs;
-}
-
 /** Tells whether the status says that something is missing. This has to be taken back once it is there. */
 function isMissing({ status }: Snapshot | Restore): boolean {
   return (
     (status?.phase === "Running" || status?.phase === "Verifying") &&
     status.conditions?.some(({ reason }) => reason === "SecretMissing" || reason === "ClaimMissing") === true
   );
-}
-
-/** Finds what would keep a Job from its work, so that the Job does not hang until its deadline. */
-async function findObstacle(
-  { client, settings }: SnapshotPorts,
-  cluster: Cluster | undefined,
-  { namespace, source }: { readonly namespace: string; readonly source: ArtifactSource },
-): Promise<Obstacle | undefined> {
-  const image = problemOfImage(cluster, settings);
-  if (image !== undefined) return { reason: "ImageNotAllowed", message: image, mayCome: false };
-  const identity = problemOfIdentity(source, settings);
-  if (identity !== undefined)
-    return { reason: "ServiceAccountNotAllowed", message: identity, mayCome: false };
-  const { secrets, claims } = referencesOf(source);
-  const need = await findBrokenReference(client, namespace, {
-    secrets: [...secrets, ...loginReferenceOf(cluster)],
-    claims,
-  });
-  if (need === undefined) return undefined;
-  return { ...need, mayCome: need.reason === "SecretMissing" || need.reason === "ClaimMissing" };
-}
-
-/** Finds the Jobs. Why one gets no Pod stands in events alone. */
-async function jobsFor(
-  { client, copies }: SnapshotPorts,
-  object: Snapshot | Restore,
-): Promise<readonly JobFact[]> {
-  const { namespace } = object.metadata;
-  return Promise.all(
-    jobsOf(copies, object).map(async (job) => {
-      if (job.outcome !== "Active" || job.isRunning || job.isTerminating) return job;
-      const event = await lastWarningOf(client, kinds.job, { namespace, name: job.name, uid: job.uid });
-      return event === undefined ? job : { ...job, problem: refusalOfPod(event) };
-    }),
-  );
-}
-
-/** The login to the cluster's members is no other cluster's. */
-function loginReferenceOf(cluster: Cluster | undefined): References["secrets"] {
-  const place = cluster === undefined ? undefined : loginPlaceOf(cluster);
-  if (cluster === undefined || place === undefined) return [];
-  const { name, uid } = cluster.metadata;
-  const onlyOf = { group, uid, label: { name: labels.cluster, value: name } };
-  return [{ name: place.secret, keys: [], isOptional: true, onlyOf }];
 }
 
 /**
@@ -242,6 +164,8 @@ async function actOnSnapshot(
         source: sourceOf(snapshot),
         recordsAs: `${namespace}/${snapshot.spec.clusterRef.name}`,
         reuseBefore: reuseBeforeOf(observation),
+        packing: snapshot.spec,
+        identitySecretRef: task === "Delete" ? undefined : snapshot.spec.encryption?.identitySecretRef,
         known: {
           ...(revision === undefined ? {} : { revision }),
           ...(hash === undefined ? {} : { hash }),
@@ -344,7 +268,7 @@ export async function restorePass(
   let decision = decideRestore(observation);
   const source = sourceOfRestore(observation);
   if (source !== undefined && (decision.action?.kind === "CreateJob" || isMissing(restore))) {
-    const obstacle = await findObstacle(ports, cluster, { namespace, source });
+    const obstacle = await findObstacle(ports, cluster, { namespace, ...source });
     if (obstacle !== undefined) decision = decideRestore({ ...observation, obstacle });
   }
   const written = await writeStatus(ports, kinds.restore, restore, decision.status);
@@ -363,6 +287,8 @@ export async function restorePass(
       owner: { kind: kinds.restore.kind, metadata: restore.metadata },
       source: action.source,
       latest: action.latest,
+      archive: action.archive,
+      identitySecretRef: action.identitySecretRef,
       known: {},
       activeDeadlineSeconds: secondsForStore(restore.spec.activeDeadlineSeconds, expectedBytesOf(cluster)),
       ...{ cluster, endpoints: [], tlsSecret: undefined, settings },

@@ -8,13 +8,7 @@ import {
   problemOfContainer,
   unschedulableText,
 } from "../model/pod-problems.ts";
-import {
-  agentResultOf,
-  type JobFact,
-  type Restore,
-  type Schedule,
-  type Snapshot,
-} from "../model/snapshot-objects.ts";
+import { agentResultOf, type JobFact, type Schedule, type Snapshot } from "../model/snapshot-objects.ts";
 import { agentContainer } from "../render/agent-job.ts";
 import type { ScheduleObservation } from "./decide/decide-schedule.ts";
 
@@ -29,7 +23,7 @@ export interface Copies {
   readonly pods: () => Iterable<KubeObject>;
 }
 
-interface At {
+export interface At {
   readonly namespace: string;
   readonly name: string;
 }
@@ -79,12 +73,13 @@ interface Job extends KubeObject {
 interface AgentPod extends KubeObject {
   readonly status?: {
     readonly phase?: string;
+    readonly podIP?: string;
     readonly conditions?: readonly PodCondition[];
     readonly containerStatuses?: readonly ContainerStatus[];
   };
 }
 
-export function jobsOf(copies: Copies, { metadata }: Snapshot | Restore): readonly JobFact[] {
+export function jobsOf(copies: Copies, { metadata }: { readonly metadata: At }): readonly JobFact[] {
   const isOurs = (object: KubeObject) =>
     object.metadata.namespace === metadata.namespace &&
     object.metadata.labels?.[labels.snapshot] === metadata.name;
@@ -101,6 +96,10 @@ export function jobFactOf({ metadata, status }: Job, pods: readonly AgentPod[]):
   const isOver = failed !== undefined || ended("Complete") !== undefined;
   const heldUp = isOver ? undefined : own.map(heldUpEndOf).find((end) => end !== undefined);
   const problem = isOver ? undefined : own.filter(isRunning).map(problemOf).find(Boolean);
+  const live = own.find((pod) => isRunning(pod) && pod.metadata.deletionTimestamp === undefined)?.status;
+  const address = live?.podIP;
+  const lastEnd = live?.containerStatuses?.find(({ name }) => name === agentContainer)?.lastState?.terminated;
+  const lastError = agentResultOf(lastEnd?.message ?? "")?.error;
   return {
     name: metadata.name,
     uid,
@@ -116,6 +115,8 @@ export function jobFactOf({ metadata, status }: Job, pods: readonly AgentPod[]):
     ...(heldUp === undefined ? {} : { isHeldUp: true }),
     isRunning: own.some(isRunning),
     ...(problem === undefined ? {} : { problem }),
+    ...(address === undefined ? {} : { address }),
+    ...(lastError === undefined ? {} : { lastError }),
     result: resultOf(own),
   };
 }

@@ -3,7 +3,7 @@ import { annotations } from "../api/group.ts";
 import { fieldManager, isStatus, type KubeClient, patchTypes } from "../kube/client.ts";
 import { type KubeObject, kinds, type Resource, resourcePath } from "../kube/objects.ts";
 import { nameTaken } from "../kube/refusal.ts";
-import type { Restore, Snapshot } from "../model/snapshot-objects.ts";
+import type { Restore, Snapshot, StoredMeta } from "../model/snapshot-objects.ts";
 
 /**
  * Writes the annotation etcdlike.io/origin, unless `text` is undefined, and returns the object as it is now. The RBAC role of
@@ -31,11 +31,11 @@ export async function withOrigin<T extends Snapshot | Restore>(
   }
 }
 
-/** Creates a Job for a snapshot or a restore. Rejects when something else has the name. */
+/** Creates a Job for a snapshot, a restore or an archive. Rejects when something else has the name. */
 export async function createJob(
   client: KubeClient,
   body: { readonly [key: string]: unknown },
-  { metadata: owner }: Snapshot | Restore,
+  { metadata: owner }: { readonly metadata: StoredMeta },
 ): Promise<void> {
   const { namespace } = owner;
   if (await create(client, kinds.job, namespace, body)) return;

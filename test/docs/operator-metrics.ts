@@ -1,5 +1,6 @@
 // Generates the reference of the operator's metrics from its registry.
 
+import { registerArchiveMetrics } from "../../operator/runtime/archive-metrics.ts";
 import { registerClusterMetrics } from "../../operator/runtime/cluster-metrics.ts";
 import { createMetrics } from "../../operator/runtime/metrics.ts";
 import { registerSnapshotMetrics } from "../../operator/runtime/snapshot-metrics.ts";
@@ -51,6 +52,7 @@ function registeredMetrics(): readonly Metric[] {
     certificates: none,
   });
   registerClusterMetrics(registry, none);
+  registerArchiveMetrics(registry, none);
   registerSnapshotMetrics(registry, none, none);
   return registry.getMetricsAsArray() as unknown as readonly Metric[];
 }

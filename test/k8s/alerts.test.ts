@@ -100,6 +100,9 @@ const well: Series = {
   [`etcdlike_snapshot_schedule_last_run_timestamp_seconds${schedule}`]: always(100),
   [`etcdlike_snapshot_schedule_last_success_timestamp_seconds${schedule}`]: always(100),
   [`etcdlike_snapshot_refuted{${cluster},snapshot="s"}`]: always(0),
+  [`etcdlike_cluster_archive_lag_seconds{${cluster}}`]: always(30),
+  [`etcdlike_cluster_archive_last_gap_timestamp_seconds{${cluster}}`]: always(-day),
+  [`etcdlike_cluster_archive_rehearsal_failed{${cluster}}`]: always(0),
   // The etcd of a control plane is somebody else's, whatever happens to it.
   [`etcd_server_has_leader{namespace="kube-system",pod="etcd-host"}`]: always(0),
   [`etcd_mvcc_db_total_size_in_bytes{namespace="kube-system",pod="etcd-host"}`]: always(99),
@@ -249,6 +252,29 @@ const wrongs: readonly Wrong[] = [
     fires: 75,
     series: { [`etcdlike_snapshot_refuted{${cluster},snapshot="s"}`]: becomes(0, 1) },
     says: "default/s",
+  },
+  {
+    alert: "EtcdlikeArchiveLagging",
+    silent: 285,
+    fires: 315,
+    series: { [`etcdlike_cluster_archive_lag_seconds{${cluster}}`]: becomes(30, 600) },
+    says: "10m",
+  },
+  {
+    alert: "EtcdlikeArchiveGap",
+    silent: 45,
+    fires: 75,
+    series: {
+      [`etcdlike_cluster_archive_last_gap_timestamp_seconds{${cluster}}`]: becomes(-day, onsetSeconds),
+    },
+    says: "has a gap",
+  },
+  {
+    alert: "EtcdlikeRehearsalFailed",
+    silent: 45,
+    fires: 75,
+    series: { [`etcdlike_cluster_archive_rehearsal_failed{${cluster}}`]: becomes(0, 1) },
+    says: "failed its rehearsal",
   },
 ];
 

@@ -37,7 +37,10 @@ before(async () => {
     controller.watched.every(({ reflector }) => reflector.hasSynced),
   );
   const settings = { memberImageRepository: "etcdlike", operator: "system/operator" };
-  const passing = controller.run({ client, settings, tell: () => {} }, stop.signal);
+  const passing = controller.run(
+    { client, settings, fetchPage: async () => undefined, tell: () => {} },
+    stop.signal,
+  );
   running = Promise.all([...reflecting, passing]);
 });
 

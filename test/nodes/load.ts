@@ -44,7 +44,12 @@ export class ClientLoad {
   /** Each load has keys of its own, so that those of an earlier one cannot hide a lost write. */
   readonly #prefix = `load/${loadsStarted++}/`;
   #used: Access | undefined;
-  readonly #acknowledged: string[] = [];
+  /** In the order in which they were written. The times are Unix time. */
+  readonly acknowledged: {
+    readonly key: string;
+    readonly sentMs: number;
+    readonly acknowledgedMs: number;
+  }[] = [];
   #known: readonly string[] = [];
   /** Where in that list the next call begins. */
   #next = 0;
@@ -91,7 +96,7 @@ export class ClientLoad {
     await this.#running;
     this.#known = await this.#endpoints();
     const missing: string[] = [];
-    for (const key of this.#acknowledged) {
+    for (const { key } of this.acknowledged) {
       const request = toBinary(
         RangeRequestSchema,
         create(RangeRequestSchema, { key: Buffer.from(key), countOnly: true }),
@@ -102,7 +107,7 @@ export class ClientLoad {
       if (fromBinary(RangeResponseSchema, answer).count !== 1n) missing.push(key);
     }
     return {
-      acknowledged: this.#acknowledged.length,
+      acknowledged: this.acknowledged.length,
       retried: this.#retried,
       failed: this.#failed,
       failures: this.#failures,
@@ -130,6 +135,7 @@ export class ClientLoad {
       const key = `${this.#prefix}${i}`;
       const request = create(PutRequestSchema, { key: Buffer.from(key), value: Buffer.from(String(i)) });
       this.#attempts = [];
+      const sentMs = Date.now();
       const answer = await this.#somehow(
         "/etcdserverpb.KV/Put",
         toBinary(PutRequestSchema, request),
@@ -140,7 +146,7 @@ export class ClientLoad {
         const text = `${new Date().toISOString()}: ${this.#attempts.join(", ")}`;
         if (this.#failures.length < failuresMax) this.#failures.push(text);
       } else {
-        this.#acknowledged.push(key);
+        this.acknowledged.push({ key, sentMs, acknowledgedMs: Date.now() });
         this.#longestGapMs = Math.max(this.#longestGapMs, performance.now() - lastMs);
         lastMs = performance.now();
       }

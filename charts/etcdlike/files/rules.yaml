@@ -132,3 +132,27 @@ groups:
         annotations:
           summary: "Snapshot {{ $labels.namespace }}/{{ $labels.snapshot }} is damaged"
           description: "This snapshot of cluster {{ $labels.cluster }} failed verification. The operator will not restore from it."
+      - alert: EtcdlikeArchiveLagging
+        expr: "max by (namespace, cluster) (etcdlike_cluster_archive_lag_seconds) > 120"
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: "The archive of {{ $labels.namespace }}/{{ $labels.cluster }} is falling behind"
+          description: "The last {{ $value | humanizeDuration }} of writes could not be restored if the cluster lost its volumes."
+      - alert: EtcdlikeArchiveGap
+        expr: "time() - max by (namespace, cluster) (etcdlike_cluster_archive_last_gap_timestamp_seconds) < 21600"
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The archive of {{ $labels.namespace }}/{{ $labels.cluster }} has a gap"
+          description: "The archiver was interrupted for longer than the members' WALs reach back. The times in the gap cannot be restored."
+      - alert: EtcdlikeRehearsalFailed
+        expr: "max by (namespace, cluster) (etcdlike_cluster_archive_rehearsal_failed) == 1"
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "The archive of {{ $labels.namespace }}/{{ $labels.cluster }} failed its rehearsal"
+          description: "The last scheduled restore of the archive failed, or its KV hash differed from the cluster's."

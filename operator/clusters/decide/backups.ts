@@ -1,4 +1,4 @@
-// What the status of a cluster says about its snapshots.
+// What the status of a cluster says about its snapshots and its archive.
 import type { ClusterStatus } from "../../api/cluster-status.ts";
 import { secondTime } from "../../lib/time.ts";
 import type { Observation } from "../../model/observation.ts";
@@ -8,7 +8,8 @@ export function backupStatusOf({
   cluster,
   snapshots,
   pods,
-}: Observation): Pick<ClusterStatus, "lastBackup" | "restoredFrom"> {
+  archive = cluster.status?.archive,
+}: Observation): Pick<ClusterStatus, "lastBackup" | "restoredFrom" | "archive"> {
   const [newest] = snapshots
     .filter(
       ({ metadata, spec }) =>
@@ -31,6 +32,7 @@ export function backupStatusOf({
           revision,
         },
       }),
+    ...(cluster.spec.backup?.continuous && archive && { archive }),
     ...(restoredFrom === undefined ? {} : { restoredFrom }),
   };
 }

@@ -1,7 +1,3 @@
-// Decides from the observation of a restore its status and the one next thing to do. The function is pure. First the
-// snapshot is proven by a Job that restores it aside. What is done to the cluster is decided with the cluster
-// (clusters/decide/restore.ts), and only reported here.
-import type { ArtifactSource } from "../../api/artifact.ts";
 import type { Condition } from "../../api/conditions.ts";
 import type { SnapshotReason } from "../../api/reasons.ts";
 import type { RestoreSpec, RestoreStatus } from "../../api/restore.ts";
@@ -190,9 +186,24 @@ function decideProof(observation: RestoreObservation): RestoreDecision {
       reason: "NotSound",
       message: verdict.message,
     };
-    return failed(observation, "SnapshotDamaged", verdict.message, damaged);
+    return failed(
+      observation,
+      found.archive === undefined ? "SnapshotDamaged" : "SnapshotNotUsable",
+      verdict.message,
+      damaged,
+    );
   }
-  const { revision, sha256 } = verdict;
+  const { revision, sha256, position } = verdict;
+  if (found.archive !== undefined) {
+    if (position === undefined)
+      return failed(observation, "JobFailed", "the agent did not report which point it restored");
+    const message = `the trial restore from the archive succeeded, at revision ${revision}`;
+    const proven: Verdict = { type: "Verified", status: "True", reason: "Restored", message };
+    return {
+      ...still(observation, { revision, point: { source: found.source, position } }, proven),
+      requeueAfterMs: waitMs,
+    };
+  }
   const file = job.result?.chosen;
   const chosen = file === undefined || sha256 === undefined ? undefined : { name: file.name, sha256 };
   if (found.latest !== undefined && chosen === undefined) {
@@ -204,11 +215,13 @@ function decideProof(observation: RestoreObservation): RestoreDecision {
 }
 
 /** Returns the snapshot file that is proven, as far as it is known. */
-export function sourceOfRestore(observation: RestoreObservation): ArtifactSource | undefined {
+export function sourceOfRestore(
+  observation: RestoreObservation,
+): (FoundSource & { readonly ok: true }) | undefined {
   const { restore } = observation;
   if (restore.spec.survivor !== undefined) return undefined;
   const found = findSourceOfRestore(restore, observation);
-  return found.ok ? found.source : undefined;
+  return found.ok ? found : undefined;
 }
 
 function verifyingOf(problem: Problem | undefined): Verdict {

@@ -5,7 +5,8 @@ import { MemoryApi, type StoredObject } from "../../clusters/testing/memory-api.
 import type { ApiRequest, KubeClient } from "../../kube/client.ts";
 import { type KubeObject, kinds } from "../../kube/objects.ts";
 import type { Cluster } from "../../model/objects.ts";
-import { restorePass, type SnapshotPorts, schedulePass, snapshotPass } from "../pass.ts";
+import { restorePass, schedulePass, snapshotPass } from "../pass.ts";
+import type { SnapshotPorts } from "../ports.ts";
 
 export class Violation extends Error {
   override readonly name = "Violation";
@@ -122,6 +123,8 @@ export class SnapshotWorld {
       },
       clock: { nowMs: () => this.nowMs, wallMs: () => this.nowMs, after: () => () => {} },
       settings: { memberImageRepository: "etcdlike", operator: "system/operator" },
+      archives: new Map(),
+      fetchPage: async () => undefined,
       tell: (_resource, { metadata }, { reason, message }) =>
         this.told.push(`${metadata.name} ${reason}: ${message}`),
     };

@@ -6,7 +6,7 @@ metadata:
   labels:
     servicebinding.io/provisioned-service: "true"
   annotations:
-    etcdlike.io/schema-revision: "15"
+    etcdlike.io/schema-revision: "16"
 spec:
   group: etcdlike.io
   scope: Namespaced
@@ -859,6 +859,173 @@ spec:
                         - None
                       description: "How Prometheus discovers the members. PodMonitor (the default): through the chart's PodMonitor, if that is enabled. Annotations: through prometheus.io annotations on the Pods. None: members are not scraped. Changing it triggers a rolling update."
                       default: PodMonitor
+                backup:
+                  type: object
+                  description: Backups that belong to the cluster. For snapshots, see EtcdLikeSnapshotSchedule.
+                  properties:
+                    continuous:
+                      type: object
+                      description: Archives every committed write, for point-in-time recovery. Changing it restarts no member. Requires spec.version 0.2.0 or newer.
+                      x-kubernetes-validations:
+                        - rule: "!has(self.rehearsal) || !has(self.encryption) || has(self.encryption.identitySecretRef)"
+                          message: the rehearsal of an encrypted archive needs encryption.identitySecretRef
+                      properties:
+                        destination:
+                          type: object
+                          description: Where the files are stored. Set exactly one of s3 and pvc.
+                          x-kubernetes-validations:
+                            - rule: has(self.s3) != has(self.pvc)
+                              message: exactly one of s3 and pvc must be set
+                          properties:
+                            s3:
+                              type: object
+                              description: A bucket in S3-compatible object storage.
+                              x-kubernetes-validations:
+                                - rule: has(self.credentialsSecretRef) != has(self.serviceAccountName)
+                                  message: exactly one of credentialsSecretRef and serviceAccountName must be set
+                              properties:
+                                bucket:
+                                  type: string
+                                  description: Name of the bucket.
+                                  maxLength: 63
+                                  minLength: 3
+                                  pattern: ^[a-z0-9][a-z0-9.-]*[a-z0-9]$
+                                endpoint:
+                                  type: string
+                                  description: URL of an S3-compatible endpoint, such as https://storage.googleapis.com. If unset, AWS S3 is used.
+                                  maxLength: 512
+                                  pattern: ^https?://[^/ ]+$
+                                region:
+                                  type: string
+                                  description: Region of the bucket. Defaults to us-east-1.
+                                  default: us-east-1
+                                  maxLength: 64
+                                  minLength: 1
+                                forcePathStyle:
+                                  type: boolean
+                                  description: Whether to use path-style URLs (the bucket in the path instead of the host name), which many S3-compatible servers require. Defaults to false.
+                                  default: false
+                                credentialsSecretRef:
+                                  type: object
+                                  description: Secret in the same namespace with the object storage credentials. Set exactly one of credentialsSecretRef and serviceAccountName.
+                                  properties:
+                                    name:
+                                      type: string
+                                      description: Name of a Secret with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, plus AWS_SESSION_TOKEN for temporary credentials.
+                                      maxLength: 253
+                                      minLength: 1
+                                  required:
+                                    - name
+                                serviceAccountName:
+                                  type: string
+                                  description: ServiceAccount in the same namespace that gets access to the bucket through workload identity, such as IRSA or Pod Identity on EKS. It is an alternative to credentialsSecretRef, and must be listed in the chart value snapshotServiceAccounts.
+                                  maxLength: 253
+                                  minLength: 1
+                                caSecretRef:
+                                  type: object
+                                  description: CA certificate for verifying the endpoint's TLS certificate. It is trusted in addition to the default CAs.
+                                  properties:
+                                    name:
+                                      type: string
+                                      description: Name of a Secret in the same namespace with the key ca.crt.
+                                      maxLength: 253
+                                      minLength: 1
+                                  required:
+                                    - name
+                                prefix:
+                                  type: string
+                                  description: Prefix of the object keys in the bucket, such as backups/etcd.
+                                  maxLength: 512
+                                  minLength: 1
+                                  pattern: ^[A-Za-z0-9_-][A-Za-z0-9._-]*(/[A-Za-z0-9_-][A-Za-z0-9._-]*)*$
+                              required:
+                                - bucket
+                            pvc:
+                              type: object
+                              description: A directory on a PersistentVolumeClaim.
+                              properties:
+                                claimName:
+                                  type: string
+                                  description: Name of a PersistentVolumeClaim in the same namespace.
+                                  maxLength: 253
+                                  minLength: 1
+                                subPath:
+                                  type: string
+                                  description: Directory in the volume. Defaults to the root of the volume.
+                                  maxLength: 512
+                                  minLength: 1
+                                  pattern: ^[A-Za-z0-9_-][A-Za-z0-9._-]*(/[A-Za-z0-9_-][A-Za-z0-9._-]*)*$
+                              required:
+                                - claimName
+                        window:
+                          type: string
+                          description: Recovery window. Data that no restore inside the window needs is deleted. It is a number of minutes, hours or days, such as 90m, 12h or 7d. Defaults to 7d.
+                          default: 7d
+                          maxLength: 5
+                          pattern: ^[1-9][0-9]{0,3}[mhd]$
+                        baseInterval:
+                          type: string
+                          description: Time between two base snapshots. It is a number of minutes, hours or days, such as 90m, 12h or 7d. Defaults to 24h.
+                          default: 24h
+                          maxLength: 5
+                          pattern: ^[1-9][0-9]{0,3}[mhd]$
+                        compression:
+                          type: string
+                          enum:
+                            - None
+                            - Zstd
+                          description: Compression of the stored files. If unset, they are not compressed.
+                        encryption:
+                          type: object
+                          description: Encrypts the stored files with age. Requires spec.version 0.2.0 or newer.
+                          properties:
+                            recipients:
+                              type: array
+                              description: Public keys to encrypt to. Any one of their private keys can decrypt.
+                              x-kubernetes-validations:
+                                - rule: size(self) > 0
+                                  message: at least one recipient is required
+                              maxItems: 8
+                              x-kubernetes-list-type: atomic
+                              items:
+                                type: string
+                                description: An age public key.
+                                maxLength: 2048
+                                pattern: ^age1[0-9a-z]{58,}$
+                            identitySecretRef:
+                              type: object
+                              description: Private key for restores, rehearsals and later verifications. Writing a backup does not need it.
+                              properties:
+                                name:
+                                  type: string
+                                  description: Name of a Secret in the same namespace. Its key named identity holds an age identity file.
+                                  maxLength: 253
+                                  minLength: 1
+                              required:
+                                - name
+                          required:
+                            - recipients
+                        rehearsal:
+                          type: object
+                          description: Restores the archive in a Job on a schedule, and compares the KV hash with that of the running cluster. The result is in status.archive.rehearsal.
+                          properties:
+                            schedule:
+                              type: string
+                              description: "Schedule in cron format, with five fields: minute, hour, day of month, month and day of week. For example, 0 3 * * * runs every day at 03:00."
+                              maxLength: 128
+                              minLength: 9
+                              pattern: ^(\S+\s+){4}\S+$
+                            timeZone:
+                              type: string
+                              description: IANA time zone in which the schedule is evaluated, such as Europe/Berlin. Defaults to Etc/UTC.
+                              default: Etc/UTC
+                              maxLength: 64
+                              minLength: 1
+                              pattern: ^[A-Za-z][A-Za-z0-9_+/-]*$
+                          required:
+                            - schedule
+                      required:
+                        - destination
                 bootstrap:
                   type: object
                   description: Initial data of the cluster. Set exactly one of adoptFrom, migrateFrom and restoreFrom. If bootstrap is unset, the cluster starts empty. Immutable once the cluster is formed, except for the fields of migrateFrom.
@@ -956,7 +1123,7 @@ spec:
                           pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
                         snapshotTo:
                           type: object
-                          description: Where the snapshot file is stored. Set exactly one of s3 and pvc.
+                          description: Where the files are stored. Set exactly one of s3 and pvc.
                           x-kubernetes-validations:
                             - rule: has(self.s3) != has(self.pvc)
                               message: exactly one of s3 and pvc must be set
@@ -1074,10 +1241,14 @@ spec:
                         - snapshotTo
                     restoreFrom:
                       type: object
-                      description: Restores the first member from an etcdlike or etcd snapshot. Set exactly one of snapshotRef, source and latest.
+                      description: Restores the first member from a snapshot or a continuous archive. Set exactly one of snapshotRef, source, latest and archive.
                       x-kubernetes-validations:
-                        - rule: "[has(self.snapshotRef), has(self.source), has(self.latest)].filter(given, given).size() == 1"
-                          message: exactly one of snapshotRef, source and latest must be set
+                        - rule: "[has(self.snapshotRef), has(self.source), has(self.latest), has(self.archive)].filter(given, given).size() == 1"
+                          message: exactly one of snapshotRef, source, latest and archive must be set
+                        - rule: has(self.archive) || !(has(self.toTime) || has(self.toRevision) || has(self.timeline))
+                          message: toTime, toRevision and timeline need archive
+                        - rule: "!has(self.toTime) || !has(self.toRevision)"
+                          message: toTime and toRevision exclude each other
                       properties:
                         snapshotRef:
                           type: object
@@ -1279,6 +1450,124 @@ spec:
                               type: string
                               format: date-time
                               description: If set, only snapshots taken before this time (RFC 3339) are considered.
+                        archive:
+                          type: object
+                          description: Restores from a continuous archive. Set s3 or pvc as in spec.backup.continuous.destination of the archived cluster. Without toTime and toRevision, the latest state is restored.
+                          x-kubernetes-validations:
+                            - rule: has(self.s3) != has(self.pvc)
+                              message: exactly one of s3 and pvc must be set
+                          properties:
+                            s3:
+                              type: object
+                              description: A bucket in S3-compatible object storage.
+                              x-kubernetes-validations:
+                                - rule: has(self.credentialsSecretRef) != has(self.serviceAccountName)
+                                  message: exactly one of credentialsSecretRef and serviceAccountName must be set
+                              properties:
+                                bucket:
+                                  type: string
+                                  description: Name of the bucket.
+                                  maxLength: 63
+                                  minLength: 3
+                                  pattern: ^[a-z0-9][a-z0-9.-]*[a-z0-9]$
+                                endpoint:
+                                  type: string
+                                  description: URL of an S3-compatible endpoint, such as https://storage.googleapis.com. If unset, AWS S3 is used.
+                                  maxLength: 512
+                                  pattern: ^https?://[^/ ]+$
+                                region:
+                                  type: string
+                                  description: Region of the bucket. Defaults to us-east-1.
+                                  default: us-east-1
+                                  maxLength: 64
+                                  minLength: 1
+                                forcePathStyle:
+                                  type: boolean
+                                  description: Whether to use path-style URLs (the bucket in the path instead of the host name), which many S3-compatible servers require. Defaults to false.
+                                  default: false
+                                credentialsSecretRef:
+                                  type: object
+                                  description: Secret in the same namespace with the object storage credentials. Set exactly one of credentialsSecretRef and serviceAccountName.
+                                  properties:
+                                    name:
+                                      type: string
+                                      description: Name of a Secret with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, plus AWS_SESSION_TOKEN for temporary credentials.
+                                      maxLength: 253
+                                      minLength: 1
+                                  required:
+                                    - name
+                                serviceAccountName:
+                                  type: string
+                                  description: ServiceAccount in the same namespace that gets access to the bucket through workload identity, such as IRSA or Pod Identity on EKS. It is an alternative to credentialsSecretRef, and must be listed in the chart value snapshotServiceAccounts.
+                                  maxLength: 253
+                                  minLength: 1
+                                caSecretRef:
+                                  type: object
+                                  description: CA certificate for verifying the endpoint's TLS certificate. It is trusted in addition to the default CAs.
+                                  properties:
+                                    name:
+                                      type: string
+                                      description: Name of a Secret in the same namespace with the key ca.crt.
+                                      maxLength: 253
+                                      minLength: 1
+                                  required:
+                                    - name
+                                prefix:
+                                  type: string
+                                  description: Prefix of the object keys in the bucket, such as backups/etcd.
+                                  maxLength: 512
+                                  minLength: 1
+                                  pattern: ^[A-Za-z0-9_-][A-Za-z0-9._-]*(/[A-Za-z0-9_-][A-Za-z0-9._-]*)*$
+                              required:
+                                - bucket
+                            pvc:
+                              type: object
+                              description: A directory on a PersistentVolumeClaim.
+                              properties:
+                                claimName:
+                                  type: string
+                                  description: Name of a PersistentVolumeClaim in the same namespace.
+                                  maxLength: 253
+                                  minLength: 1
+                                subPath:
+                                  type: string
+                                  description: Directory in the volume. Defaults to the root of the volume.
+                                  maxLength: 512
+                                  minLength: 1
+                                  pattern: ^[A-Za-z0-9_-][A-Za-z0-9._-]*(/[A-Za-z0-9_-][A-Za-z0-9._-]*)*$
+                              required:
+                                - claimName
+                            cluster:
+                              type: string
+                              description: The cluster that was archived, as NAME or NAMESPACE/NAME. Defaults to the cluster that is being restored.
+                              maxLength: 107
+                              pattern: ^([a-z0-9][-a-z0-9]*/)?[a-z][-a-z0-9]*$
+                        toTime:
+                          type: string
+                          format: date-time
+                          description: Restores the state at this time (RFC 3339) from a continuous archive.
+                        toRevision:
+                          type: integer
+                          format: int64
+                          description: Restores the state right after this revision from a continuous archive.
+                          minimum: 1
+                          maximum: 999999999999999
+                        timeline:
+                          type: integer
+                          format: int32
+                          description: The timeline to restore. It is required only if several timelines have the target.
+                          minimum: 1
+                        identitySecretRef:
+                          type: object
+                          description: Private key for an encrypted snapshot or archive. Defaults to encryption.identitySecretRef of the EtcdLikeSnapshot or of the cluster's spec.backup.continuous.
+                          properties:
+                            name:
+                              type: string
+                              description: Name of a Secret in the same namespace. Its key named identity holds an age identity file.
+                              maxLength: 253
+                              minLength: 1
+                          required:
+                            - name
                         bumpRevision:
                           type: integer
                           format: int64
@@ -1858,6 +2147,83 @@ spec:
                     - takenAt
                     - uri
                     - revision
+                archive:
+                  type: object
+                  description: State of the continuous archive, if spec.backup.continuous is set.
+                  properties:
+                    uri:
+                      type: string
+                      description: URI of the archive.
+                      maxLength: 2048
+                    enabledAt:
+                      type: string
+                      format: date-time
+                      description: Time when the operator began to archive to this URI.
+                    timeline:
+                      type: integer
+                      format: int64
+                      description: The timeline that is being written. Each restore starts a new one.
+                      minimum: 0
+                    firstRecoverableTime:
+                      type: string
+                      format: date-time
+                      description: The earliest time that can be restored.
+                    firstRecoverableRevision:
+                      type: integer
+                      format: int64
+                      description: The revision at firstRecoverableTime.
+                      minimum: 0
+                    lastRecoverableTime:
+                      type: string
+                      format: date-time
+                      description: The latest time that can be restored.
+                    lastRecoverableRevision:
+                      type: integer
+                      format: int64
+                      description: The latest revision that can be restored.
+                      minimum: 0
+                    archivedUntil:
+                      type: string
+                      format: date-time
+                      description: Every write that was committed before this time is in the archive.
+                    lastGapAt:
+                      type: string
+                      format: date-time
+                      description: Time when the archiver last found that entries were missing.
+                    message:
+                      type: string
+                      description: Why the archiver is not running, or the failure that it is retrying.
+                      maxLength: 1024
+                    rehearsal:
+                      type: object
+                      description: The last rehearsal that finished.
+                      properties:
+                        scheduledAt:
+                          type: string
+                          format: date-time
+                          description: Time when the rehearsal was due.
+                        completedAt:
+                          type: string
+                          format: date-time
+                          description: Time when it finished.
+                        result:
+                          type: string
+                          enum:
+                            - Succeeded
+                            - Failed
+                          description: Whether the restored hash equaled the cluster's.
+                        message:
+                          type: string
+                          description: The revision and hash that were compared, or the reason for the failure.
+                          maxLength: 1024
+                      required:
+                        - scheduledAt
+                        - completedAt
+                        - result
+                        - message
+                  required:
+                    - uri
+                    - enabledAt
                 binding:
                   type: object
                   description: The binding Secret, which holds everything that an application needs to connect, in the format of the Service Binding specification.

@@ -4,7 +4,7 @@ kind: CustomResourceDefinition
 metadata:
   name: etcdlikerestores.etcdlike.io
   annotations:
-    etcdlike.io/schema-revision: "15"
+    etcdlike.io/schema-revision: "16"
 spec:
   group: etcdlike.io
   scope: Namespaced
@@ -39,15 +39,17 @@ spec:
               type: object
             spec:
               type: object
-              description: The cluster to restore and the source of its data. Set exactly one of snapshotRef, source, latest and survivor. Immutable.
+              description: The cluster to restore and the source of its data. Set exactly one of snapshotRef, source, latest, archive and survivor, or only toTime or toRevision for the cluster's own archive. Immutable.
               x-kubernetes-validations:
                 - rule: self == oldSelf
                   message: the spec of a restore cannot change
                 - rule: self.consent == self.clusterRef.name
                   message: consent must equal clusterRef.name, the cluster whose data is replaced
                   fieldPath: .consent
-                - rule: "[has(self.snapshotRef), has(self.source), has(self.latest), has(self.survivor)].filter(given, given).size() == 1"
-                  message: exactly one of snapshotRef, source, latest and survivor must be set
+                - rule: "[has(self.snapshotRef), has(self.source), has(self.latest), has(self.survivor), has(self.archive) || has(self.toTime) || has(self.toRevision) || has(self.timeline)].filter(given, given).size() == 1"
+                  message: exactly one of snapshotRef, source, latest and survivor must be set, or else archive, toTime or toRevision
+                - rule: "!has(self.toTime) || !has(self.toRevision)"
+                  message: toTime and toRevision exclude each other
               properties:
                 clusterRef:
                   type: object
@@ -265,6 +267,124 @@ spec:
                       type: string
                       format: date-time
                       description: If set, only snapshots taken before this time (RFC 3339) are considered.
+                archive:
+                  type: object
+                  description: Restores from a continuous archive. Set s3 or pvc as in spec.backup.continuous.destination of the archived cluster. Without toTime and toRevision, the latest state is restored.
+                  x-kubernetes-validations:
+                    - rule: has(self.s3) != has(self.pvc)
+                      message: exactly one of s3 and pvc must be set
+                  properties:
+                    s3:
+                      type: object
+                      description: A bucket in S3-compatible object storage.
+                      x-kubernetes-validations:
+                        - rule: has(self.credentialsSecretRef) != has(self.serviceAccountName)
+                          message: exactly one of credentialsSecretRef and serviceAccountName must be set
+                      properties:
+                        bucket:
+                          type: string
+                          description: Name of the bucket.
+                          maxLength: 63
+                          minLength: 3
+                          pattern: ^[a-z0-9][a-z0-9.-]*[a-z0-9]$
+                        endpoint:
+                          type: string
+                          description: URL of an S3-compatible endpoint, such as https://storage.googleapis.com. If unset, AWS S3 is used.
+                          maxLength: 512
+                          pattern: ^https?://[^/ ]+$
+                        region:
+                          type: string
+                          description: Region of the bucket. Defaults to us-east-1.
+                          default: us-east-1
+                          maxLength: 64
+                          minLength: 1
+                        forcePathStyle:
+                          type: boolean
+                          description: Whether to use path-style URLs (the bucket in the path instead of the host name), which many S3-compatible servers require. Defaults to false.
+                          default: false
+                        credentialsSecretRef:
+                          type: object
+                          description: Secret in the same namespace with the object storage credentials. Set exactly one of credentialsSecretRef and serviceAccountName.
+                          properties:
+                            name:
+                              type: string
+                              description: Name of a Secret with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, plus AWS_SESSION_TOKEN for temporary credentials.
+                              maxLength: 253
+                              minLength: 1
+                          required:
+                            - name
+                        serviceAccountName:
+                          type: string
+                          description: ServiceAccount in the same namespace that gets access to the bucket through workload identity, such as IRSA or Pod Identity on EKS. It is an alternative to credentialsSecretRef, and must be listed in the chart value snapshotServiceAccounts.
+                          maxLength: 253
+                          minLength: 1
+                        caSecretRef:
+                          type: object
+                          description: CA certificate for verifying the endpoint's TLS certificate. It is trusted in addition to the default CAs.
+                          properties:
+                            name:
+                              type: string
+                              description: Name of a Secret in the same namespace with the key ca.crt.
+                              maxLength: 253
+                              minLength: 1
+                          required:
+                            - name
+                        prefix:
+                          type: string
+                          description: Prefix of the object keys in the bucket, such as backups/etcd.
+                          maxLength: 512
+                          minLength: 1
+                          pattern: ^[A-Za-z0-9_-][A-Za-z0-9._-]*(/[A-Za-z0-9_-][A-Za-z0-9._-]*)*$
+                      required:
+                        - bucket
+                    pvc:
+                      type: object
+                      description: A directory on a PersistentVolumeClaim.
+                      properties:
+                        claimName:
+                          type: string
+                          description: Name of a PersistentVolumeClaim in the same namespace.
+                          maxLength: 253
+                          minLength: 1
+                        subPath:
+                          type: string
+                          description: Directory in the volume. Defaults to the root of the volume.
+                          maxLength: 512
+                          minLength: 1
+                          pattern: ^[A-Za-z0-9_-][A-Za-z0-9._-]*(/[A-Za-z0-9_-][A-Za-z0-9._-]*)*$
+                      required:
+                        - claimName
+                    cluster:
+                      type: string
+                      description: The cluster that was archived, as NAME or NAMESPACE/NAME. Defaults to the cluster that is being restored.
+                      maxLength: 107
+                      pattern: ^([a-z0-9][-a-z0-9]*/)?[a-z][-a-z0-9]*$
+                toTime:
+                  type: string
+                  format: date-time
+                  description: Restores the state at this time (RFC 3339) from a continuous archive.
+                toRevision:
+                  type: integer
+                  format: int64
+                  description: Restores the state right after this revision from a continuous archive.
+                  minimum: 1
+                  maximum: 999999999999999
+                timeline:
+                  type: integer
+                  format: int32
+                  description: The timeline to restore. It is required only if several timelines have the target.
+                  minimum: 1
+                identitySecretRef:
+                  type: object
+                  description: Private key for an encrypted snapshot or archive. Defaults to encryption.identitySecretRef of the EtcdLikeSnapshot or of the cluster's spec.backup.continuous.
+                  properties:
+                    name:
+                      type: string
+                      description: Name of a Secret in the same namespace. Its key named identity holds an age identity file.
+                      maxLength: 253
+                      minLength: 1
+                  required:
+                    - name
                 survivor:
                   type: object
                   description: Restores from the volume of a surviving member instead of a snapshot, for example after quorum is permanently lost. All entries in that member's Raft log are kept.
@@ -315,7 +435,7 @@ spec:
                 revision:
                   type: integer
                   format: int64
-                  description: Revision of the snapshot.
+                  description: Revision that is restored.
                   minimum: 0
                 chosen:
                   type: object
@@ -332,6 +452,111 @@ spec:
                   required:
                     - name
                     - sha256
+                point:
+                  type: object
+                  description: The point of the archive that was verified. Exactly this point is restored.
+                  properties:
+                    source:
+                      type: object
+                      description: Restores a snapshot file written by etcdlike or etcd. Set exactly one of s3 and pvc.
+                      x-kubernetes-validations:
+                        - rule: has(self.s3) != has(self.pvc)
+                          message: exactly one of s3 and pvc must be set
+                      properties:
+                        s3:
+                          type: object
+                          description: A snapshot file in S3-compatible object storage.
+                          x-kubernetes-validations:
+                            - rule: has(self.credentialsSecretRef) != has(self.serviceAccountName)
+                              message: exactly one of credentialsSecretRef and serviceAccountName must be set
+                          properties:
+                            bucket:
+                              type: string
+                              description: Name of the bucket.
+                              maxLength: 63
+                              minLength: 3
+                              pattern: ^[a-z0-9][a-z0-9.-]*[a-z0-9]$
+                            endpoint:
+                              type: string
+                              description: URL of an S3-compatible endpoint, such as https://storage.googleapis.com. If unset, AWS S3 is used.
+                              maxLength: 512
+                              pattern: ^https?://[^/ ]+$
+                            region:
+                              type: string
+                              description: Region of the bucket. Defaults to us-east-1.
+                              default: us-east-1
+                              maxLength: 64
+                              minLength: 1
+                            forcePathStyle:
+                              type: boolean
+                              description: Whether to use path-style URLs (the bucket in the path instead of the host name), which many S3-compatible servers require. Defaults to false.
+                              default: false
+                            credentialsSecretRef:
+                              type: object
+                              description: Secret in the same namespace with the object storage credentials. Set exactly one of credentialsSecretRef and serviceAccountName.
+                              properties:
+                                name:
+                                  type: string
+                                  description: Name of a Secret with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, plus AWS_SESSION_TOKEN for temporary credentials.
+                                  maxLength: 253
+                                  minLength: 1
+                              required:
+                                - name
+                            serviceAccountName:
+                              type: string
+                              description: ServiceAccount in the same namespace that gets access to the bucket through workload identity, such as IRSA or Pod Identity on EKS. It is an alternative to credentialsSecretRef, and must be listed in the chart value snapshotServiceAccounts.
+                              maxLength: 253
+                              minLength: 1
+                            caSecretRef:
+                              type: object
+                              description: CA certificate for verifying the endpoint's TLS certificate. It is trusted in addition to the default CAs.
+                              properties:
+                                name:
+                                  type: string
+                                  description: Name of a Secret in the same namespace with the key ca.crt.
+                                  maxLength: 253
+                                  minLength: 1
+                              required:
+                                - name
+                            key:
+                              type: string
+                              description: Key of the snapshot object in the bucket.
+                              maxLength: 1024
+                              minLength: 1
+                          required:
+                            - bucket
+                            - key
+                        pvc:
+                          type: object
+                          description: A snapshot file on a PersistentVolumeClaim.
+                          properties:
+                            claimName:
+                              type: string
+                              description: Name of a PersistentVolumeClaim in the same namespace.
+                              maxLength: 253
+                              minLength: 1
+                            path:
+                              type: string
+                              description: Path of the snapshot file, relative to the root of the volume.
+                              maxLength: 512
+                              minLength: 1
+                              pattern: ^[A-Za-z0-9_-][A-Za-z0-9._-]*(/[A-Za-z0-9_-][A-Za-z0-9._-]*)*$
+                          required:
+                            - claimName
+                            - path
+                        sha256:
+                          type: string
+                          description: Expected SHA-256 of the file, in hexadecimal. If unset, only the checksum embedded in the file is verified.
+                          maxLength: 64
+                          pattern: ^[0-9a-f]{64}$
+                    position:
+                      type: string
+                      description: The entry of the archive that the trial restore reached, as RANGE:INDEX.
+                      maxLength: 32
+                      pattern: ^[0-9]+:[0-9]+$
+                  required:
+                    - source
+                    - position
                 members:
                   type: array
                   description: Raft log position of each member, if spec.survivor is set. For members that did not respond, it is read from their volumes.

@@ -4,7 +4,7 @@ kind: CustomResourceDefinition
 metadata:
   name: etcdlikesnapshots.etcdlike.io
   annotations:
-    etcdlike.io/schema-revision: "15"
+    etcdlike.io/schema-revision: "16"
 spec:
   group: etcdlike.io
   scope: Namespaced
@@ -57,7 +57,7 @@ spec:
                     - name
                 destination:
                   type: object
-                  description: Where the snapshot file is stored. Set exactly one of s3 and pvc.
+                  description: Where the files are stored. Set exactly one of s3 and pvc.
                   x-kubernetes-validations:
                     - rule: has(self.s3) != has(self.pvc)
                       message: exactly one of s3 and pvc must be set
@@ -142,6 +142,42 @@ spec:
                           pattern: ^[A-Za-z0-9_-][A-Za-z0-9._-]*(/[A-Za-z0-9_-][A-Za-z0-9._-]*)*$
                       required:
                         - claimName
+                compression:
+                  type: string
+                  enum:
+                    - None
+                    - Zstd
+                  description: Compression of the stored files. If unset, they are not compressed.
+                encryption:
+                  type: object
+                  description: Encrypts the stored files with age. Requires spec.version 0.2.0 or newer.
+                  properties:
+                    recipients:
+                      type: array
+                      description: Public keys to encrypt to. Any one of their private keys can decrypt.
+                      x-kubernetes-validations:
+                        - rule: size(self) > 0
+                          message: at least one recipient is required
+                      maxItems: 8
+                      x-kubernetes-list-type: atomic
+                      items:
+                        type: string
+                        description: An age public key.
+                        maxLength: 2048
+                        pattern: ^age1[0-9a-z]{58,}$
+                    identitySecretRef:
+                      type: object
+                      description: Private key for restores, rehearsals and later verifications. Writing a backup does not need it.
+                      properties:
+                        name:
+                          type: string
+                          description: Name of a Secret in the same namespace. Its key named identity holds an age identity file.
+                          maxLength: 253
+                          minLength: 1
+                      required:
+                        - name
+                  required:
+                    - recipients
                 deletionPolicy:
                   type: string
                   enum:

@@ -1,0 +1,80 @@
+// spec.backup of EtcdLikeCluster, and what its status says about the continuous archive.
+import { destination, packing } from "./artifact.ts";
+import { dateTime, type Infer, integer, object, oneOf, optional, string } from "./schema.ts";
+import { cronFields } from "./snapshot-schedule.ts";
+
+const duration = (description: string, fallback: string) =>
+  string({
+    description: `${description} It is a number of minutes, hours or days, such as 90m, 12h or 7d. Defaults to ${fallback}.`,
+    maxLength: 5,
+    pattern: "^[1-9][0-9]{0,3}[mhd]$",
+    default: fallback,
+  });
+
+const continuous = object(
+  {
+    destination,
+    window: duration("Recovery window. Data that no restore inside the window needs is deleted.", "7d"),
+    baseInterval: duration("Time between two base snapshots.", "24h"),
+    ...packing,
+    rehearsal: optional(
+      object(cronFields, {
+        description:
+          "Restores the archive in a Job on a schedule, and compares the KV hash with that of the running " +
+          "cluster. The result is in status.archive.rehearsal.",
+      }),
+    ),
+  },
+  {
+    description:
+      "Archives every committed write, for point-in-time recovery. Changing it restarts no member. " +
+      "Requires spec.version 0.2.0 or newer.",
+    rules: [
+      {
+        rule: "!has(self.rehearsal) || !has(self.encryption) || has(self.encryption.identitySecretRef)",
+        message: "the rehearsal of an encrypted archive needs encryption.identitySecretRef",
+      },
+    ],
+  },
+);
+
+export type ContinuousSpec = Infer<typeof continuous>;
+
+export const backupSpec = object(
+  { continuous: optional(continuous) },
+  { description: "Backups that belong to the cluster. For snapshots, see EtcdLikeSnapshotSchedule." },
+);
+
+const revision = (description: string) => integer({ description, minimum: 0, format: "int64" });
+const message = (description: string) => string({ description, maxLength: 1024 });
+
+export const archiveStatus = object(
+  {
+    uri: string({ description: "URI of the archive.", maxLength: 2048 }),
+    enabledAt: dateTime("Time when the operator began to archive to this URI."),
+    timeline: optional(revision("The timeline that is being written. Each restore starts a new one.")),
+    firstRecoverableTime: optional(dateTime("The earliest time that can be restored.")),
+    firstRecoverableRevision: optional(revision("The revision at firstRecoverableTime.")),
+    lastRecoverableTime: optional(dateTime("The latest time that can be restored.")),
+    lastRecoverableRevision: optional(revision("The latest revision that can be restored.")),
+    archivedUntil: optional(dateTime("Every write that was committed before this time is in the archive.")),
+    lastGapAt: optional(dateTime("Time when the archiver last found that entries were missing.")),
+    message: optional(message("Why the archiver is not running, or the failure that it is retrying.")),
+    rehearsal: optional(
+      object(
+        {
+          scheduledAt: dateTime("Time when the rehearsal was due."),
+          completedAt: dateTime("Time when it finished."),
+          result: oneOf(["Succeeded", "Failed"], {
+            description: "Whether the restored hash equaled the cluster's.",
+          }),
+          message: message("The revision and hash that were compared, or the reason for the failure."),
+        },
+        { description: "The last rehearsal that finished." },
+      ),
+    ),
+  },
+  { description: "State of the continuous archive, if spec.backup.continuous is set." },
+);
+
+export type ArchiveStatus = Infer<typeof archiveStatus>;

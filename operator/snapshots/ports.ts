@@ -1,0 +1,105 @@
+// The ports of the reconciles of snapshots, restores and archives, and the checks that they share.
+
+import type { ArtifactSource, SecretRef } from "../api/artifact.ts";
+import type { ArchiveStatus } from "../api/backup-spec.ts";
+import { group, labels } from "../api/group.ts";
+import type { KubeClient } from "../kube/client.ts";
+import { type KubeObject, kinds, type Resource } from "../kube/objects.ts";
+import { findBrokenReference, type References } from "../kube/references.ts";
+import { refusalOfPod } from "../kube/refusal.ts";
+import { lastWarningOf } from "../kube/warnings.ts";
+import type { Clock } from "../lib/clock.ts";
+import { loginPlaceOf } from "../model/accounts.ts";
+import type { Cluster } from "../model/objects.ts";
+import type { Settings } from "../model/observation.ts";
+import type { JobFact } from "../model/snapshot-objects.ts";
+import { problemOfIdentity, referencesOf } from "../render/artifact.ts";
+import { problemOfImage } from "../render/image.ts";
+import type { Obstacle } from "./decide/decide-snapshot.ts";
+import { type At, type Copies, jobsOf } from "./read.ts";
+
+/** The last status of each archive, by NAMESPACE/NAME of its cluster. */
+export type ArchiveMemory = Map<string, { readonly uid: string; readonly status: ArchiveStatus }>;
+
+export interface SnapshotPorts {
+  /** This client refuses changes while this operator does not lead. */
+  readonly client: KubeClient;
+  readonly copies: Copies;
+  readonly clock: Clock;
+  readonly settings: Settings;
+  readonly archives: ArchiveMemory;
+  /** Gets a path from ADDRESS:PORT over HTTP. Resolves to undefined when that fails. */
+  readonly fetchPage: (address: string, path: string) => Promise<string | undefined>;
+  readonly tell: (
+    resource: Resource,
+    about: KubeObject,
+    event: { readonly type: "Normal" | "Warning"; readonly reason: string; readonly message: string },
+  ) => void;
+}
+
+/**
+ * An operator that has not probed a cluster for this long does not manage it any more. Clocks differ by less than this.
+ */
+const silenceMaxMs = 15 * 60_000;
+
+/**
+ * Tells whether another operator manages the cluster, and with it everything that concerns the cluster. This holds only
+ * as long as the other operator shows that it is alive.
+ */
+export function isAnothers({ clock, settings }: SnapshotPorts, cluster: Cluster | undefined): boolean {
+  const { operator, lastProbeTime = "" } = cluster?.status ?? {};
+  if (operator === undefined || operator === settings.operator) return false;
+  return clock.wallMs() - Date.parse(lastProbeTime) < silenceMaxMs;
+}
+
+/** Finds what would keep a Job from its work, so that the Job does not hang until its deadline. */
+export async function findObstacle(
+  { client, settings }: SnapshotPorts,
+  cluster: Cluster | undefined,
+  {
+    namespace,
+    source,
+    identitySecretRef,
+  }: {
+    readonly namespace: string;
+    readonly source: ArtifactSource;
+    readonly identitySecretRef?: SecretRef | undefined;
+  },
+): Promise<Obstacle | undefined> {
+  const image = problemOfImage(cluster, settings);
+  if (image !== undefined) return { reason: "ImageNotAllowed", message: image, mayCome: false };
+  const identity = problemOfIdentity(source, settings);
+  if (identity !== undefined)
+    return { reason: "ServiceAccountNotAllowed", message: identity, mayCome: false };
+  const { secrets, claims } = referencesOf(source, identitySecretRef);
+  const need = await findBrokenReference(client, namespace, {
+    secrets: [...secrets, ...loginReferenceOf(cluster)],
+    claims,
+  });
+  if (need === undefined) return undefined;
+  return { ...need, mayCome: need.reason === "SecretMissing" || need.reason === "ClaimMissing" };
+}
+
+/** Finds the Jobs. Why one gets no Pod stands in events alone. */
+export async function jobsFor(
+  { client, copies }: SnapshotPorts,
+  object: { readonly metadata: At },
+): Promise<readonly JobFact[]> {
+  const { namespace } = object.metadata;
+  return Promise.all(
+    jobsOf(copies, object).map(async (job) => {
+      if (job.outcome !== "Active" || job.isRunning || job.isTerminating) return job;
+      const event = await lastWarningOf(client, kinds.job, { namespace, name: job.name, uid: job.uid });
+      return event === undefined ? job : { ...job, problem: refusalOfPod(event) };
+    }),
+  );
+}
+
+/** The login to the cluster's members is no other cluster's. */
+function loginReferenceOf(cluster: Cluster | undefined): References["secrets"] {
+  const place = cluster === undefined ? undefined : loginPlaceOf(cluster);
+  if (cluster === undefined || place === undefined) return [];
+  const { name, uid } = cluster.metadata;
+  const onlyOf = { group, uid, label: { name: labels.cluster, value: name } };
+  return [{ name: place.secret, keys: [], isOptional: true, onlyOf }];
+}

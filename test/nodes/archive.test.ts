@@ -1,0 +1,266 @@
+// Point-in-time recovery on three real nodes with a real S3 server, members that demand certificates and an encrypted archive:
+// a numbered writer, killed leaders, and then the loss of all volumes.
+import assert from "node:assert/strict";
+import { after, test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { newIdentity } from "../../node/lib/age.ts";
+import { eventually } from "../../node/lib/testing/eventually.ts";
+import { type Minio, startMinio } from "../tools/minio.ts";
+import { gatewayOf } from "./addresses.ts";
+import {
+  access,
+  condition,
+  etcdctl,
+  firstCluster,
+  get,
+  hasRestarted,
+  killProcess,
+  kubectl,
+  make,
+  memberNames,
+  minutes,
+  type Pod,
+  patchSpec,
+  pods,
+  resource,
+  startLoad,
+  status,
+  untilReady,
+  useBed,
+  wipeDisks,
+} from "./first-cluster.ts";
+import { installOperator } from "./install.ts";
+import type { ClientLoad } from "./load.ts";
+
+/** The member that feeds the archive may be a follower, which applies a write a moment after its acknowledgement. */
+const replicationMsMax = 500;
+
+let minio: Minio;
+let load: ClientLoad;
+let chosenMs = 0;
+const { identity, recipient } = await newIdentity();
+
+useBed(async () => {
+  await installOperator();
+  minio = await startMinio(gatewayOf("ipv4"));
+});
+after(() => minio?.stop());
+
+const destination = () => ({
+  s3: {
+    bucket: minio.bucket,
+    endpoint: minio.endpoint,
+    forcePathStyle: true,
+    credentialsSecretRef: { name: "keys" },
+  },
+});
+const packing = {
+  compression: "Zstd",
+  encryption: { recipients: [recipient], identitySecretRef: { name: "age" } },
+};
+const secret = (name: string, stringData: object) => ({
+  apiVersion: "v1",
+  kind: "Secret",
+  metadata: { name, namespace: "apps" },
+  stringData,
+});
+const restore = (name: string, source: object) =>
+  make(resource("EtcdLikeRestore", name, { clusterRef: { name: "first" }, consent: "first", ...source }));
+const waitFor = (what: string, type: string) =>
+  kubectl("wait", `--for=condition=${type}`, what, "-n", "apps", "--timeout=8m");
+
+async function untilArchive(
+  cluster: string,
+  path: string,
+  isReached: (value: string) => boolean,
+): Promise<void> {
+  try {
+    await eventually(
+      `${path} of ${cluster}`,
+      async () => isReached(await get(`elc/${cluster}`, `.status.archive.${path}`)),
+      4 * minutes,
+    );
+  } catch (cause) {
+    throw new Error(await get(`elc/${cluster}`, ".status.archive"), { cause });
+  }
+}
+
+async function archiverPod(): Promise<Pod> {
+  const text = await kubectl(
+    "get",
+    "pods",
+    "-n",
+    "apps",
+    "-l",
+    "etcdlike.io/snapshot=first.archive",
+    "-o",
+    "json",
+  );
+  const pod = (JSON.parse(text).items as Pod[]).find(({ metadata }) =>
+    metadata.name.startsWith("first-archive-"),
+  );
+  assert.ok(pod);
+  return pod;
+}
+
+/** Returns how many of the acknowledged writes the cluster has, after checking that they are the first ones. */
+async function restoredCount(...flags: readonly string[]): Promise<number> {
+  const cluster = flags.length === 0 ? "first" : "second";
+  const keys = new Set(
+    (await etcdctl([...flags, "get", "load/", "--prefix", "--keys-only"], { cluster })).split("\n"),
+  );
+  const present = load.acknowledged.filter(({ key }) => keys.has(key));
+  assert.deepEqual(present, load.acknowledged.slice(0, present.length));
+  return present.length;
+}
+
+test("turning the archive on restarts no member, and the status says what can be restored", async (t) => {
+  await make(secret("age", { identity }), firstCluster({ tls: { client: { mode: "Mutual" } } }));
+  await untilReady(t, "three members", performance.now());
+  const before = (await pods()).map(({ metadata }) => metadata.uid);
+  await patchSpec({
+    backup: { continuous: { destination: destination(), ...packing, rehearsal: { schedule: "* * * * *" } } },
+  });
+  await untilArchive("first", "message", (message) => message.includes("keys"));
+  await make(secret("keys", { AWS_ACCESS_KEY_ID: minio.accessKey, AWS_SECRET_ACCESS_KEY: minio.secretKey }));
+  await untilArchive("first", "firstRecoverableTime", Boolean);
+  assert.deepEqual(
+    (await pods()).map(({ metadata }) => metadata.uid),
+    before,
+  );
+  assert.doesNotMatch(JSON.stringify((await archiverPod()).spec), /AGE_IDENTITY/);
+});
+
+test("a rehearsal under writes finds the cluster's hash", async (t) => {
+  load = await startLoad(access);
+  await untilArchive("first", "rehearsal.message", (message) => /revision \d\d+ was restored/.test(message));
+  t.diagnostic(await status("archive.rehearsal.message"));
+  await patchSpec({ backup: { continuous: { rehearsal: null } } });
+});
+
+test("after killed leaders and the loss of all volumes, the latest state comes back", async (t) => {
+  for (let i = 0; i < 3; i++) {
+    const name = await status("leader");
+    const leader = (await pods()).find(({ metadata }) => metadata.name === name);
+    assert.ok(leader);
+    await killProcess(leader);
+    await untilReady(t, "a killed leader", performance.now(), () => hasRestarted(leader));
+    if (i === 1) chosenMs = Math.ceil(Date.now() / 1000) * 1000 + 2000;
+    await sleep(5_000);
+  }
+  assert.equal(await status("archive.lastGapAt"), "");
+  const [archiver, members, names] = [await archiverPod(), await pods(), await memberNames()];
+  const promisedMs = Date.parse(await status("archive.archivedUntil"));
+  // The archiver dies in the same moment, so the entries in its memory are lost too.
+  await Promise.all([archiver, ...members].map(killProcess).concat(wipeDisks(names)));
+  await load.stop();
+  await eventually(
+    "the quorum is lost",
+    async () => (await condition("Available", "reason")) === "QuorumLost",
+    3 * minutes,
+  );
+
+  const sinceMs = performance.now();
+  await restore("latest", { archive: destination() });
+  await waitFor("elr/latest", "Complete");
+  await untilReady(t, "three members again", sinceMs, async () => (await status("votingMembers")) === "3");
+  const count = await restoredCount();
+  const lost = load.acknowledged.slice(count);
+  assert.ok(count > 0 && lost.every(({ acknowledgedMs }) => acknowledgedMs >= promisedMs));
+  const lostMs = (lost.at(-1)?.acknowledgedMs ?? 0) - (lost[0]?.sentMs ?? 0);
+  t.diagnostic(
+    `${count} writes restored, and ${lost.length} lost: those of the last ${(lostMs / 1000).toFixed(1)} s`,
+  );
+  await untilArchive("first", "timeline", (timeline) => timeline === "2");
+});
+
+test("a time outside the archive stops no member, and a chosen second has the writes up to it", async (t) => {
+  const members = (await pods()).map(({ metadata }) => metadata.uid);
+  await restore("too-early", { toTime: "2020-01-01T00:00:00Z" });
+  await eventually(
+    "it fails",
+    async () => (await get("elr/too-early", ".status.phase")) === "Failed",
+    3 * minutes,
+  );
+  assert.match(await get("elr/too-early", ".status.conditions"), /does not hold the time 2020/);
+  assert.deepEqual(
+    (await pods()).map(({ metadata }) => metadata.uid),
+    members,
+  );
+
+  await restore("second", { toTime: new Date(chosenMs).toISOString() });
+  await waitFor("elr/second", "Complete");
+  await untilReady(
+    t,
+    "three members again",
+    performance.now(),
+    async () => (await status("votingMembers")) === "3",
+  );
+  const count = await restoredCount();
+  const upTo = (isEarly: (write: ClientLoad["acknowledged"][number]) => boolean) =>
+    load.acknowledged.filter(isEarly).length;
+  assert.ok(count <= upTo(({ sentMs }) => sentMs <= chosenMs));
+  assert.ok(count >= upTo(({ acknowledgedMs }) => acknowledgedMs <= chosenMs - replicationMsMax));
+  t.diagnostic(
+    `${count} writes restored; ${upTo(({ acknowledgedMs }) => acknowledgedMs <= chosenMs)} were acknowledged by that second`,
+  );
+});
+
+test("an encrypted snapshot is verified without the private key", async () => {
+  const spec = {
+    clusterRef: { name: "first" },
+    destination: destination(),
+    ...packing,
+    encryption: { recipients: [recipient] },
+  };
+  await make(resource("EtcdLikeSnapshot", "sealed", spec));
+  await waitFor("els/sealed", "Verified");
+  const bytes = await minio.get(
+    (await get("els/sealed", ".status.artifact.uri")).replace(`s3://${minio.bucket}/`, ""),
+  );
+  assert.equal(Buffer.from(bytes).toString("latin1", 0, 21), "age-encryption.org/v1");
+});
+
+test("a new cluster with authentication begins from the bucket alone, and is archived itself", async () => {
+  const revision = Number(await get("elr/second", ".status.revision"));
+  const wanted = await restoredCount();
+  await kubectl("delete", "elc", "first", "-n", "apps");
+  const restoreFrom = {
+    archive: { ...destination(), cluster: "first" },
+    toRevision: revision,
+    identitySecretRef: { name: "age" },
+  };
+  const backup = { continuous: { destination: destination() } };
+  await make(
+    resource("EtcdLikeCluster", "second", {
+      replicas: 1,
+      storage: { size: "1Gi" },
+      auth: { enabled: true },
+      bootstrap: { restoreFrom },
+      backup,
+    }),
+  );
+  await waitFor("elc/second", "Ready");
+  assert.match(await get("elc/second", ".status.restoredFrom"), /apps\.first\.archive/);
+  const user = `--user=root:${Buffer.from(await get("secret/second-root-login", ".data.password"), "base64")}`;
+  assert.equal(await restoredCount(user), wanted);
+  const { header } = JSON.parse(await etcdctl([user, "put", "a", "b", "-w", "json"], { cluster: "second" }));
+  await untilArchive("second", "lastRecoverableRevision", (last) => Number(last) >= header.revision);
+  await kubectl("patch", "elc", "second", "-n", "apps", "--type=merge", "-p", '{"spec":{"backup":null}}');
+  const jobs = () =>
+    kubectl(
+      "get",
+      "jobs",
+      "-n",
+      "apps",
+      "-l",
+      "etcdlike.io/snapshot in (first.archive,second.archive)",
+      "-o",
+      "name",
+    );
+  await eventually(
+    "no archiver is left",
+    async () => (await jobs()) === "" && (await get("elc/second", ".status.archive")) === "",
+    2 * minutes,
+  );
+});
