@@ -103,7 +103,29 @@ const refused: readonly (readonly [string, object, RegExp])[] = [
     snapshot("no", { destination: { s3: { ...s3, credentialsSecretRef: undefined } } }),
     /exactly one of credentialsSecretRef and serviceAccountName must be set/,
   ],
-  ["a cluster from no snapshot", cluster({}), /exactly one of snapshotRef, source and latest must be set/],
+  [
+    "a cluster from no snapshot",
+    cluster({}),
+    /exactly one of snapshotRef, source, latest and archive must be set/,
+  ],
+  [
+    "a snapshot restored to a time",
+    restore({ toTime: "2026-01-01T00:00:00Z" }),
+    /or else archive, toTime or toRevision/,
+  ],
+  [
+    "two targets",
+    restore({ snapshotRef: undefined, toTime: "2026-01-01T00:00:00Z", toRevision: 5 }),
+    /exclude each other/,
+  ],
+  ["a time without a zone", restore({ snapshotRef: undefined, toTime: "2026-01-01T00:00:00" }), /toTime/],
+  ["a target without an archive", cluster({ snapshotRef: { name: "s" }, toRevision: 5 }), /need archive/],
+  ["encryption to nobody", snapshot("no", { encryption: { recipients: [] } }), /at least one recipient/],
+  [
+    "a private key as a recipient",
+    snapshot("no", { encryption: { recipients: ["AGE-SECRET-KEY-1"] } }),
+    /recipients/,
+  ],
   [
     "a cluster from a path that leaves its volume",
     cluster({ source: { pvc: { claimName: "b", path: "a/../../b" } } }),

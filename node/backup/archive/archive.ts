@@ -154,16 +154,6 @@ export class Archive {
     return segment;
   }
 
-  /** Returns undefined if the segment is not intact. */
-  async checksumOf(range: RangeRecord, sequence: number): Promise<string | undefined> {
-    try {
-      return (await this.segment(range, sequence)).checksum;
-    } catch (error) {
-      if (error instanceof ArchiveError) return undefined;
-      throw error;
-    }
-  }
-
   /** Yields the snapshot of a base, or without `identities` the stored bytes. The checksum is compared after the last piece. */
   async *snapshot(
     range: RangeRecord,

@@ -13,13 +13,12 @@ import { ArchiveError, encodeRecord, type LogPosition, names, type RangeRecord }
 import { overviewOf, type Recoverable, recoverableOf } from "./points.ts";
 import { RangeWriter } from "./range-writer.ts";
 import { prune } from "./retention.ts";
-import { type Break, EntrySource } from "./source.ts";
+import { type Batch, type Break, EntrySource } from "./source.ts";
 
 const retryMs = { first: 250, most: 5_000 };
 /** A failed base snapshot is expensive for the member. */
 const baseRetryMs = { first: 1_000, most: 300_000 };
-/** The archiver that has lost a race waits this long. The other one may have died by then. */
-const standbyMs = 3_000;
+const reopenMs = 250;
 const pruneEveryMsMax = 3_600_000;
 const sameWarningEveryMs = 60_000;
 
@@ -60,8 +59,8 @@ export class Archiver {
   readonly #problems = new Map<Part, { readonly text: string; readonly loggedMs: number }>();
   #ranges: readonly Recoverable[] = [];
   #session: Session | undefined;
-  /** The end of a range that cannot be continued. */
-  #broken: (Break & { readonly checksum: string }) | undefined;
+  /** A range that cannot be continued; with `lastIndex`, only as long as it ends there. */
+  #broken: (Break & { readonly rangeId: string; readonly lastIndex?: number }) | undefined;
 
   constructor(options: ArchiverOptions) {
     this.#options = options;
@@ -95,8 +94,8 @@ export class Archiver {
       for (;;) {
         const now = await this.#source.start(stop);
         const opened = await this.#retrying(() => this.#open(now), stop);
-        if (opened !== undefined && (await this.#follow(opened, stop))) continue;
-        await sleep(standbyMs, undefined, { signal: stop });
+        if (opened !== undefined) await this.#follow(opened, stop);
+        await sleep(reopenMs, undefined, { signal: stop });
       }
     } catch (error) {
       if (!stop.aborted) throw error;
@@ -113,8 +112,9 @@ export class Archiver {
     let broken: Break | undefined;
     try {
       const tail = range && (await archive.tailOf(range));
-      if (range !== undefined && tail !== undefined && tail.checksum !== this.#broken?.checksum)
-        return { range, tail };
+      const { rangeId, lastIndex = tail?.lastIndex } = this.#broken ?? {};
+      const isBroken = rangeId === range?.record.id && lastIndex === tail?.lastIndex;
+      if (range !== undefined && tail !== undefined && !isBroken) return { range, tail };
       broken = range && this.#broken;
     } catch (error) {
       if (!(error instanceof ArchiveError)) throw error;
@@ -134,8 +134,8 @@ export class Archiver {
     return { range: { record, bases: [] }, tail: emptyTailOf(record) };
   }
 
-  /** Archives a range until it breaks. Resolves with false if another archiver is writing it. */
-  async #follow({ range, tail }: { range: Range; tail: Tail }, stop: AbortSignal): Promise<boolean> {
+  /** Archives a range until it breaks. */
+  async #follow({ range, tail }: { range: Range; tail: Tail }, stop: AbortSignal): Promise<void> {
     const { archive, packing, segmentIntervalMs, log } = this.#options;
     const { record } = range;
     const retrying = <T>(request: () => Promise<T>) => this.#retrying(request, undefined);
@@ -154,10 +154,14 @@ export class Archiver {
     const untilAborted = (error: unknown): undefined => {
       if (!signal.aborted) throw error;
     };
-    const from = { lastIndex: tail.lastIndex, anchor: tail.anchor, clusterId: record.clusterId };
-    const [broken, isOwner] = await Promise.all([
+    let { lastIndex } = tail;
+    const take = (batch: Batch) => {
+      ({ lastIndex } = batch);
+      return writer.add(batch, signal);
+    };
+    const [broken, isIntact] = await Promise.all([
       this.#source
-        .follow(from, (batch) => writer.add(batch, signal), signal)
+        .follow({ ...tail, clusterId: record.clusterId }, take, signal)
         .catch(untilAborted)
         .finally(() => writer.end()),
       writer.run().finally(() => ending.abort()),
@@ -165,10 +169,14 @@ export class Archiver {
       this.#pruneRegularly(session, ending, signal).catch(untilAborted),
     ]);
     stop.throwIfAborted();
-    // The storage may have lost the range, but an archiver that has only lost a race finds it at a later segment.
-    this.#broken = broken && { ...broken, checksum: writer.tail.checksum };
-    if (!isOwner) log.info("another archiver is writing this archive; standing by");
-    return isOwner;
+    if (!isIntact)
+      this.#broken = {
+        reason: "gap",
+        text: `segment ${writer.tail.sequence + 1} does not continue the range`,
+        rangeId: record.id,
+      };
+    // The break does not count if another archiver has got further.
+    else this.#broken = broken && { ...broken, rangeId: record.id, lastIndex };
   }
 
   async #takeBases(session: Session, stop: AbortSignal): Promise<never> {

@@ -64,7 +64,8 @@ export async function takeBase({
     // The file of an interrupted attempt or of another archiver has the same state.
     const { sha256, sizeBytes } = isWritten ? digest.result() : await digestOf(file.read());
     // Only entries that reach beyond the snapshot show that it belongs to this range's history.
-    while (writer.tail.lastIndex < mark.index || writer.completeMs < mark.timeMs)
+    const { completeMs } = writer;
+    while (writer.tail.lastIndex < mark.index || writer.completeMs === completeMs)
       await sleep(100, undefined, { signal: stop });
     const base: BaseRecord = {
       ...{

@@ -125,6 +125,10 @@ export function rangeFor({ ranges, problems }: Overview, target: Target): Recove
   const holding = ranges
     .filter(({ record }) => (target.timeline ?? record.timeline) === record.timeline)
     .filter((range) => holds(range, target))
+    // After a clock was set back, ranges of one timeline overlap, and the later one is right.
+    .filter(
+      ({ record }, i, all) => !all.slice(i + 1).some((later) => later.record.timeline === record.timeline),
+    )
     .sort((a, b) => a.last.timeMs - b.last.timeMs);
   const chosen = holding.at(-1);
   const of = target.timeline === undefined ? "" : ` on timeline ${target.timeline}`;

@@ -1,12 +1,21 @@
 // Collects entries and writes them as the segments of one range.
 //
 // A segment is named by its sequence number and is created only if no such file exists. So of two archivers, exactly one
-// writes each segment, and the other notices that it has lost.
+// writes each segment, and the other reads it and goes on after it.
 
 import { setTimeout as sleep } from "node:timers/promises";
+import { packedBytesOf, unpackEntries } from "../../wire/packed-entries.ts";
 import { type Packing, pack, packedBy } from "../packing.ts";
-import { type Archive, type Tail, tailAfter } from "./archive.ts";
-import { encodeRecord, encodeSegment, names, type RangeRecord, type SegmentHeader } from "./format.ts";
+import { type Archive, checkFollows, type Tail, tailAfter } from "./archive.ts";
+import {
+  ArchiveError,
+  encodeRecord,
+  encodeSegment,
+  names,
+  type RangeRecord,
+  type Segment,
+  type SegmentHeader,
+} from "./format.ts";
 import type { Batch } from "./source.ts";
 
 const segmentBytesMax = 8 << 20;
@@ -29,7 +38,7 @@ export interface RangeWriterOptions {
 export class RangeWriter {
   readonly #options: RangeWriterOptions;
   /** A batch stays here until its segment is stored. */
-  readonly #queue: (Batch & { readonly arrivedMs: number })[] = [];
+  #queue: (Batch & { readonly arrivedMs: number })[] = [];
   #queueBytes = 0;
   #tail: Tail;
   #completeMs: number;
@@ -55,10 +64,15 @@ export class RangeWriter {
   /** Resolves when there is space for the next batch. */
   async add(batch: Batch, stop: AbortSignal): Promise<void> {
     const last = this.#queue.at(-1);
-    if (batch.entries.length > 0) this.#queue.push({ ...batch, arrivedMs: performance.now() });
+    const rest = after(batch, this.#tail.lastIndex);
+    if (rest.entries.length > 0) this.#queue.push({ ...rest, arrivedMs: performance.now() });
     else if (last === undefined) this.#completeMs = Math.max(this.#completeMs, batch.completeMs);
-    else this.#queue[this.#queue.length - 1] = { ...last, completeMs: batch.completeMs };
-    this.#queueBytes += batch.entries.length;
+    else
+      this.#queue[this.#queue.length - 1] = {
+        ...last,
+        completeMs: Math.max(last.completeMs, batch.completeMs),
+      };
+    this.#queueBytes += rest.entries.length;
     while (this.#queueBytes > queueBytesMax || this.#queue.length > queueCountMax) {
       await sleep(pollMs, undefined, { signal: stop });
     }
@@ -69,7 +83,7 @@ export class RangeWriter {
     this.#isEnding = true;
   }
 
-  /** Resolves with false as soon as another archiver has written the next segment. */
+  /** Resolves with false if the place of the next segment holds a file that does not continue the range. */
   async run(): Promise<boolean> {
     for (;;) {
       const [first] = this.#queue;
@@ -102,16 +116,30 @@ export class RangeWriter {
     for await (const piece of pack(entries, packing)) body.push(piece);
     const { bytes, checksum } = encodeSegment(header, body);
     const file = archive.at(names.segment(range.number, header.sequence));
-    const isWritten = await retrying(() => file.write([bytes]));
-    // An earlier attempt may have succeeded although its response was lost.
-    const isOwn =
-      isWritten || (await retrying(() => archive.checksumOf(range, header.sequence))) === checksum;
-    if (!isOwn) return false;
-    this.#queue.splice(0, batches.length);
-    this.#queueBytes -= entryBytes;
-    this.#tail = tailAfter({ header, checksum });
-    this.#completeMs = Math.max(this.#completeMs, header.completeMs);
+    // The file that is there may also be from an earlier attempt whose response was lost.
+    const stored = (await retrying(() => file.write([bytes])))
+      ? { header, checksum }
+      : await retrying(() => this.#readNext());
+    if (stored === undefined) return false;
+    this.#tail = tailAfter(stored);
+    this.#completeMs = Math.max(this.#completeMs, this.#tail.completeMs);
+    this.#queue = this.#queue
+      .map((batch) => after(batch, this.#tail.lastIndex))
+      .filter((batch) => batch.entries.length > 0);
+    this.#queueBytes = this.#queue.reduce((sum, batch) => sum + batch.entries.length, 0);
     return true;
+  }
+
+  async #readNext(): Promise<Segment | undefined> {
+    const { archive, range } = this.#options;
+    try {
+      const segment = await archive.segment(range, this.#tail.sequence + 1);
+      checkFollows(range, segment, this.#tail.checksum);
+      return segment;
+    } catch (error) {
+      if (error instanceof ArchiveError) return undefined;
+      throw error;
+    }
   }
 
   #headerOf(batches: readonly Batch[], entryBytes: number): SegmentHeader {
@@ -143,4 +171,19 @@ export class RangeWriter {
     this.#tail = { ...this.#tail, completeMs: head.completeMs };
     this.#headMs = performance.now();
   }
+}
+
+/** Returns the batch without the entries up to `index`. */
+function after<T extends Batch>(batch: T, index: number): T {
+  let start = batch.lastIndex <= index ? batch.entries.length : 0;
+  for (const entry of unpackEntries(batch.entries.subarray(start))) {
+    if (entry.index > index) break;
+    start += packedBytesOf(entry);
+  }
+  if (start === 0) return batch;
+  return {
+    ...batch,
+    entries: batch.entries.subarray(start),
+    marks: batch.marks.filter((mark) => mark.index > index),
+  };
 }

@@ -17,6 +17,8 @@ const silenceMs = { first: 3_000, most: 30_000 };
 const retryMs = { first: 50, most: 2_000 };
 /** One endpoint may be a load balancer, so a gap is assumed only after this many members in a row lacked the entry. */
 const lackingAttemptsMax = 10;
+/** The times of a range must not decrease. Clocks that are synchronized differ by much less than this. */
+const clockStepMsMax = 60_000;
 
 /** New entries. It may have none, and only say that there are no more. */
 export interface Batch extends LogPosition {
@@ -27,7 +29,7 @@ export interface Batch extends LogPosition {
   readonly completeMs: number;
 }
 
-/** Why a range cannot go on. "gap": no member has the next entry. "restore": the cluster has another history. */
+/** Why a range cannot go on. "gap": no member has the next entry, or the clock was set back. "restore": the cluster has another history. */
 export interface Break {
   readonly reason: "gap" | "restore";
   readonly text: string;
@@ -69,11 +71,12 @@ export class EntrySource {
 
   /** Passes on everything after `from`, and waits for `take` each time. Rejects when `stop` is aborted. */
   async follow(
-    from: LogPosition & { readonly clusterId: string },
+    from: LogPosition & { readonly clusterId: string; readonly completeMs: number },
     take: (batch: Batch) => Promise<void>,
     stop: AbortSignal,
   ): Promise<Break> {
     let position: LogPosition = from;
+    let { completeMs } = from;
     for (let failures = 0, lacking = 0; ; failures++) {
       try {
         for await (const response of this.#responses(
@@ -88,6 +91,13 @@ export class EntrySource {
           if (typeof batch === "string") return { reason: "restore", text: batch };
           // A member that is still searching its WAL may not find the entry.
           if (batch.entries.length === 0 && batch.completeMs === 0) continue;
+          if (batch.completeMs > 0 && batch.completeMs < completeMs - clockStepMsMax) {
+            return {
+              reason: "gap",
+              text: `the member's clock is ${(completeMs - batch.completeMs) / 1000} s behind the archive`,
+            };
+          }
+          completeMs = Math.max(completeMs, batch.completeMs);
           failures = 0;
           lacking = 0;
           position = batch;

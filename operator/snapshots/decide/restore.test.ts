@@ -332,3 +332,29 @@ test("only the Pod that forms the cluster restores, and no update follows from i
   ]);
   assert.equal(templateHashOf(observation, "c-0"), templateHashOf(plain, "c-0"));
 });
+
+test("a restore to a time is proven in the archive, and exactly the proven entry is restored", () => {
+  const toTime = "2026-01-01T11:15:00Z";
+  const cluster = { spec: { version: "0.2.0" } };
+  assert.equal(told(decided({ spec: { toTime }, cluster })), "False SnapshotNotUsable");
+  const identitySecretRef = { name: "age" };
+  const spec = { archive: { pvc: { claimName: "backups" }, cluster: "old/db" }, toTime, identitySecretRef };
+  const folder = { pvc: { claimName: "backups", path: "old.db.archive" } };
+  assert.deepEqual(decided({ spec, cluster }).action, {
+    kind: "CreateJob",
+    source: folder,
+    archive: { toTime },
+    identitySecretRef,
+  });
+  assert.equal(told(decided({ spec, cluster, jobs: [{ result: proof }] })), "False JobFailed");
+  const result = { verification: { ...proof.verification, position: "2:90" } } as AgentResult;
+  const { status } = decided({ spec, cluster, jobs: [{ result }] });
+  assert.deepEqual(originOfRestore(restoreOf({ spec, status }), observationOf(cluster)), {
+    ok: true,
+    origin: { source: folder, archive: { position: "2:90" }, identitySecretRef, bumpRevision: 1_000 },
+  });
+  assert.notEqual(
+    restoreIdOf(restoreOf({ spec })),
+    restoreIdOf(restoreOf({ spec: { ...spec, toTime: later } })),
+  );
+});

@@ -1,0 +1,102 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { SeededRandom } from "../../lib/random.ts";
+import { scratchFolder } from "../../lib/testing/scratch.ts";
+import { packEntries, unpackEntries } from "../../wire/packed-entries.ts";
+import type { Entry } from "../../wire/raft.ts";
+import { FileStore } from "../file-store.ts";
+import { Archive, checkFollows, emptyTailOf, entriesOf } from "./archive.ts";
+import type { RangeRecord } from "./format.ts";
+import { RangeWriter, type RangeWriterOptions } from "./range-writer.ts";
+import type { Batch } from "./source.ts";
+
+const range: RangeRecord = {
+  number: 1,
+  id: "a",
+  timeline: 1,
+  clusterId: "c",
+  reason: "first",
+  startedMs: 0,
+  lastIndex: 0,
+  anchor: null,
+};
+const never = new AbortController().signal;
+
+function batchOf(entries: readonly Entry[]): Batch {
+  const lastIndex = entries.at(-1)?.index ?? 0;
+  const marks = [{ timeMs: lastIndex, index: lastIndex, revision: lastIndex }];
+  return { entries: packEntries(entries), marks, completeMs: 0, lastIndex, anchor: null };
+}
+
+function writerOn(archive: Archive, retrying: RangeWriterOptions["retrying"]): RangeWriter {
+  const packing = { compression: "none", recipients: [] } as const;
+  return new RangeWriter({
+    archive,
+    range,
+    tail: emptyTailOf(range),
+    packing,
+    segmentIntervalMs: 0,
+    retrying,
+  });
+}
+
+async function storedEntries(archive: Archive): Promise<readonly Entry[]> {
+  const entries: Entry[] = [];
+  const tail = await archive.tailOf({ record: range, bases: [] });
+  for (let sequence = 1, previous = range.id; sequence <= tail.sequence; sequence++) {
+    const segment = await archive.segment(range, sequence);
+    checkFollows(range, segment, previous);
+    previous = segment.checksum;
+    assert.equal(segment.header.firstIndex, entries.length + 1);
+    entries.push(...unpackEntries(await entriesOf(range, segment, [])));
+    assert.equal(segment.header.lastIndex, entries.length);
+  }
+  return entries;
+}
+
+test("writers with other batches and with lost responses store each entry once", async (t) => {
+  const archive = new Archive(new FileStore(`${scratchFolder(t)}/`));
+  const log = Array.from(
+    { length: 200 },
+    (_, i): Entry => ({ type: "EntryNormal", term: 1, index: i + 1, data: Uint8Array.of(i) }),
+  );
+  const write = async (seed: number) => {
+    const random = new SeededRandom(seed);
+    const writer = writerOn(archive, async (request) => {
+      for (let attempt = 0; ; attempt++) {
+        const [outcome] = await Promise.allSettled([request()]);
+        if (outcome.status === "fulfilled" && random.below(3) > 0) return outcome.value;
+        assert.ok(attempt < 100);
+      }
+    });
+    const running = writer.run();
+    for (let at = 0; at < log.length; await sleep(random.below(30))) {
+      const entries = log.slice(at, at + 1 + random.below(12));
+      await writer.add(batchOf(entries), never);
+      at += entries.length;
+    }
+    writer.end();
+    assert.equal(await running, true);
+  };
+  await Promise.all([1, 2, 3].map(write));
+  assert.deepEqual(await storedEntries(archive), log);
+});
+
+test("while the storage is unreachable, a writer takes a bounded amount, and loses none of it", async (t) => {
+  const archive = new Archive(new FileStore(`${scratchFolder(t)}/`));
+  const outage = Promise.withResolvers<void>();
+  const writer = writerOn(archive, (request) => outage.promise.then(request));
+  const running = writer.run();
+  const data = new Uint8Array(1 << 20);
+  let count = 0;
+  await assert.rejects(async () => {
+    while (++count < 100)
+      await writer.add(batchOf([{ type: "EntryNormal", term: 1, index: count, data }]), AbortSignal.abort());
+  }, /aborted/);
+  assert.equal(count, 64);
+  outage.resolve();
+  writer.end();
+  await running;
+  assert.equal((await storedEntries(archive)).length, 64);
+});

@@ -1,0 +1,171 @@
+// The commands on a stored archive of format 1, which every later version must read. It has the key "base" in its base
+// snapshot at revision 2, four puts of app/N, and a deletion of all four, each in a segment of its own.
+import assert from "node:assert/strict";
+import { cpSync, readdirSync, readFileSync, renameSync, rmSync, truncateSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { type TestContext, test } from "node:test";
+import { decodeSegment, encodeSegment, names, type SegmentHeader } from "../backup/archive/format.ts";
+import { silentLogger } from "../lib/log.ts";
+import { scratchFolder } from "../lib/testing/scratch.ts";
+import { runArchiveCommand } from "./archive-command.ts";
+
+const stored = join(import.meta.dirname, "..", "backup", "archive", "testing", "format-1");
+const baseFile = "bases/000001-0000000000000005.db.zst";
+
+async function archive(...argv: readonly string[]) {
+  let streamed = "";
+  const write = (descriptor: 1 | 2, text: string) => {
+    if (descriptor === 1) streamed += text;
+  };
+  const result = await runArchiveCommand(argv, { log: silentLogger, environment: {}, write });
+  return { ...result, stdout: streamed + result.stdout };
+}
+
+async function rehearsed(location: string, ...flags: readonly string[]) {
+  return JSON.parse((await archive("rehearse", location, ...flags)).stdout).verification;
+}
+
+function copy(t: TestContext): { readonly folder: string; readonly location: string } {
+  const folder = scratchFolder(t);
+  cpSync(stored, join(folder, "archive"), { recursive: true });
+  return { folder, location: join(folder, "archive") };
+}
+
+test("a stored archive gives the hash that its cluster had, and each target its revision", async () => {
+  const { revision, hash, position } = await rehearsed(stored);
+  assert.deepEqual([revision, hash, position], [7, 1676296272, "1:10"]);
+  for (const [flag, wanted, keyCount] of [
+    ["--to-revision=2", 2, 1],
+    ["--to-revision=6", 6, 5],
+    ["--to-time=2026-12-28 09:08:24.119 +01:00", 6, 5],
+    ["--to-time=2026-12-28T08:08:24.120Z", 7, 1],
+    ["--to-position=1:7", 4, 3],
+  ] as const) {
+    const found = await rehearsed(stored, flag);
+    assert.deepEqual([found.revision, found.totalKeys], [wanted, keyCount], flag);
+  }
+  for (const flag of [
+    "--to-revision=1",
+    "--to-revision=8",
+    "--to-time=2026-12-28T09:00:00Z",
+    "--timeline=2",
+  ]) {
+    assert.match((await rehearsed(stored, flag)).message, /does not hold .* revisions 2 to 7\)$/, flag);
+  }
+});
+
+test("the log shows the changes of a prefix between two times", async () => {
+  const { stdout } = await archive("log", stored, "--prefix=app/4", "--since=2026-12-28T08:08:21Z");
+  assert.deepEqual(
+    stdout
+      .trim()
+      .split("\n")
+      .map((line) => line.split(/ +/).join(" ")),
+    [
+      "TIME REVISION USER TYPE KEY",
+      "2026-12-28T08:08:23.024Z 6 - put app/4",
+      "2026-12-28T08:08:24.120Z 7 - delete app/4",
+    ],
+  );
+  const early = await archive("log", stored, "--until=2026-12-28T08:08:21Z", "-w", "json");
+  assert.deepEqual(
+    early.stdout
+      .trim()
+      .split("\n")
+      .map((line) => JSON.parse(line).revision),
+    [3, 4],
+  );
+});
+
+type Path = (sequence: number) => string;
+
+function rewrite(path: string, change: Partial<SegmentHeader>): void {
+  const { header, body } = decodeSegment(readFileSync(path), path);
+  writeFileSync(path, encodeSegment({ ...header, ...change }, [body]).bytes);
+}
+
+const faults: readonly (readonly [string, (segment: Path, location: string) => void, RegExp])[] = [
+  ["a missing segment", (segment) => rmSync(segment(3)), /0003\.seg is missing/],
+  ["a missing last segment", (segment) => rmSync(segment(5)), /0005\.seg is missing/],
+  [
+    "a repeated segment",
+    (segment) => cpSync(segment(2), segment(3)),
+    /0003\.seg is repeated or swapped: it holds segment 2/,
+  ],
+  ["a truncated segment", (segment) => truncateSync(segment(3), 400), /0003\.seg is truncated or damaged/],
+  ["an empty segment", (segment) => truncateSync(segment(3), 0), /0003\.seg is truncated or damaged/],
+  [
+    "a swapped segment",
+    (segment) => {
+      for (const [from, to] of [
+        [3, 9],
+        [4, 3],
+        [9, 4],
+      ] as const)
+        renameSync(segment(from), segment(to));
+    },
+    /0003\.seg is repeated or swapped: it holds segment 4/,
+  ],
+  [
+    "a foreign segment",
+    (segment) => rewrite(segment(3), { rangeId: "abc" }),
+    /0003\.seg belongs to another archive/,
+  ],
+  ["a rewritten segment", (segment) => rewrite(segment(3), { totalBytes: 1 }), /0004\.seg does not follow/],
+  ["a missing base", (_, location) => rmSync(join(location, baseFile)), /0005\.db\.zst is missing/],
+  [
+    "a truncated base",
+    (_, location) => truncateSync(join(location, baseFile), 300),
+    /0005\.db\.zst (is truncated|cannot be read)/,
+  ],
+  ["a missing range", (_, location) => rmSync(join(location, names.range(1))), /000001\.json is missing/],
+  [
+    "a later format",
+    (_, location) => writeFileSync(join(location, names.range(1)), '{"format":2}'),
+    /has format 2, expected 1/,
+  ],
+];
+
+for (const [name, damage, message] of faults) {
+  test(`${name} is rejected by name, and nothing is written`, async (t) => {
+    const { folder, location } = copy(t);
+    damage((sequence) => join(location, names.segment(1, sequence)), location);
+    for (const command of [
+      ["verify"],
+      ["restore", "--data-dir", join(folder, "data")],
+      ["restore", "--out", join(folder, "s.db")],
+    ]) {
+      const { exitCode, stderr } = await archive(...command, location);
+      assert.equal(exitCode, 1);
+      assert.match(stderr, message);
+    }
+    assert.deepEqual(readdirSync(folder), ["archive"]);
+  });
+}
+
+test("the time before a damaged segment can still be restored", async (t) => {
+  for (const sequence of [3, 5]) {
+    const { location } = copy(t);
+    rmSync(join(location, names.segment(1, sequence)));
+    for (const flag of ["--to-revision=3", "--to-time=2026-12-28T08:08:20Z"]) {
+      assert.equal((await rehearsed(location, flag)).revision, 3, flag);
+    }
+  }
+});
+
+test("wrong arguments are rejected before anything is read", async () => {
+  for (const [argv, message] of [
+    [["restore", "--to-time", ""], /--to-time is empty/],
+    [["restore", "--to-revision=0"], /at least 1/],
+    [["restore", "--to-revision=3", "--to-time=1m ago"], /exclude each other/],
+    [["restore", "--out=a", "--data-dir=b"], /exclude each other/],
+    [["run"], /--endpoints is required/],
+    [["run", "--endpoints=localhost:1", "--age-recipient="], /invalid age recipient: got ""/],
+    [["run", "--endpoints=localhost:1", "--age-recipient=AGE-SECRET-KEY-1X"], /got a private key, expected/],
+    [["run", "--endpoints=localhost:1", "--window=7"], /--window must be a duration/],
+  ] as const) {
+    const { exitCode, stderr } = await archive(...argv, "nowhere");
+    assert.equal(exitCode, 2, stderr);
+    assert.match(stderr, message);
+  }
+});
