@@ -1,11 +1,14 @@
 // Stores that speak S3 differ: each mock answers as the documentation of one of them says. A real server is in
 // test/e2e/artifact.
+
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
+import { getEventListeners } from "node:events";
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import { type TestContext, test } from "node:test";
 import { concatBytes, utf8 } from "../lib/bytes.ts";
+import { eventually } from "../lib/testing/eventually.ts";
 import { S3Store } from "./s3-store.ts";
 
 process.env["AWS_ACCESS_KEY_ID"] = "id";
@@ -219,4 +222,15 @@ test("Cloudflare's servers get parts of one size, no sums of newer kinds, and ar
   );
   await store.remove();
   assert.equal(asked.filter((line) => line.includes("versions")).length, 1);
+});
+
+test("a write leaves no listener on the signal, which would keep its bytes in memory", async (t) => {
+  const { signal } = new AbortController();
+  const { store } = await storeWith(t, () => undefined, signal);
+  for (const name of ["1", "2", "3"]) assert.equal(await store.extendedBy(name).write(bytes(name)), true);
+  await eventually(
+    "the requests are closed",
+    async () => getEventListeners(signal, "abort").length === 0,
+    10_000,
+  );
 });

@@ -64,11 +64,15 @@ export class S3Store implements ArtifactStore {
   async write(pieces: Pieces): Promise<boolean> {
     // Some servers do not know conditional writes. This check keeps them from replacing an object that was there.
     if (await this.exists()) return false;
+    const parts = untilStopped(partsOf(pieces), this.#stop);
     try {
-      return await this.#writeParts(untilStopped(partsOf(pieces), this.#stop));
+      return await this.#writeParts(parts);
     } catch (error) {
       if (isTaken(error)) return false;
       throw this.#failed("writing", error);
+    } finally {
+      // An unfinished generator keeps its listener on the signal, and with it the last part in memory.
+      await parts.return(undefined);
     }
   }
 
