@@ -3,13 +3,14 @@
 
 import { EntryFeed } from "../core/replica/entry-feed.ts";
 import type { WalEntries, WalSpan } from "../core/replica/log-store.ts";
+import { emptyBytes } from "../lib/bytes.ts";
 import { codecs } from "../wire/codecs.ts";
 import { WireError } from "../wire/error.ts";
 import { packEntries } from "../wire/packed-entries.ts";
 import type { Entry } from "../wire/raft.ts";
 import { Reader } from "../wire/reader.ts";
-import type { BaseResponse, EntriesResponse, RevisionAtResponse, TimeMark } from "../wire/rpc.ts";
-import type { Call } from "./call.ts";
+import type { BaseResponse, RevisionAtResponse, TimeMark } from "../wire/rpc.ts";
+import { type Call, MessagePiece } from "./call.ts";
 import { ApiError, apiError } from "./errors.ts";
 import type { MemberApi } from "./member-api.ts";
 import type { SnapshotService } from "./snapshot-service.ts";
@@ -20,6 +21,8 @@ const stallSeconds = 60;
 /** Entries are sent in batches, which costs much less CPU than following each commit. */
 const pollMs = 100;
 const confirmEveryMs = 1_000;
+/** The field `entries` of EntriesResponse. */
+const entriesField = 3;
 
 export interface ArchiveServiceOptions {
   readonly api: MemberApi;
@@ -40,10 +43,7 @@ export class ArchiveService {
     this.#options = options;
   }
 
-  async *entries(
-    { startIndex }: { readonly startIndex: number },
-    call: Call,
-  ): AsyncIterable<EntriesResponse> {
+  async *entries({ startIndex }: { readonly startIndex: number }, call: Call): AsyncIterable<MessagePiece> {
     const { api, readWal } = this.#options;
     const { replica } = api;
     if (startIndex < 0) {
@@ -91,7 +91,7 @@ export class ArchiveService {
     return { header: api.header(api.currentRevision), revision: mark.revision };
   }
 
-  async *#follow(feed: EntryFeed, first: Confirmation, call: Call): AsyncGenerator<EntriesResponse> {
+  async *#follow(feed: EntryFeed, first: Confirmation, call: Call): AsyncGenerator<MessagePiece> {
     const { api } = this.#options;
     const { clock } = api.options;
     const { auth } = api.replica.applier;
@@ -138,20 +138,25 @@ export class ArchiveService {
   *#send(
     batch: { readonly startIndex: number; readonly entries: readonly Entry[]; readonly completeMs: number },
     call: Call,
-  ): Generator<EntriesResponse> {
+  ): Generator<MessagePiece> {
     const { api } = this.#options;
     const { startIndex, entries, completeMs } = batch;
     const timer = api.options.clock.after(stallSeconds * 1000, () =>
       call.abort(new ApiError("Aborted", `etcdlike: the client read no entries for ${stallSeconds}s`)),
     );
+    const others = codecs.EntriesResponse.encode({
+      header: api.header(api.currentRevision),
+      startIndex,
+      entries: emptyBytes,
+      marks: api.replica.timeMarks.within(startIndex, startIndex + entries.length),
+      completeMs,
+    });
+    // As a piece of their own, the entries are not copied again.
+    const packed = packEntries(entries.map(withoutToken), entriesField);
+    const first = new MessagePiece(others, { offset: 0, messageBytes: others.length + packed.length });
     try {
-      yield {
-        header: api.header(api.currentRevision),
-        startIndex,
-        entries: packEntries(entries.map(withoutToken)),
-        marks: api.replica.timeMarks.within(startIndex, startIndex + entries.length),
-        completeMs,
-      };
+      yield first;
+      yield first.followedBy(packed);
     } finally {
       timer.cancel();
     }

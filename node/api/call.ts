@@ -68,7 +68,7 @@ export type DirectHandler<Request, Response> = (
 export type ServerStreamHandler<Request, Response> = (
   request: Request,
   call: Call,
-) => AsyncIterable<Response>;
+) => AsyncIterable<Response | MessagePiece>;
 
 export type BidiHandler<Request, Response> = (
   requests: AsyncIterable<Request>,

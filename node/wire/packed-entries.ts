@@ -2,6 +2,7 @@
 // its length as a little-endian 32-bit integer. This is a stored format: docs/archive-format.md defines it.
 
 import { WireError } from "./error.ts";
+import { sizedFieldSize, writeFieldStart } from "./fields.ts";
 import type { Entry } from "./raft.ts";
 import { raftCodecs } from "./raft-codec.ts";
 
@@ -11,11 +12,12 @@ export function packedBytesOf(entry: Entry): number {
   return lengthBytes + raftCodecs.Entry.size(entry);
 }
 
-export function packEntries(entries: readonly Entry[]): Uint8Array {
+/** Returns the entries, or with `field` the whole protobuf field of that number that holds them. */
+export function packEntries(entries: readonly Entry[], field?: number): Uint8Array {
   let bytes = 0;
   for (const entry of entries) bytes += packedBytesOf(entry);
-  const packed = Buffer.allocUnsafe(bytes);
-  let at = 0;
+  const packed = Buffer.allocUnsafe(field === undefined ? bytes : sizedFieldSize(bytes));
+  let at = field === undefined ? 0 : writeFieldStart(packed, 0, field, bytes);
   for (const entry of entries) {
     const end = raftCodecs.Entry.writeTo(packed, at + lengthBytes, entry);
     packed.writeUInt32LE(end - at - lengthBytes, at);

@@ -21,6 +21,12 @@ export const parts: readonly Part[] = [
   { name: "chaos", script: ["test:chaos"], limitMinutes: 30 },
   { name: "memory-limit", script: ["bench:limit"], limitMinutes: 30 },
   { name: "large-store", script: ["bench:store", "--", "--gigabytes", "2"], limitMinutes: 30 },
+  {
+    name: "archive",
+    script: ["bench:archive", "--", "--s3", "--packed", "--entries", "100000"],
+    limitMinutes: 30,
+  },
+  { name: "archive-revisions", script: ["test:e2e", "--", "--full", "archive/exact"], limitMinutes: 20 },
   { name: "scale", script: ["test:scale", "--", "--factor", "0.002"], limitMinutes: 30 },
   { name: "operator", script: ["test:operator"], limitMinutes: 60 },
   { name: "k8s", script: ["test:k8s"], limitMinutes: 45 },

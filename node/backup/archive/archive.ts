@@ -4,7 +4,6 @@
 //
 // This file reads an archive, and checks that its files belong together. None of that needs the private key.
 
-import { concatBytes } from "../../lib/bytes.ts";
 import type { TimeMark } from "../../wire/rpc.ts";
 import { DigestOf } from "../digest.ts";
 import { unpack } from "../packing.ts";
@@ -226,7 +225,7 @@ export class Archive {
       if (error instanceof MissingArtifact) return undefined;
       throw error;
     }
-    return concatBytes(pieces);
+    return Buffer.concat(pieces);
   }
 }
 
@@ -268,7 +267,7 @@ export async function entriesOf(
       pieces.push(piece);
     }
     if (bytes !== header.entryBytes) throw new Error(`its entries do not have ${header.entryBytes} bytes`);
-    return pieces.length === 1 ? (pieces[0] as Uint8Array) : concatBytes(pieces);
+    return pieces.length === 1 ? (pieces[0] as Uint8Array) : Buffer.concat(pieces);
   } catch (cause) {
     const name = names.segment(range.number, header.sequence);
     throw new ArchiveError(`${name} cannot be read: ${(cause as Error).message}`, { cause });

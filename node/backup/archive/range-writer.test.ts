@@ -94,9 +94,9 @@ test("while the storage is unreachable, a writer takes a bounded amount, and los
     while (++count < 100)
       await writer.add(batchOf([{ type: "EntryNormal", term: 1, index: count, data }]), AbortSignal.abort());
   }, /aborted/);
-  assert.equal(count, 64);
+  assert.ok(count >= 8 && count <= 64, `${count} MiB`);
   outage.resolve();
   writer.end();
   await running;
-  assert.equal((await storedEntries(archive)).length, 64);
+  assert.equal((await storedEntries(archive)).length, count);
 });

@@ -4,6 +4,8 @@
 // writes each segment, and the other reads it and goes on after it.
 
 import { setTimeout as sleep } from "node:timers/promises";
+import { GarbageLimit } from "../../lib/memory/garbage.ts";
+import { fitToMemory, mebibyte } from "../../lib/memory-limit.ts";
 import { packedBytesOf, unpackEntries } from "../../wire/packed-entries.ts";
 import { type Packing, pack, packedBy } from "../packing.ts";
 import { type Archive, checkFollows, type Tail, tailAfter } from "./archive.ts";
@@ -18,9 +20,9 @@ import {
 } from "./format.ts";
 import type { Batch } from "./source.ts";
 
-const segmentBytesMax = 8 << 20;
+const segmentBytesMax = 8 * mebibyte;
 /** While the storage is unreachable, this much waits in memory. After that, the entries wait in the members' WALs. */
-const queueBytesMax = 64 << 20;
+const queueBytesMax = Math.min(64 * mebibyte, fitToMemory(128 * mebibyte));
 const queueCountMax = 100_000;
 const headEveryMs = 60_000;
 const pollMs = 50;
@@ -39,6 +41,7 @@ export class RangeWriter {
   readonly #options: RangeWriterOptions;
   /** A batch stays here until its segment is stored. */
   #queue: (Batch & { readonly arrivedMs: number })[] = [];
+  readonly #garbage = new GarbageLimit();
   #queueBytes = 0;
   #tail: Tail;
   #completeMs: number;
@@ -93,6 +96,7 @@ export class RangeWriter {
           this.#queueBytes >= segmentBytesMax ||
           performance.now() - first.arrivedMs >= this.#options.segmentIntervalMs);
       if (isDue && !(await this.#writeSegment())) return false;
+      this.#garbage.check();
       const isLast = this.#isEnding && this.#queue.length === 0;
       const isNews = this.#completeMs > this.#tail.completeMs || isDue;
       if (isLast || (isNews && performance.now() - this.#headMs >= headEveryMs)) await this.#writeHead();

@@ -111,14 +111,16 @@ export async function withStoreOf<T>(
     return loadStore(generation, new BoltReader(snapshot.file), { complete() {} });
   });
   let result: T | undefined;
-  await withGeneration(generation, async (engine) => {
+  const work = async (engine: Engine) => {
     const replay = new Replay(engine, minTtlSeconds);
     try {
       result = await use(replay);
     } finally {
       await replay.flushed;
     }
-  });
+  };
+  // The store is never opened again, so it need not survive a crash.
+  await withGeneration(generation, work, { syncs: false });
   await rm(generation, { recursive: true });
   return result as T;
 }
@@ -135,7 +137,7 @@ export class Replay {
   #flushed: Promise<void> = Promise.resolve();
 
   constructor(engine: Engine, minTtlSeconds: number) {
-    const backend = new Overlay(engine, { changesMin: 1000, roundBytes: flushBytes });
+    const backend = new Overlay(engine, { changesMin: 1000, roundBytes: 4 * flushBytes });
     refuseForeignState(backend);
     const lessor = new Lessor(backend, { minTtlSeconds });
     const store = new Store(backend, { leases: lessor, hashesCompactions: false });

@@ -17,7 +17,7 @@ function filling(text: string, disk = nodeStoreDisk): (generation: string) => Pr
     await flushed(engine, [put("meta", "key", text)]);
     await flushed(engine, [put("lease", "other", text)]);
   };
-  return (generation) => withGeneration(generation, fill, disk);
+  return (generation) => withGeneration(generation, fill, { disk });
 }
 
 async function contentOf(memberPath: string): Promise<string | undefined> {

@@ -5,7 +5,7 @@
 import { dirname } from "node:path";
 import type { Engine } from "../../lib/backend.ts";
 import type { FatalError } from "../../lib/fatal.ts";
-import { LmdbEngine } from "./engine.ts";
+import { LmdbEngine, type LmdbEngineOptions } from "./engine.ts";
 import { nodeStoreDisk, type StoreDisk, StoreFolder } from "./store-folder.ts";
 
 /**
@@ -36,7 +36,7 @@ export async function buildGeneration(
 export async function withGeneration(
   generation: string,
   work: (engine: Engine) => Promise<void>,
-  disk: StoreDisk = nodeStoreDisk,
+  { disk = nodeStoreDisk, syncs = true }: Pick<LmdbEngineOptions, "disk" | "syncs"> = {},
 ): Promise<void> {
   const failure = Promise.withResolvers<never>();
   let hasFailed = false;
@@ -46,7 +46,7 @@ export async function withGeneration(
   };
   // A failed read also throws, and then nobody awaits this promise.
   failure.promise.catch(() => {});
-  const engine = new LmdbEngine({ memberPath: dirname(generation), generation, disk, onFatal });
+  const engine = new LmdbEngine({ memberPath: dirname(generation), generation, disk, syncs, onFatal });
   try {
     await Promise.race([work(engine), failure.promise]);
   } finally {
