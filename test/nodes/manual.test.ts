@@ -62,8 +62,8 @@ async function prepare(subject: Subject, page: string): Promise<void> {
   });
 }
 
-/** disaster.test.ts follows the first, and the next test the second. */
-const followedElsewhere = ["disaster-recovery.md", "applications.md"];
+/** disaster.test.ts follows the first, and the next tests the others. */
+const followedElsewhere = ["disaster-recovery.md", "point-in-time-recovery.md", "applications.md"];
 
 test("every manifest of the documentation works", { concurrency: 2 }, async (t) => {
   const pages = readdirSync(join(checkout, "docs", "kubernetes"))
@@ -79,6 +79,27 @@ test("every manifest of the documentation works", { concurrency: 2 }, async (t) 
     }),
   );
   await Promise.all(follows);
+});
+
+test("an archived cluster is restored to a time, in place and as a new cluster", async () => {
+  const subject = await subjectIn("archived", "example");
+  await subject.useBucket(minio);
+  const [cluster, ...restores] = manifestsOf("point-in-time-recovery.md", subject.namespace, minio);
+  assert.ok(cluster);
+  await follow(subject, [cluster]);
+  const first = async () => (await subject.cluster()).status?.archive?.firstRecoverableTime;
+  await subject.until("there is a base snapshot", async () => (await first()) !== undefined);
+  await subject.put("after the base");
+  await subject.until("its first second can be restored", async () => {
+    const { firstRecoverableTime = "", lastRecoverableTime = "" } =
+      (await subject.cluster()).status?.archive ?? {};
+    return lastRecoverableTime >= firstRecoverableTime;
+  });
+  const text = JSON.stringify(restores)
+    .replaceAll("2026-03-10T14:29:00Z", (await first()) ?? "")
+    .replaceAll("default/example", `${subject.namespace}/example`);
+  await follow(subject, JSON.parse(text));
+  await kubectl("delete", "namespace", subject.namespace, "--wait=false");
 });
 
 test("an application in another namespace connects with one Secret, and changes its password without an error", async (t) => {

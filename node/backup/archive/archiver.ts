@@ -1,6 +1,6 @@
 // Keeps an archive up to date with a cluster. It has no state of its own: at each start it reads where the archive ends.
 // Three loops run for a range: one gets entries (source.ts), one stores them (range-writer.ts), and one takes base snapshots
-// and applies the retention. Failures of members and of the storage are retried without end, and show as lag.
+// and applies the retention. Failures of members and of the storage are retried, and show as lag.
 
 import { randomBytes } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";

@@ -29,7 +29,10 @@ export interface Batch extends LogPosition {
   readonly completeMs: number;
 }
 
-/** Why a range cannot go on. "gap": no member has the next entry, or the clock was set back. "restore": the cluster has another history. */
+/**
+ * Why a range cannot go on. "gap": no member has the next entry, or the clock was set back. "restore": the cluster has
+ * another history.
+ */
 export interface Break {
   readonly reason: "gap" | "restore";
   readonly text: string;
