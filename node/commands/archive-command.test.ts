@@ -159,6 +159,10 @@ test("wrong arguments are rejected before anything is read", async () => {
     [["restore", "--to-revision=0"], /at least 1/],
     [["restore", "--to-revision=3", "--to-time=1m ago"], /exclude each other/],
     [["restore", "--out=a", "--data-dir=b"], /exclude each other/],
+    [
+      ["restore", "--to-time=1m ago", "--initial-cluster=default=http://localhost:2380,b=http://localhost:2"],
+      /is relative/,
+    ],
     [["run"], /--endpoints is required/],
     [["run", "--endpoints=localhost:1", "--age-recipient="], /invalid age recipient: got ""/],
     [["run", "--endpoints=localhost:1", "--age-recipient=AGE-SECRET-KEY-1X"], /got a private key, expected/],

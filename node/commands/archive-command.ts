@@ -164,6 +164,17 @@ async function restore(context: Context): Promise<CommandResult> {
     throw new OfflineUsageError(`--out and --${misplaced} exclude each other`);
   const options = out === "" ? restoreOptionsOf(given, terminal.log) : undefined;
   if (options !== undefined) await checkRestore(options);
+  // Members that are restored one after another would have different data.
+  if (new Set(options?.initialCluster.map(({ name }) => name)).size > 1) {
+    const advice = "every member must be restored to the same revision, so name it with --to-revision";
+    if (/ago\s*$/i.test(given.text("to-time")))
+      throw new OfflineUsageError(`--to-time is relative, but ${advice}`);
+    if (target.kind === "latest")
+      terminal.write(
+        2,
+        `Warning: if the archiver is still running, the latest state can change: ${advice}\n`,
+      );
+  }
   if (existsSync(out)) throw new Error(`${out} exists`);
   const point = await findPoint(archive, target);
   const output = options?.dataDir ?? out;

@@ -6,7 +6,7 @@ import { type Method, methods, services } from "../../node/wire/services.ts";
 import { type InputMessage, show } from "../conformance/messages.ts";
 import { departures, equivalentForEtcd, toleratedReplies } from "./departures.ts";
 import { type Fields, recipesOf, type Value } from "./generate.ts";
-import { gatewayPaths, type Reply, type Request, type Transport } from "./send.ts";
+import { gatewayPaths, isOwnMethod, type Reply, type Request, type Transport } from "./send.ts";
 import { type Caller, callers, type Subject } from "./subject.ts";
 
 /** The flags of every server under test. */
@@ -58,7 +58,10 @@ export async function sendRequests(options: RunOptions): Promise<number> {
         const fields = harmless(method, transport, recipe({ random, revision, port }), requestCount);
         const request = { method, fields, transport };
         if (isLeftOut?.(request) === true) continue;
-        const problem = await problemOf(request, caller, { ours, etcd });
+        const problem = await problemOf(request, caller, {
+          ours,
+          etcd: isOwnMethod(method) ? undefined : etcd,
+        });
         if (problem !== undefined) onProblem(problem);
       }
     }

@@ -26,6 +26,11 @@ export const gatewayPaths: ReadonlyMap<Method, string> = new Map(
   [...methodByGatewayPath].map(([path, method]) => [method, path]),
 );
 
+/** etcd does not have these. */
+export function isOwnMethod({ service }: Method): boolean {
+  return service.startsWith("etcdlikepb.");
+}
+
 const timeoutMs = 60_000;
 const unavailable = 14;
 /** Follows every watch request, so that there is a response even if that request has none. */
@@ -68,7 +73,10 @@ export class Sender {
     if (method.kind !== "bidi") call.end();
     return new Promise((resolve) => {
       call.on("data", (bytes: Buffer) => {
-        const reply = replyOf(method, decode(method.responseType.name, bytes));
+        // Our own services have nothing to be compared with, so their responses need only be well-formed.
+        const reply = isOwnMethod(method)
+          ? { code: 0, body: Object.keys(method.response.decode(bytes) as object).join() }
+          : replyOf(method, decode(method.responseType.name, bytes));
         if (reply === undefined) return;
         resolve(reply);
         if (method.kind !== "unary") call.cancel();
