@@ -62,8 +62,13 @@ async function prepare(subject: Subject, page: string): Promise<void> {
   });
 }
 
-/** disaster.test.ts follows the first, and the next tests the others. */
-const followedElsewhere = ["disaster-recovery.md", "point-in-time-recovery.md", "applications.md"];
+/** The first two need a lost cluster or a running etcd, and have test files of their own. The next tests follow the others. */
+const followedElsewhere = [
+  "disaster-recovery.md",
+  "migration.md",
+  "point-in-time-recovery.md",
+  "applications.md",
+];
 
 test("every manifest of the documentation works", { concurrency: 2 }, async (t) => {
   const pages = readdirSync(join(checkout, "docs", "kubernetes"))
