@@ -118,6 +118,11 @@ const faults: readonly (readonly [string, (segment: Path, location: string) => v
     (_, location) => truncateSync(join(location, baseFile), 300),
     /0005\.db\.zst (is truncated|cannot be read)/,
   ],
+  [
+    "a damaged head record",
+    (_, location) => writeFileSync(join(location, names.head(1)), ""),
+    /000001\.head\.json is damaged/,
+  ],
   ["a missing range", (_, location) => rmSync(join(location, names.range(1))), /000001\.json is missing/],
   [
     "a later format",
@@ -151,6 +156,14 @@ test("the time before a damaged segment can still be restored", async (t) => {
       assert.equal((await rehearsed(location, flag)).revision, 3, flag);
     }
   }
+});
+
+test("a damaged head record hides neither the intact segments nor a damaged one", async (t) => {
+  const { location } = copy(t);
+  writeFileSync(join(location, names.head(1)), "");
+  assert.equal((await rehearsed(location, "--to-revision=7")).hash, 1676296272);
+  rmSync(join(location, names.segment(1, 3)));
+  assert.match((await archive("verify", location)).stderr, /head\.json is damaged.*0003\.seg is missing/s);
 });
 
 test("wrong arguments are rejected before anything is read", async () => {

@@ -15,6 +15,7 @@ import {
   decodeHead,
   decodeRange,
   decodeSegment,
+  type HeadRecord,
   type LogPosition,
   names,
   type RangeRecord,
@@ -122,24 +123,30 @@ export class Archive {
   /** Finds the end of a range, with a few requests however long it is. */
   async tailOf(range: Range): Promise<Tail> {
     const { record } = range;
-    const { sequence, completeMs } = await this.lastSequenceOf(range);
+    const head = await this.headOf(record);
+    const sequence = await this.lastSequenceOf(range, head);
+    const completeMs = head?.sequence === sequence ? head.completeMs : 0;
     const tail = sequence === 0 ? emptyTailOf(record) : tailAfter(await this.segment(record, sequence));
     return { ...tail, completeMs: Math.max(tail.completeMs, completeMs) };
   }
 
-  /** Returns the number of the last segment that was written, even if it is missing now, and the time in the head record. */
-  async lastSequenceOf({ record, bases }: Range): Promise<Pick<Tail, "sequence" | "completeMs">> {
-    const name = names.head(record.number);
+  /** Returns undefined if the range has no head record yet. */
+  async headOf({ number, id }: RangeRecord): Promise<HeadRecord | undefined> {
+    const name = names.head(number);
     const bytes = await this.#readIfThere(name);
-    const found = bytes && decodeHead(bytes, name);
-    const head = found?.rangeId === record.id ? found : undefined;
+    const head = bytes && decodeHead(bytes, name);
+    return head?.rangeId === id ? head : undefined;
+  }
+
+  /** Returns the number of the last segment that is known to have been written, even if it is missing now. */
+  async lastSequenceOf({ record, bases }: Range, head?: HeadRecord): Promise<number> {
     let sequence = Math.max(head?.sequence ?? 0, (bases.at(-1)?.sequence ?? 1) - 1);
     for (let first = sequence - (sequence % segmentsPerFolder); ; first += segmentsPerFolder) {
       const listed = await this.#names(names.folder(record.number, first), /\.seg$/);
       if (listed.length === 0 && first > sequence) break;
       sequence = Math.max(sequence, ...listed.map((one) => sequenceOf(one) ?? 0));
     }
-    return { sequence, completeMs: head?.sequence === sequence ? head.completeMs : 0 };
+    return sequence;
   }
 
   async segment(range: RangeRecord, sequence: number): Promise<Segment> {

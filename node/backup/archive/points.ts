@@ -63,8 +63,9 @@ async function intactTailOf(archive: Archive, range: Range): Promise<{ tail: Tai
   };
   const tail = await archive.tailOf(range).catch(faultOf);
   if (!(tail instanceof ArchiveError)) return { tail };
-  const { sequence } = await archive.lastSequenceOf(range);
-  for (let one = sequence - 1; one > Math.max(0, sequence - damagedSegmentsMax); one--) {
+  // The head record may be the damaged file.
+  const sequence = await archive.lastSequenceOf(range);
+  for (let one = sequence; one > Math.max(0, sequence - damagedSegmentsMax); one--) {
     const segment = await archive.segment(range.record, one).catch(faultOf);
     if (!(segment instanceof ArchiveError)) return { tail: tailAfter(segment), problem: tail.message };
   }

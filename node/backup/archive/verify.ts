@@ -46,7 +46,8 @@ export async function verifyArchive(
       });
       found.baseCount++;
     }
-    const last = (await check(() => archive.lastSequenceOf(range)))?.sequence ?? 0;
+    const head = await check(() => archive.headOf(record));
+    const last = (await check(() => archive.lastSequenceOf(range, head))) ?? 0;
     let previous = bases[0]?.previous;
     for (
       let sequence = bases[0]?.sequence ?? 1;
