@@ -2,7 +2,7 @@
 
 import { must } from "../lib/assert.ts";
 import type { Endpoint } from "../member/port.ts";
-import { clientPort, hostOf, metricsPort } from "../model/names.ts";
+import { clientPort, hostOf, hostPort, metricsPort } from "../model/names.ts";
 import type { Observation, SourceFact } from "../model/observation.ts";
 
 export type Reach = Pick<Observation, "cluster" | "pods" | "access" | "logins" | "source">;
@@ -13,10 +13,9 @@ export function endpointOf(reach: Reach, name: string): Endpoint {
   if (source !== undefined && url !== undefined) return sourceEndpointOf({ cluster, logins, source }, url);
   const pod = pods.find((one) => one.name === name);
   const address = must(pod?.address, "a member that is called has an address", { name });
-  const host = address.includes(":") ? `[${address}]` : address;
   return {
-    address: `${host}:${clientPort}`,
-    metricsAddress: `${host}:${metricsPort}`,
+    address: hostPort(address, clientPort),
+    metricsAddress: hostPort(address, metricsPort),
     run: `${pod?.uid}/${pod?.restarts}`,
     ...(access === undefined || pod?.isPlaintext === true
       ? {}

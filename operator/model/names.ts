@@ -63,6 +63,11 @@ export function hostOf(cluster: Cluster, member: string): string {
   return `${member}.${peerServiceName(cluster)}.${cluster.metadata.namespace}.svc`;
 }
 
+/** Joins an IP address and a port. An IPv6 address gets brackets: "[::1]:2379". */
+export function hostPort(address: string, port: number): string {
+  return `${address.includes(":") ? `[${address}]` : address}:${port}`;
+}
+
 /** Returns a token that also differs from that of a later cluster of the same name. */
 export function clusterTokenOf(cluster: Cluster): string {
   return `${cluster.metadata.namespace}-${cluster.metadata.name}-${cluster.metadata.uid}`;

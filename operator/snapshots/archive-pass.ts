@@ -5,7 +5,7 @@ import type { ArchiveStatus } from "../api/backup-spec.ts";
 import { kinds, resourcePath } from "../kube/objects.ts";
 import { refusalOf } from "../kube/refusal.ts";
 import { type ArchiverReport, archiverReportOf } from "../model/archiver-report.ts";
-import { metricsPort } from "../model/names.ts";
+import { hostPort, metricsPort } from "../model/names.ts";
 import type { Cluster } from "../model/objects.ts";
 import type { JobFact } from "../model/snapshot-objects.ts";
 import { archiveIn, archiveLabelOf, archiverJobOf } from "../render/archive.ts";
@@ -65,10 +65,7 @@ async function reportOf(
   const wanted = spec && archiverJobOf({ cluster, spec, settings }).name;
   const address = jobs.find(({ name }) => name === wanted)?.address;
   if (address === undefined) return undefined;
-  const text = await fetchPage(
-    `${address.includes(":") ? `[${address}]` : address}:${metricsPort}`,
-    "/status",
-  );
+  const text = await fetchPage(hostPort(address, metricsPort), "/status");
   return text === undefined ? undefined : archiverReportOf(text);
 }
 
