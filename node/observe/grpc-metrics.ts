@@ -16,7 +16,12 @@ const grpcTypes: Readonly<Record<MethodKind, string>> = {
 };
 
 /** Services that etcd leaves out of these metrics or does not have. Its alerts would count the end of a stream as a failure. */
-const unmeasured = new Set(["v3lockpb.Lock", "v3electionpb.Election", "etcdlikepb.Archive"]);
+const unmeasured = new Set([
+  "v3lockpb.Lock",
+  "v3electionpb.Election",
+  "etcdlikepb.Archive",
+  "etcdlikepb.Usage",
+]);
 
 /** So many client versions are counted separately. Others count as "unknown", since a client can send any text. */
 const clientVersionsMax = 100;

@@ -114,7 +114,7 @@ test("gauges of the member are asked for once at every scrape", async () => {
 test("every measured method has a series for each code, and durations only when extensive", async () => {
   const count = (text: string, start: string): number =>
     text.split("\n").filter((line) => line.startsWith(start)).length;
-  const measured = methods.filter(({ service }) => !/Lock|Election|Archive/.test(service)).length;
+  const measured = methods.filter(({ service }) => !/Lock|Election|Archive|Usage/.test(service)).length;
   const basic = await createMetrics({ isExtensive: false, features: [] }).scrape();
   assert.equal(count(basic, "grpc_server_handled_total{"), measured * 17);
   assert.equal(count(basic, "grpc_server_handling_seconds"), 0);

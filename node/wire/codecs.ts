@@ -9,6 +9,7 @@ import type { DescMessage, Message } from "@bufbuild/protobuf";
 import type { GenMessage } from "@bufbuild/protobuf/codegenv2";
 import * as auth from "../../proto/gen/authpb/auth_pb.ts";
 import * as archive from "../../proto/gen/etcdlikepb/archive_pb.ts";
+import * as usage from "../../proto/gen/etcdlikepb/usage_pb.ts";
 import * as server from "../../proto/gen/etcdserverpb/etcdserver_pb.ts";
 import * as internal from "../../proto/gen/etcdserverpb/raft_internal_pb.ts";
 import * as rpc from "../../proto/gen/etcdserverpb/rpc_pb.ts";
@@ -72,6 +73,7 @@ export type Codecs = CodecsOf<typeof rpc> &
   CodecsOf<typeof election> &
   CodecsOf<typeof health> &
   CodecsOf<typeof archive> &
+  CodecsOf<typeof usage> &
   Omit<CodecsOf<typeof membership>, "Member">;
 
 /** The generic codec of every message. Tests compare the hand-written codecs with these. */
@@ -86,6 +88,7 @@ export const genericCodecs: Codecs = {
   ...compile(election),
   ...compile(health),
   ...compile(archive),
+  ...compile(usage),
   InternalRaftRequest: codecOf(internal.InternalRaftRequestSchema, { levelsMax: entryNestingLevelsMax }),
 };
 

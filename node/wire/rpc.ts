@@ -3,6 +3,7 @@
 
 import type * as auth from "../../proto/gen/authpb/auth_pb.ts";
 import type * as archive from "../../proto/gen/etcdlikepb/archive_pb.ts";
+import type * as usage from "../../proto/gen/etcdlikepb/usage_pb.ts";
 import type * as server from "../../proto/gen/etcdserverpb/etcdserver_pb.ts";
 import type * as internal from "../../proto/gen/etcdserverpb/raft_internal_pb.ts";
 import type * as rpc from "../../proto/gen/etcdserverpb/rpc_pb.ts";
@@ -15,6 +16,7 @@ import type { Outgoing, Plain } from "./plain.ts";
 import type { SharedRange } from "./shared-range.ts";
 
 export { Permission_Type as PermissionType } from "../../proto/gen/authpb/auth_pb.ts";
+export { ChildrenRequest_View as ChildrenView } from "../../proto/gen/etcdlikepb/usage_pb.ts";
 export {
   AlarmRequest_AlarmAction as AlarmAction,
   AlarmType,
@@ -188,3 +190,16 @@ export type TimeMark = Plain<archive.TimeMark>;
 export type EntriesResponse = Plain<archive.EntriesResponse>;
 export type BaseResponse = Plain<archive.BaseResponse>;
 export type RevisionAtResponse = Plain<archive.RevisionAtResponse>;
+
+export type Footprint = Plain<usage.Footprint>;
+export type ChildrenRequest = Plain<usage.ChildrenRequest>;
+export type ChildrenResponse = Plain<usage.ChildrenResponse>;
+export type TopRequest = Plain<usage.TopRequest>;
+export type TopResponse = Plain<usage.TopResponse>;
+export type KeyLoad = Plain<usage.KeyLoad>;
+export type Traffic = Plain<usage.Traffic>;
+export type PrefixLoad = Plain<usage.PrefixLoad>;
+export type ClientLoad = Plain<usage.ClientLoad>;
+export type SlowWatcher = Plain<usage.SlowWatcher>;
+export type SearchRequest = Plain<usage.SearchRequest>;
+export type SearchResponse = Plain<usage.SearchResponse>;

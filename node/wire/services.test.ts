@@ -19,6 +19,7 @@ test("the table holds the methods of all services", () => {
     "v3electionpb.Election": 5,
     "grpc.health.v1.Health": 3,
     "etcdlikepb.Archive": 3,
+    "etcdlikepb.Usage": 3,
   });
   assert.equal(methodByPath.size, methods.length);
 });

@@ -3,6 +3,7 @@
 import type { DescMessage, DescService, Message } from "@bufbuild/protobuf";
 import type { GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
 import { Archive } from "../../proto/gen/etcdlikepb/archive_pb.ts";
+import { Usage } from "../../proto/gen/etcdlikepb/usage_pb.ts";
 import * as rpc from "../../proto/gen/etcdserverpb/rpc_pb.ts";
 import { Health } from "../../proto/gen/grpc/health/v1/health_pb.ts";
 import { Election } from "../../proto/gen/v3electionpb/v3election_pb.ts";
@@ -59,6 +60,7 @@ export const services = {
   election: methodsOf(Election),
   health: methodsOf(Health),
   archive: methodsOf(Archive),
+  usage: methodsOf(Usage),
 } as const;
 
 /** Every method of every service. */
