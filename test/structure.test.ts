@@ -17,6 +17,7 @@ const core = [
   "node/core/mvcc",
   "node/core/raft",
   "node/core/replica",
+  "node/core/usage",
   "node/core/watch",
 ] as const;
 
@@ -34,6 +35,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   "node/core/auth": ["node/lib", "node/wire"],
   "node/core/membership": ["node/lib", "node/wire"],
   "node/core/mvcc": ["node/lib", "node/wire", "node/core/watch"],
+  "node/core/usage": ["node/lib", "node/core/watch"],
   "node/core/apply": [
     "node/lib",
     "node/wire",

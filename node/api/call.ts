@@ -10,6 +10,8 @@ export interface Call {
   readonly commonName?: string | undefined;
   /** The client's address; undefined for calls from within the process. */
   readonly peer?: { readonly address: string; readonly port: number } | undefined;
+  /** The client's address without its port, also for a call of the JSON gateway. */
+  readonly address?: string | undefined;
   /** The connection that the call shares with others, if the transport multiplexes calls. */
   readonly connection?: ClientConnection | undefined;
   /** The way of the response to the client, for a call with one response. */
@@ -20,6 +22,14 @@ export interface Call {
   onCancel(fn: () => void): void;
   /** Cancels a stream whose client takes no messages, and tells the client why. */
   abort(error: ApiError): void;
+}
+
+/** Learns how much each call loads the member. The transport calls this for every message, so it takes plain arguments. */
+export interface TrafficPort {
+  /** Notes a unary call that has ended, or a request of a stream. `request` is undefined if it was not decoded. */
+  request(call: Call, path: string, request: unknown, receivedBytes: number, sentBytes: number): void;
+  /** Notes a response of a stream, or a piece of one. `request` is that of a server stream. */
+  streamed(call: Call, path: string, request: unknown, sentBytes: number): void;
 }
 
 export interface ClientConnection {

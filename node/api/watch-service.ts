@@ -11,6 +11,7 @@ import type { OutgoingWatchResponse, WatchCreateRequest, WatchRequest } from "..
 import { type Call, MessagePiece } from "./call.ts";
 import { ApiError, apiErrors, rpcErrorText } from "./errors.ts";
 import type { MemberApi } from "./member-api.ts";
+import type { TrafficMeter } from "./usage/traffic-meter.ts";
 
 /** A response with more bytes of events is sent from the bytes that its watchers share, instead of a copy for each. */
 const copiedBytesMax = 1024 * 1024;
@@ -26,9 +27,11 @@ interface Session {
 
 export class WatchService {
   readonly #api: MemberApi;
+  readonly #traffic: TrafficMeter;
 
-  constructor(api: MemberApi) {
+  constructor(api: MemberApi, traffic: TrafficMeter) {
     this.#api = api;
+    this.#traffic = traffic;
   }
 
   async *watch(
@@ -61,11 +64,9 @@ export class WatchService {
           session.isInMessage = response.wholeBytes > 0 && response.fragment;
           const startedMs = this.#api.replica.members.isAt37 ? this.#api.options.clock.nowMs() : undefined;
           if (failpoints.active !== undefined) await this.#pause(failpoints.active);
-          if (
-            piece === undefined &&
-            !session.isInMessage &&
-            watchEventsSize(response.events) <= copiedBytesMax
-          ) {
+          const eventBytes = watchEventsSize(response.events);
+          this.#traffic.events(stream, response.watchId, eventBytes);
+          if (piece === undefined && !session.isInMessage && eventBytes <= copiedBytesMax) {
             if (response.cancelReason === cancelReasons.revisionTooLarge) this.#logTooLarge(response, call);
             yield this.#outgoing(response);
           } else {
@@ -129,8 +130,11 @@ export class WatchService {
       switch (requestUnion?.case) {
         case "createRequest": {
           const refusal = this.#refusalOf(requestUnion.value, call);
-          if (refusal === undefined) stream.create(requestUnion.value);
-          else stream.refuse(refusal);
+          if (refusal !== undefined) stream.refuse(refusal);
+          else {
+            stream.client = this.#traffic.clientOfStream(call);
+            stream.create(requestUnion.value);
+          }
           break;
         }
         case "cancelRequest":

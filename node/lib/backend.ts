@@ -49,6 +49,11 @@ export interface BackendReader {
   /** Returns the stored value, or undefined. The caller may keep it, and must change neither it nor the key later. */
   get(bucket: Bucket, key: Uint8Array): Uint8Array | undefined;
   cursor(bucket: Bucket, range: KeyRange): Cursor;
+  /**
+   * Returns the length of a record that exists in the bucket `key`, without reading or checking its bytes. Returns undefined
+   * when that is no cheaper than `get`. It is fastest for keys in ascending order, and does not keep the key.
+   */
+  recordBytes?(key: Uint8Array): number | undefined;
 }
 
 /** Shows small buckets as they were at one moment, until it is closed. */

@@ -42,6 +42,15 @@ export function successor(key: Uint8Array): Uint8Array {
   return next;
 }
 
+/** Returns the smallest byte string above all that start with `prefix`, or undefined if there is none. */
+export function prefixEnd(prefix: Uint8Array): Uint8Array | undefined {
+  const last = prefix.findLastIndex((byte) => byte < 0xff);
+  if (last < 0) return undefined;
+  const end = new Uint8Array(prefix.subarray(0, last + 1));
+  end[last] = (prefix[last] as number) + 1;
+  return end;
+}
+
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 

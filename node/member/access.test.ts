@@ -9,6 +9,7 @@ import { ElectionService } from "../api/concurrency/election-service.ts";
 import { LockService } from "../api/concurrency/lock-service.ts";
 import { ApiError } from "../api/errors.ts";
 import { answerOf, FakeCall } from "../api/testing/member.ts";
+import { TrafficMeter } from "../api/usage/traffic-meter.ts";
 import { WatchService } from "../api/watch-service.ts";
 import { root } from "../core/auth/requester.ts";
 import { SimpleTokens } from "../core/auth/simple-tokens.ts";
@@ -61,7 +62,7 @@ before(async () => {
   const passwords = { hash: async () => "hash", matches: async () => true };
   const all = {
     kv: parts.kv,
-    watch: new WatchService(api),
+    watch: new WatchService(api, new TrafficMeter(api.replica.usage, api.callers)),
     lease: parts.lease,
     lock: new LockService(parts),
     election: new ElectionService(parts),
@@ -71,6 +72,7 @@ before(async () => {
     cluster: anything,
     snapshot: anything,
     archive: anything,
+    usage: anything,
   } as unknown as MemberServices;
   const served = [...memberRoutes(all), ...new HealthService(silentLogger).routes()];
   routes = new Map(refusedToStrangers(served, api).map((route) => [route.path, route]));
@@ -251,7 +253,7 @@ function txnRows(): readonly Row[] {
   return rows;
 }
 
-const { kv, watch, lease, cluster, maintenance, auth, lock, election, health, archive } = services;
+const { kv, watch, lease, cluster, maintenance, auth, lock, election, health, archive, usage } = services;
 
 const created = (fields: object): object => ({
   requestUnion: { case: "createRequest", value: codecs.WatchCreateRequest.create(fields) },
@@ -310,6 +312,7 @@ const table: ReadonlyMap<string, readonly Row[]> = new Map<string, readonly Row[
   [archive.entries.path, rootOnly()],
   [archive.base.path, rootOnly()],
   [archive.revisionAt.path, user()],
+  ...Object.values(usage).map(({ path }): [string, readonly Row[]] => [path, user()]),
   [auth.authEnable.path, rootOnly()],
   [auth.authStatus.path, rootOnly()],
   [auth.userGet.path, [reading({ name: "reader" }), writing({ name: "writer" }), neither({ name: "root" })]],

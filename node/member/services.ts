@@ -16,6 +16,8 @@ import { MaintenanceService } from "../api/maintenance-service.ts";
 import type { MemberApi } from "../api/member-api.ts";
 import type { SnapshotFiles } from "../api/snapshot-port.ts";
 import { SnapshotService } from "../api/snapshot-service.ts";
+import { TrafficMeter } from "../api/usage/traffic-meter.ts";
+import { UsageService } from "../api/usage/usage-service.ts";
 import { WatchService } from "../api/watch-service.ts";
 import type { MemberConfig } from "../config/member-config.ts";
 import type { Logger } from "../lib/log.ts";
@@ -26,7 +28,7 @@ import type { PeerCalls } from "../network/peer/peer-calls.ts";
 import { realClock } from "../observe/real-clock.ts";
 import { nodeDisk } from "../storage/disk.ts";
 import { readCommitted } from "../storage/wal/committed.ts";
-import { responseBudgets } from "./memory/memory-budget.ts";
+import { responseBudgets, usageScanBytes } from "./memory/memory-budget.ts";
 
 export interface ServicesOptions {
   readonly api: MemberApi;
@@ -54,10 +56,12 @@ export function createServices({
   const kv = new KvService(api, admission, collectYoungGarbage);
   const lease = new LeaseService({ api, leader, calls, newLeaseId });
   const snapshot = new SnapshotService({ api, files: snapshotFiles, log });
+  const traffic = new TrafficMeter(api.replica.usage, api.callers);
   return {
     admission,
+    traffic,
     kv,
-    watch: new WatchService(api),
+    watch: new WatchService(api, traffic),
     lease,
     lock: new LockService({ api, kv, lease }),
     election: new ElectionService({ api, kv, lease }),
@@ -71,6 +75,7 @@ export function createServices({
       readWal: (span) => readCommitted(nodeDisk, walPath, span),
       wallMs: Date.now,
     }),
+    usage: new UsageService(api, usageScanBytes()),
     cluster: new ClusterService({
       api,
       leader,

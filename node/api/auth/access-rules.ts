@@ -12,7 +12,7 @@ export type AccessRule =
   /** It depends on the request. Either the handler checks it, or the entry is checked when it is applied. */
   | "request";
 
-const { kv, watch, lease, cluster, maintenance, auth, lock, election, health, archive } = services;
+const { kv, watch, lease, cluster, maintenance, auth, lock, election, health, archive, usage } = services;
 
 const rules: ReadonlyMap<string, AccessRule> = new Map<string, AccessRule>([
   [kv.range.path, "request"],
@@ -42,6 +42,7 @@ const rules: ReadonlyMap<string, AccessRule> = new Map<string, AccessRule>([
   [archive.entries.path, "root"],
   [archive.base.path, "root"],
   [archive.revisionAt.path, "user"],
+  ...Object.values(usage).map(({ path }): [string, AccessRule] => [path, "user"]),
   [auth.authenticate.path, "everybody"],
   ...Object.values(auth)
     .filter(({ path }) => path !== auth.authenticate.path)

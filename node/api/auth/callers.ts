@@ -5,6 +5,7 @@
 // in the event loop turn in which it is served. member/access.test.ts calls every method as every kind of client.
 
 import type { AuthRefusal, AuthStore } from "../../core/auth/auth-store.ts";
+import type { KeyRanges } from "../../core/auth/key-ranges.ts";
 import { nobody, type Requester } from "../../core/auth/requester.ts";
 import type { Replica } from "../../core/replica/replica.ts";
 import type { LeaseId } from "../../lib/ids.ts";
@@ -38,14 +39,21 @@ export class Callers {
    * authentication is off. Throws ApiError for an invalid token.
    */
   whoIs(caller: Caller): Requester {
+    const who = this.#identify(caller);
+    if (who === undefined) throw apiError("invalidAuthToken");
+    return who;
+  }
+
+  /** Returns the name of the caller's user. It is empty if there is none, also for an invalid token. */
+  nameOf(caller: Caller): string {
+    return this.#identify(caller)?.username ?? "";
+  }
+
+  #identify(caller: Caller): Requester | undefined {
     const { isEnabled, revision } = this.#auth;
     if (!isEnabled) return nobody;
     const token = tokenOf(caller);
-    if (token !== undefined) {
-      const who = this.#options.tokens.read(token, revision);
-      if (who === undefined) throw apiError("invalidAuthToken");
-      return who;
-    }
+    if (token !== undefined) return this.#options.tokens.read(token, revision);
     const { commonName } = caller;
     if (commonName === undefined || !this.#options.usesCertificates) return nobody;
     return { username: commonName, authRevision: revision };
@@ -76,6 +84,14 @@ export class Callers {
     const who = this.whoIs(caller);
     refuse(this.#auth.refusalOfRoot(who));
     return who;
+  }
+
+  /** Returns the caller, and the keys that it may read. Throws ApiError if the caller is not a user. */
+  requireReader(caller: Caller): { readonly who: Requester; readonly readable: KeyRanges } {
+    const who = this.whoIs(caller);
+    const readable = this.#auth.readableBy(who);
+    if (typeof readable === "string") throw apiError(readable);
+    return { who, readable };
   }
 
   /**

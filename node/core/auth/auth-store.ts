@@ -19,7 +19,7 @@ import {
   type User,
 } from "../../wire/rpc.ts";
 import { AuthRecords } from "./auth-records.ts";
-import { KeyRanges } from "./key-ranges.ts";
+import { allKeys, KeyRanges } from "./key-ranges.ts";
 import { type Requester, root } from "./requester.ts";
 
 export type AuthRefusal =
@@ -154,6 +154,16 @@ export class AuthStore {
     const rights = this.#rightsOf(username);
     if (rights === undefined) return "userNotFound";
     return rights.isRoot ? undefined : "permissionDenied";
+  }
+
+  /** Returns the keys that this user may read, or why the user may read none. */
+  readableBy({ username, authRevision }: Requester): KeyRanges | AuthRefusal {
+    if (!this.#isEnabled) return allKeys;
+    if (authRevision === 0) return "userEmpty";
+    if (authRevision !== this.#revision) return "authOldRevision";
+    const rights = this.#rightsOf(username);
+    if (rights === undefined) return "permissionDenied";
+    return rights.isRoot ? allKeys : rights.read;
   }
 
   hasRole(username: string, role: string): boolean {

@@ -54,6 +54,16 @@ export class KeyRanges {
     return wanted !== undefined && compareBytes(wanted, end) <= 0;
   }
 
+  /** Returns the granted parts of [start, end) in ascending order. Without `end`, the range goes up to the last key. */
+  within(start: Uint8Array, end: End): readonly Interval[] {
+    return this.#intervals
+      .map((granted) => ({
+        start: compareBytes(granted.start, start) > 0 ? granted.start : start,
+        end: end === undefined || isBefore(granted.end, end) ? granted.end : end,
+      }))
+      .filter((part) => part.end === undefined || compareBytes(part.start, part.end) < 0);
+  }
+
   /** Returns the last interval that starts at or before the key. */
   #lastFrom(key: Uint8Array): Interval | undefined {
     const intervals = this.#intervals;
@@ -67,6 +77,8 @@ export class KeyRanges {
     return intervals[low - 1];
   }
 }
+
+export const allKeys = new KeyRanges([{ key: emptyBytes, rangeEnd: Uint8Array.of(0) }]);
 
 function isBefore(end: End, start: Uint8Array): boolean {
   return end !== undefined && compareBytes(end, start) < 0;

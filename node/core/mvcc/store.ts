@@ -35,10 +35,18 @@ import { rangeOne } from "./range/range-one.ts";
 import { RangeStreamJob } from "./range/range-stream.ts";
 import { assertRecordKey, mainOf, type Revision, recordKey, subOf } from "./revision.ts";
 import { readUnfinished } from "./unfinished.ts";
-import { type LeaseAttachments, type TxnCounts, type TxnHost, type TxnStart, WriteTxn } from "./write-txn.ts";
+import {
+  type LeaseAttachments,
+  type TxnCounts,
+  type TxnHost,
+  type TxnStart,
+  type WriteListener,
+  WriteTxn,
+} from "./write-txn.ts";
 
 export interface StoreOptions {
   readonly leases?: LeaseAttachments;
+  readonly writes?: WriteListener;
   /** Each compaction computes a hash, as etcd's do. This reads every record up to the compaction's revision. */
   readonly hashesCompactions?: boolean;
 }
@@ -75,7 +83,7 @@ export class Store {
   readonly history: WatchHistory;
   readonly counters: StoreCounters = { ranges: 0, puts: 0, deletes: 0, txns: 0 };
 
-  constructor(backend: Backend, { leases, hashesCompactions = true }: StoreOptions = {}) {
+  constructor(backend: Backend, { leases, writes, hashesCompactions = true }: StoreOptions = {}) {
     this.#backend = backend;
     const index = new KeyIndex(backend);
     this.#counts = new KeyCounts(backend);
@@ -88,6 +96,7 @@ export class Store {
       },
       index,
       leases,
+      writes,
       rangeAt: (request, revision) => this.#rangeAt(request, revision),
       startRangeAt: (request, revision) => new RangeJob(this.#viewOf(request, revision, undefined), request),
       end: (revision, counts) => this.#endWrite(revision, counts),

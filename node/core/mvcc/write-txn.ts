@@ -29,6 +29,11 @@ export interface LeaseAttachments {
   detach(lease: LeaseId, key: Uint8Array, recordKey: Uint8Array): void;
 }
 
+/** Receives every put, and every deleted key with 0 for the value. It must not keep the key. */
+export interface WriteListener {
+  noteWrite(key: Uint8Array, valueBytes: number): void;
+}
+
 /** The fields of a put; a decoded PutRequest has them. The store keeps none of its arrays. */
 export interface PutRequest {
   readonly key: Uint8Array;
@@ -88,6 +93,7 @@ export interface TxnHost {
   readonly backend: Backend;
   readonly index: KeyIndex;
   readonly leases: LeaseAttachments | undefined;
+  readonly writes: WriteListener | undefined;
   /** Called for every key that is created or deleted. */
   readonly onKeyChange: (key: Uint8Array, difference: 1 | -1) => void;
   /** Reads a range at `revision`, which may be the one that is being written. */
@@ -297,6 +303,7 @@ export class WriteTxn {
       }
       if (kv.lease !== noLease) leases.attach(kv.lease, key, recordKey(main, sub, false));
     }
+    this.#host.writes?.noteWrite(key, kv.value.length);
     const wasLive = head !== undefined && !head.isTombstone;
     if (isTombstone) this.#deletes++;
     else this.#puts++;

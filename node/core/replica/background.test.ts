@@ -7,6 +7,7 @@ import { silentMetrics } from "../../lib/silent-metrics.ts";
 import { MemoryEngine } from "../../storage/testing/memory-engine.ts";
 import { Overlay } from "../mvcc/overlay/overlay.ts";
 import { Store } from "../mvcc/store.ts";
+import { RecentUsage } from "../usage/recent-usage.ts";
 import type { WatchHub } from "../watch/watch-hub.ts";
 import { Background } from "./background.ts";
 
@@ -45,6 +46,7 @@ function pausesOf(compactionPauseMs: number | undefined, { isWritten }: { readon
   };
   const told: unknown[] = [];
   const background = new Background({
+    usage: new RecentUsage(0),
     clock,
     store,
     hub: {} as WatchHub,
@@ -103,6 +105,7 @@ test("watchers that lag for long are served by one step a turn, however often th
     },
   };
   const background = new Background({
+    usage: new RecentUsage(0),
     clock,
     store: new Store(new Overlay(new MemoryEngine())),
     hub: hub as unknown as WatchHub,

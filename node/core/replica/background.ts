@@ -8,6 +8,7 @@ import type { Metrics } from "../../lib/metrics.ts";
 import { formatDuration } from "../../lib/text/duration.ts";
 import type { CompactionProgress } from "../mvcc/compaction.ts";
 import type { Store } from "../mvcc/store.ts";
+import type { RecentUsage } from "../usage/recent-usage.ts";
 import type { WatchHub } from "../watch/watch-hub.ts";
 import { sizeFields } from "./size-fields.ts";
 
@@ -15,6 +16,7 @@ export interface BackgroundOptions {
   readonly clock: Clock;
   readonly store: Store;
   readonly hub: WatchHub;
+  readonly usage: RecentUsage;
   /** `--compaction-batch-limit` and `--compaction-sleep-interval`; without the latter, pauses follow the work. */
   readonly compactionBatchRecords: number;
   readonly compactionPauseMs: number | undefined;
@@ -132,9 +134,10 @@ export class Background {
   }
 
   #tickLater(): void {
-    const { clock, hub, metrics } = this.#options;
+    const { clock, hub, metrics, store, usage } = this.#options;
     clock.after(hubIntervalMs, () => {
       if (this.#isStopped) return;
+      usage.tick(clock.nowMs(), hub.streams, store.currentRevision);
       hub.tick(clock.nowMs());
       metrics.events.increment(hub.eventCount - this.#eventsReported);
       this.#eventsReported = hub.eventCount;

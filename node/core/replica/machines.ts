@@ -6,6 +6,7 @@ import { refuseForeignState } from "../apply/foreign-state.ts";
 import { Lessor } from "../lease/lessor.ts";
 import { Members } from "../membership/members.ts";
 import { Store } from "../mvcc/store.ts";
+import { RecentUsage } from "../usage/recent-usage.ts";
 import { WatchHub } from "../watch/watch-hub.ts";
 import { minLeaseTtlSeconds, type ReplicaOptions } from "./options.ts";
 
@@ -15,6 +16,7 @@ export interface Machines {
   readonly store: Store;
   readonly hub: WatchHub;
   readonly applier: Applier;
+  readonly usage: RecentUsage;
 }
 
 /** etcd allows a message this much above the request limit. */
@@ -33,7 +35,8 @@ export function createMachines(
     minTtlSeconds: minLeaseTtlSeconds(options),
     ...(checkpointIntervalMs === undefined ? {} : { checkpointIntervalMs }),
   });
-  const store = new Store(backend, { leases: lessor });
+  const usage = new RecentUsage(options.clock.nowMs());
+  const store = new Store(backend, { leases: lessor, writes: usage });
   const hub = new WatchHub(
     { history: store.history, random: options.random, onSyncWanted },
     {
@@ -54,5 +57,5 @@ export function createMachines(
     responseBytesMax: options.responseBytesMax,
     tokens: options.tokens,
   });
-  return { members, lessor, store, hub, applier };
+  return { members, lessor, store, hub, applier, usage };
 }

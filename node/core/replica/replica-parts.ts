@@ -243,6 +243,7 @@ export class ReplicaParts {
         clock,
         store: this.machines.store,
         hub: this.machines.hub,
+        usage: this.machines.usage,
         compactionBatchRecords,
         compactionPauseMs,
         logger,

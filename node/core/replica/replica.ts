@@ -19,6 +19,7 @@ import type { MembershipChange } from "../membership/change.ts";
 import type { Members } from "../membership/members.ts";
 import type { Store } from "../mvcc/store.ts";
 import type { Status } from "../raft/raw-node.ts";
+import type { RecentUsage } from "../usage/recent-usage.ts";
 import type { WatchHub } from "../watch/watch-hub.ts";
 import type { AppliedLog } from "./entry-feed.ts";
 import type { Renewals } from "./leader/renewals.ts";
@@ -40,6 +41,7 @@ export class Replica {
   readonly members: Members;
   readonly hub: WatchHub;
   readonly applier: Applier;
+  readonly usage: RecentUsage;
   readonly #options: ReplicaOptions;
   readonly #parts: ReplicaParts;
   #lifecycle: Lifecycle = "created";
@@ -55,6 +57,7 @@ export class Replica {
     this.store = machines.store;
     this.hub = machines.hub;
     this.applier = machines.applier;
+    this.usage = machines.usage;
   }
 
   /** The etcd release that this member names as its own, such as "3.6.14". */

@@ -125,7 +125,18 @@ export interface WatchStreamOptions {
   readonly nextProgressMs: number;
 }
 
+/** The user is empty without authentication. The address has no port. */
+export interface StreamClient {
+  readonly user: string;
+  readonly address: string;
+}
+
+/** `oldestWaiting` looks no further, because it runs for all streams at once. */
+const waitingSearchMax = 16;
+
 export class WatchStream {
+  /** Who reads the stream. Only the usage counts read this. */
+  client: StreamClient = { user: "", address: "" };
   /** For the hub: the watchers that were created and not canceled. */
   readonly watchers = new Map<bigint, Watcher>();
   /**
@@ -284,6 +295,22 @@ export class WatchStream {
 
   get queuedBytes(): number {
     return this.#queuedBytes;
+  }
+
+  /** Returns the watcher whose events are the first in the queue, and a revision that it has not been sent yet. */
+  oldestWaiting(): { readonly watcher: Watcher; readonly revision: number } | undefined {
+    const end = Math.min(this.#queue.length, this.#head + waitingSearchMax);
+    for (let at = this.#head; at < end; at++) {
+      const queued = this.#queue[at] as Queued;
+      if ("response" in queued && queued.response.events.length === 0) continue;
+      const watcher = "response" in queued ? this.watchers.get(queued.response.watchId) : queued.watcher;
+      if (watcher === undefined) continue;
+      const { revision } =
+        "response" in queued ? queued.response : "reading" in queued ? queued.reading : queued;
+      // A response from history has the revision of the store, however old its events are.
+      return { watcher, revision: watcher.isSynced ? revision : Math.min(revision, watcher.nextRevision) };
+    }
+    return undefined;
   }
 
   /** The number of events in the queue. It is counted at every call. */

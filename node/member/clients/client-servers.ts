@@ -75,6 +75,7 @@ export async function openClientServers(options: ClientServersOptions): Promise<
     });
   const common = {
     admission: services.admission,
+    traffic: services.traffic,
     leader: monitor,
     metrics: metrics.grpc,
     log,

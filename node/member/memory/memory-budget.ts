@@ -42,6 +42,11 @@ function responseLimits(): Record<keyof ResponseBudgets, BudgetLimits> {
   };
 }
 
+/** The memory of one scan of the Usage service. The full size measures a million versions in one pass over the records. */
+export function usageScanBytes(): number {
+  return fitToMemory(32 * mebibyte);
+}
+
 export function replicaSizes(): Pick<
   ReplicaOptions,
   "catchupBytesMax" | "pinnedBytesMax" | "flushBytesMax" | "postponing" | "responseBytesMax"

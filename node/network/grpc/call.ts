@@ -1,6 +1,7 @@
 // Code that calls of all kinds share: what they need of the server, how handlers learn that a call was cancelled, and
 // how messages become requests and responses become messages.
 
+import type { TrafficPort } from "../../api/call.ts";
 import { ApiError } from "../../api/errors.ts";
 import type { Admission } from "../../api/limits/admission.ts";
 import type { Pieces } from "../../wire/codec.ts";
@@ -21,6 +22,7 @@ export interface CallHost {
   readonly messageBytesMax: number;
   readonly deadlines: Deadlines;
   readonly admission: Admission;
+  readonly traffic: TrafficPort;
   /**
    * Makes the checks that hold for every call. Returns true when the client wants its call to end if the leader is
    * lost. Throws ApiError.
@@ -51,11 +53,6 @@ export class CancelListeners {
   clear(): void {
     this.#fns = undefined;
   }
-}
-
-/** Decompresses and decodes a request. Throws ApiError. */
-export function decodeRequest(host: CallHost, head: GrpcHead, target: Target, message: Message): unknown {
-  return decodedBy(target.route, plainRequest(host, head, target, message));
 }
 
 /** Decompresses a request, and counts it. Throws ApiError. */

@@ -1,5 +1,5 @@
 // Refuses most calls on a learner: it has no vote and may be far behind, so clients should ask other members. A learner
-// serves only serializable reads, its status, and snapshots.
+// serves only serializable reads, its status, its usage, and snapshots.
 
 import { apiError } from "../../api/errors.ts";
 import type { RangeRequest } from "../../wire/rpc.ts";
@@ -10,6 +10,7 @@ import type { Route } from "./routes.ts";
 const servedPaths: ReadonlySet<string> = new Set([
   services.maintenance.status.path,
   services.maintenance.snapshot.path,
+  ...Object.values(services.usage).map(({ path }) => path),
 ]);
 
 /** Returns the same routes; they refuse calls while `isLearner` returns true. */

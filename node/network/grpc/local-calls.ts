@@ -92,6 +92,7 @@ class Run implements Call, Mortal {
   /** The decoded request and what it was answered with, for a line about a call that took long. */
   request: unknown;
   response: unknown;
+  #requestBytes = 0;
   readonly #host: StreamHost;
   readonly #call: LocalCall;
   readonly #startMs = performance.now();
@@ -115,6 +116,10 @@ class Run implements Call, Mortal {
 
   get metadata(): ReadonlyMap<string, string> {
     return this.#call.metadata;
+  }
+
+  get address(): string {
+    return this.#call.peer;
   }
 
   get delivery(): Delivery | undefined {
@@ -144,8 +149,21 @@ class Run implements Call, Mortal {
     const { messageBytesMax } = this.#host;
     if (request.length > messageBytesMax) throw messageTooLarge(request.length, messageBytesMax);
     this.target.metrics.received(request.length);
-    this.request = decodedBy(this.target.route, request);
+    const { route } = this.target;
+    this.#requestBytes = request.length;
+    this.request = decodedBy(route, request);
+    if (this.#isStream) this.#host.traffic.request(this, route.path, this.request, request.length, 0);
     return this.request;
+  }
+
+  /** Counts a response of a stream, or a piece of one. */
+  streamed({ length }: Uint8Array): void {
+    const { path, kind } = this.target.route;
+    this.#host.traffic.streamed(this, path, kind === "serverStream" ? this.request : undefined, length);
+  }
+
+  get #isStream(): boolean {
+    return this.target.route.kind === "serverStream" || this.target.route.kind === "bidi";
   }
 
   /** Waits for the handler's result. Rejects at once when the call is cancelled first. */
@@ -159,7 +177,7 @@ class Run implements Call, Mortal {
 
   answered(responseBytes: number): void {
     this.target.metrics.sent(responseBytes);
-    this.end("OK");
+    this.end("OK", responseBytes);
     this.#tellSlow(responseBytes);
   }
 
@@ -178,13 +196,15 @@ class Run implements Call, Mortal {
     return known;
   }
 
-  end(code: ErrorCode): void {
+  end(code: ErrorCode, responseBytes = 0): void {
     if (this.isEnded) return;
     this.isEnded = true;
     this.#listeners.clear();
     this.#host.deadlines.delete(this);
     this.#call.signal.removeEventListener("abort", this.#onSignal);
     this.target.metrics.handled(code, secondsSince(this.#startMs));
+    if (this.#isStream) return;
+    this.#host.traffic.request(this, this.target.route.path, this.request, this.#requestBytes, responseBytes);
   }
 }
 
@@ -210,11 +230,13 @@ class StreamRun implements LocalStream {
       const next = await run.wait(this.#responses.next());
       if (next.value instanceof MessagePiece) {
         if (next.value.isLast) run.target.metrics.sent(next.value.messageBytes);
+        run.streamed(next.value.bytes);
         return next.value;
       }
       if (next.done !== true) {
         const bytes = run.target.route.encode(next.value);
         run.target.metrics.sent(bytes.length);
+        run.streamed(bytes);
         return bytes;
       }
       run.end("OK");

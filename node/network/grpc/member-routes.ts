@@ -2,6 +2,7 @@
 
 import type { ArchiveService } from "../../api/archive-service.ts";
 import type { AuthService } from "../../api/auth/auth-service.ts";
+import type { TrafficPort } from "../../api/call.ts";
 import type { ClusterService } from "../../api/cluster-service.ts";
 import type { ElectionService } from "../../api/concurrency/election-service.ts";
 import type { LockService } from "../../api/concurrency/lock-service.ts";
@@ -11,6 +12,7 @@ import type { LeaseService } from "../../api/lease-service.ts";
 import type { Admission } from "../../api/limits/admission.ts";
 import type { MaintenanceService } from "../../api/maintenance-service.ts";
 import type { SnapshotService } from "../../api/snapshot-service.ts";
+import type { UsageService } from "../../api/usage/usage-service.ts";
 import type { WatchService } from "../../api/watch-service.ts";
 import { services } from "../../wire/services.ts";
 import { bidi, direct, type Route, serverStream, unary } from "./routes.ts";
@@ -18,6 +20,7 @@ import { bidi, direct, type Route, serverStream, unary } from "./routes.ts";
 export interface MemberServices {
   /** Shared by the services and the gRPC server. */
   readonly admission: Admission;
+  readonly traffic: TrafficPort;
   readonly kv: KvService;
   readonly watch: WatchService;
   readonly lease: LeaseService;
@@ -29,6 +32,7 @@ export interface MemberServices {
   readonly lock: LockService;
   readonly election: ElectionService;
   readonly archive: ArchiveService;
+  readonly usage: UsageService;
 }
 
 export function memberRoutes({
@@ -43,6 +47,7 @@ export function memberRoutes({
   lock,
   election,
   archive,
+  usage,
 }: MemberServices): readonly Route[] {
   return [
     direct(services.kv.range, (request, call, answer) => kv.range(request, call, answer)),
@@ -97,5 +102,8 @@ export function memberRoutes({
     serverStream(services.archive.entries, (request, call) => archive.entries(request, call)),
     serverStream(services.archive.base, (_request, call) => archive.base(call)),
     unary(services.archive.revisionAt, (request) => archive.revisionAt(request)),
+    unary(services.usage.children, (request, call) => usage.children(request, call)),
+    unary(services.usage.top, (request, call) => usage.top(request, call)),
+    unary(services.usage.search, (request, call) => usage.search(request, call)),
   ];
 }

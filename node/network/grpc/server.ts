@@ -8,6 +8,7 @@
 // socket is closed a second later.
 
 import type { Socket } from "node:net";
+import type { TrafficPort } from "../../api/call.ts";
 import { ApiError, apiError } from "../../api/errors.ts";
 import type { Admission } from "../../api/limits/admission.ts";
 import type { LocalCalls } from "../../api/local-calls.ts";
@@ -40,6 +41,7 @@ export interface GrpcServerOptions {
   readonly admission: Admission;
   readonly leader: LeaderWatch;
   readonly metrics: GrpcMetrics;
+  readonly traffic: TrafficPort;
   readonly log: Logger;
   /** Serves requests that are not gRPC. */
   readonly http: ServeHttp;
@@ -74,6 +76,7 @@ export class GrpcServer implements ConnectionHost, StreamHost {
   readonly messageBytesMax: number;
   readonly slowCallMs: number;
   readonly admission: Admission;
+  readonly traffic: TrafficPort;
   readonly deadlines = new Deadlines();
   readonly openStreams = new Set<OpenStream>();
   readonly #options: GrpcServerOptions;
@@ -90,6 +93,7 @@ export class GrpcServer implements ConnectionHost, StreamHost {
   constructor(options: GrpcServerOptions) {
     this.#options = options;
     this.admission = options.admission;
+    this.traffic = options.traffic;
     this.messageBytesMax = options.maxRequestBytes + requestOverheadBytes;
     this.#waiting = { bytes: 0, bytesMax: options.waitingBytesMax ?? waitingBytesMaxDefault };
     this.slowCallMs = options.logsEveryCall ? -1 : options.warningUnaryRequestDurationMs;

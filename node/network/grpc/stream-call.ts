@@ -9,9 +9,10 @@ import {
   type CallHost,
   CancelListeners,
   deadlineExceeded,
-  decodeRequest,
+  decodedBy,
   frameOf,
   headBlock,
+  plainRequest,
   secondsSince,
 } from "./call.ts";
 import { commonNameOf } from "./common-name.ts";
@@ -49,6 +50,8 @@ export class StreamCall implements Call, StreamOwner, Mortal {
   readonly #listeners = new CancelListeners();
   #reader: RequestReader | undefined;
   #iterator: AsyncIterator<unknown> | undefined;
+  /** The request of a server stream, for the usage counts. */
+  #request: unknown;
   #hasHead = false;
   #isCancelled = false;
   #isEnded = false;
@@ -110,6 +113,10 @@ export class StreamCall implements Call, StreamOwner, Mortal {
 
   get commonName(): string | undefined {
     return commonNameOf(this.#connection.socket);
+  }
+
+  get address(): string | undefined {
+    return remoteAddressOf(this.#connection.socket);
   }
 
   get peer(): { readonly address: string; readonly port: number } {
@@ -215,7 +222,7 @@ export class StreamCall implements Call, StreamOwner, Mortal {
     const arrived = this.#arrived;
     if (arrived !== undefined) {
       this.#arrived = undefined;
-      return { value: decodeRequest(this.#host, this.#head, this.#target, arrived) };
+      return { value: this.#decode(arrived) };
     }
     if (this.#isReadOver) return undefined;
     if (!this.#incoming.hasNext) {
@@ -230,7 +237,17 @@ export class StreamCall implements Call, StreamOwner, Mortal {
       this.#dropRequests();
       throw message;
     }
-    return { value: decodeRequest(this.#host, this.#head, this.#target, message) };
+    return { value: this.#decode(message) };
+  }
+
+  /** Decompresses, decodes and counts a request. Throws ApiError. */
+  #decode(message: Message): unknown {
+    const { route } = this.#target;
+    const bytes = plainRequest(this.#host, this.#head, this.#target, message);
+    const request = decodedBy(route, bytes);
+    if (route.kind === "serverStream") this.#request = request;
+    this.#host.traffic.request(this, route.path, request, bytes.length, 0);
+    return request;
   }
 
   #dropRequests(): void {
@@ -256,8 +273,10 @@ export class StreamCall implements Call, StreamOwner, Mortal {
       const next = await iterator.next();
       if (this.#isEnded || this.#isCancelled) return;
       if (next.done === true) break;
-      if (next.value instanceof MessagePiece) this.#sendPiece(next.value);
-      else this.#target.metrics.sent(this.#send(next.value));
+      const sentBytes =
+        next.value instanceof MessagePiece ? this.#sendPiece(next.value) : this.#send(next.value);
+      if (!(next.value instanceof MessagePiece)) this.#target.metrics.sent(sentBytes);
+      this.#host.traffic.streamed(this, this.#target.route.path, this.#request, sentBytes);
       while (this.#stream.queuedBytes > lowWaterBytes && !this.#isCancelled) {
         await new Promise<void>((resolve) => {
           this.#resume = resolve;
@@ -287,12 +306,13 @@ export class StreamCall implements Call, StreamOwner, Mortal {
     return length;
   }
 
-  /** A message in pieces is never compressed, which gRPC allows for any message. */
-  #sendPiece(piece: MessagePiece): void {
+  /** A message in pieces is never compressed, which gRPC allows for any message. Returns the size of the piece. */
+  #sendPiece(piece: MessagePiece): number {
     this.#sendHead();
     if (piece.offset === 0) this.#connection.sendBody(this.#stream, messageHead(piece.messageBytes));
     this.#connection.sendBody(this.#stream, piece.bytes);
     if (piece.isLast) this.#target.metrics.sent(piece.messageBytes);
+    return piece.bytes.length;
   }
 
   #sendHead(): void {

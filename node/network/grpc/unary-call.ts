@@ -40,8 +40,9 @@ export class UnaryCall implements Call, Answer<unknown>, StreamOwner, Mortal {
   /** Collects a request that comes in pieces. */
   #incoming: MessageQueue | undefined;
   #hasRequest = false;
-  /** The decoded request, for a line about a call that took long. */
+  /** The decoded request, for the usage counts and for a line about a call that took long. */
   #request: unknown;
+  #requestBytes = 0;
   #isCancelled = false;
   #delivery: Delivery | undefined;
   /** True when the call has its outcome: it was answered, or the client or the transport ended it. */
@@ -71,6 +72,7 @@ export class UnaryCall implements Call, Answer<unknown>, StreamOwner, Mortal {
       if (!isKnownEncoding(this.#head.encoding)) throw unknownEncoding(this.#head.encoding);
       if (this.deadlineMs <= this.#startMs) throw deadlineExceeded();
       const bytes = plainRequest(this.#host, this.#head, this.#target, message);
+      this.#requestBytes = bytes.length;
       const request = decodedBy(this.#target.route, bytes);
       this.#host.admit(this.#head, "unary");
       if (this.#connection.isOverloaded) this.#enqueue(bytes);
@@ -87,6 +89,10 @@ export class UnaryCall implements Call, Answer<unknown>, StreamOwner, Mortal {
 
   get commonName(): string | undefined {
     return commonNameOf(this.#connection.socket);
+  }
+
+  get address(): string | undefined {
+    return remoteAddressOf(this.#connection.socket);
   }
 
   get peer(): { readonly address: string; readonly port: number } {
@@ -177,7 +183,7 @@ export class UnaryCall implements Call, Answer<unknown>, StreamOwner, Mortal {
   #answered(response: unknown, length: number): void {
     this.#target.metrics.sent(length);
     const tookMs = performance.now() - this.#startMs;
-    this.#end("OK", tookMs);
+    this.#end("OK", tookMs, length);
     if (tookMs > this.#host.slowCallMs) this.#tellSlow(tookMs, response, length);
   }
 
@@ -294,6 +300,7 @@ export class UnaryCall implements Call, Answer<unknown>, StreamOwner, Mortal {
   #end(
     code: Parameters<Target["metrics"]["handled"]>[0],
     tookMs: number = performance.now() - this.#startMs,
+    responseBytes = 0,
   ): void {
     this.#isEnded = true;
     this.#listeners = undefined;
@@ -302,6 +309,13 @@ export class UnaryCall implements Call, Answer<unknown>, StreamOwner, Mortal {
       this.#host.deadlines.delete(this);
     }
     this.#target.metrics.handled(code, tookMs / 1000);
+    this.#host.traffic.request(
+      this,
+      this.#target.route.path,
+      this.#request,
+      this.#requestBytes,
+      responseBytes,
+    );
   }
 }
 

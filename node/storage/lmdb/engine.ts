@@ -123,6 +123,10 @@ export class LmdbEngine implements Engine {
     return this.#open.reader.cursor(bucket, range);
   }
 
+  recordBytes(key: Uint8Array): number | undefined {
+    return this.#open.reader.recordBytes(key);
+  }
+
   flush(operations: FlushBatch, done: () => void): void {
     assert(!this.#isClosing, "the engine was used after it was closed");
     assert(this.#onFlushed === undefined, "a flush began before the last one ended");

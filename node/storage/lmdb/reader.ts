@@ -127,6 +127,17 @@ export class StoreReader implements BackendReader {
     return bytes === undefined ? undefined : this.#checked(bucket, key, bytes, database.lastSize);
   }
 
+  recordBytes(key: Uint8Array): number | undefined {
+    const tree = this.#trees.get("key");
+    try {
+      const page = tree?.leafFor(key);
+      const node = tree?.node;
+      return page === undefined || node === undefined ? undefined : page.valueBytes(node) - trailerBytes;
+    } catch (error) {
+      throw this.#fatalOfPages(error);
+    }
+  }
+
   cursor(bucket: Bucket, range: KeyRange): Cursor {
     if (range.end !== undefined && compareBytes(range.start, range.end) >= 0) return emptyCursor;
     const reverse = range.reverse ?? false;

@@ -12,7 +12,7 @@ import type { Message, UnknownEnum } from "@bufbuild/protobuf";
  * Describes the file etcdlikepb/usage.proto.
  */
 export const file_etcdlikepb_usage: GenFile = /*@__PURE__*/
-  fileDesc("ChZldGNkbGlrZXBiL3VzYWdlLnByb3RvEgpldGNkbGlrZXBiImkKCUZvb3RwcmludBILCgNrZXkYASABKAwSEQoJaXNfcHJlZml4GAIgASgIEhEKCWtleV9jb3VudBgDIAEoAxISCgpsaXZlX2J5dGVzGAQgASgDEhUKDWhpc3RvcnlfYnl0ZXMYBSABKAMisgEKD0NoaWxkcmVuUmVxdWVzdBIOCgZwcmVmaXgYASABKAwSEQoJc2VwYXJhdG9yGAIgASgMEi4KBHZpZXcYAyABKA4yIC5ldGNkbGlrZXBiLkNoaWxkcmVuUmVxdWVzdC5WaWV3Eg0KBWxpbWl0GAQgASgDEhEKCXN0YXJ0X2tleRgFIAEoDCIqCgRWaWV3EgoKBkJZX0tFWRAAEgsKB0JZX1NJWkUQARIJCgVOQU1FUxACIs4BChBDaGlsZHJlblJlc3BvbnNlEiwKBmhlYWRlchgBIAEoCzIcLmV0Y2RzZXJ2ZXJwYi5SZXNwb25zZUhlYWRlchInCghjaGlsZHJlbhgCIAMoCzIVLmV0Y2RsaWtlcGIuRm9vdHByaW50EhAKCG5leHRfa2V5GAMgASgMEiQKBXRvdGFsGAQgASgLMhUuZXRjZGxpa2VwYi5Gb290cHJpbnQSKwoMbGFyZ2VzdF9rZXlzGAUgAygLMhUuZXRjZGxpa2VwYi5Gb290cHJpbnQiGwoKVG9wUmVxdWVzdBINCgVsaW1pdBgBIAEoAyJICgdLZXlMb2FkEgsKA2tleRgBIAEoDBITCgt3cml0ZV9jb3VudBgCIAEoAxIbChNsYXJnZXN0X3ZhbHVlX2J5dGVzGAMgASgDIl4KB1RyYWZmaWMSEgoKcmVhZF9jb3VudBgBIAEoAxITCgt3cml0ZV9jb3VudBgCIAEoAxIWCg5yZWNlaXZlZF9ieXRlcxgDIAEoAxISCgpzZW50X2J5dGVzGAQgASgDIkIKClByZWZpeExvYWQSDgoGcHJlZml4GAEgASgMEiQKB3RyYWZmaWMYAiABKAsyEy5ldGNkbGlrZXBiLlRyYWZmaWMiUQoKQ2xpZW50TG9hZBIMCgR1c2VyGAEgASgJEg8KB2FkZHJlc3MYAiABKAkSJAoHdHJhZmZpYxgDIAEoCzITLmV0Y2RsaWtlcGIuVHJhZmZpYyJjCgtTbG93V2F0Y2hlchIMCgR1c2VyGAEgASgJEg8KB2FkZHJlc3MYAiABKAkSCwoDa2V5GAMgASgMEhEKCXJhbmdlX2VuZBgEIAEoDBIVCg1sYWdfcmV2aXNpb25zGAUgASgDIqkCCgtUb3BSZXNwb25zZRIsCgZoZWFkZXIYASABKAsyHC5ldGNkc2VydmVycGIuUmVzcG9uc2VIZWFkZXISEQoJd2luZG93X21zGAIgASgDEikKDGxhcmdlc3Rfa2V5cxgDIAMoCzITLmV0Y2RsaWtlcGIuS2V5TG9hZBIrCg5yZXdyaXR0ZW5fa2V5cxgEIAMoCzITLmV0Y2RsaWtlcGIuS2V5TG9hZBIoCghwcmVmaXhlcxgFIAMoCzIWLmV0Y2RsaWtlcGIuUHJlZml4TG9hZBInCgdjbGllbnRzGAYgAygLMhYuZXRjZGxpa2VwYi5DbGllbnRMb2FkEi4KDXNsb3dfd2F0Y2hlcnMYByADKAsyFy5ldGNkbGlrZXBiLlNsb3dXYXRjaGVyImMKDVNlYXJjaFJlcXVlc3QSDgoGcHJlZml4GAEgASgMEg8KB3BhdHRlcm4YAiABKAwSDwoHaXNfZ2xvYhgDIAEoCBINCgVsaW1pdBgEIAEoAxIRCglzdGFydF9rZXkYBSABKAwidgoOU2VhcmNoUmVzcG9uc2USLAoGaGVhZGVyGAEgASgLMhwuZXRjZHNlcnZlcnBiLlJlc3BvbnNlSGVhZGVyEgwKBGtleXMYAiADKAwSEAoIbmV4dF9rZXkYAyABKAwSFgoOZXhhbWluZWRfY291bnQYBCABKAMyzQEKBVVzYWdlEkcKCENoaWxkcmVuEhsuZXRjZGxpa2VwYi5DaGlsZHJlblJlcXVlc3QaHC5ldGNkbGlrZXBiLkNoaWxkcmVuUmVzcG9uc2UiABI4CgNUb3ASFi5ldGNkbGlrZXBiLlRvcFJlcXVlc3QaFy5ldGNkbGlrZXBiLlRvcFJlc3BvbnNlIgASQQoGU2VhcmNoEhkuZXRjZGxpa2VwYi5TZWFyY2hSZXF1ZXN0GhouZXRjZGxpa2VwYi5TZWFyY2hSZXNwb25zZSIAYgZwcm90bzM", [file_etcdserverpb_rpc]);
+  fileDesc("ChZldGNkbGlrZXBiL3VzYWdlLnByb3RvEgpldGNkbGlrZXBiImkKCUZvb3RwcmludBILCgNrZXkYASABKAwSEQoJaXNfcHJlZml4GAIgASgIEhEKCWtleV9jb3VudBgDIAEoAxISCgpsaXZlX2J5dGVzGAQgASgDEhUKDWhpc3RvcnlfYnl0ZXMYBSABKAMisgEKD0NoaWxkcmVuUmVxdWVzdBIOCgZwcmVmaXgYASABKAwSEQoJc2VwYXJhdG9yGAIgASgMEi4KBHZpZXcYAyABKA4yIC5ldGNkbGlrZXBiLkNoaWxkcmVuUmVxdWVzdC5WaWV3Eg0KBWxpbWl0GAQgASgDEhEKCXN0YXJ0X2tleRgFIAEoDCIqCgRWaWV3EgoKBkJZX0tFWRAAEgsKB0JZX1NJWkUQARIJCgVOQU1FUxACIs4BChBDaGlsZHJlblJlc3BvbnNlEiwKBmhlYWRlchgBIAEoCzIcLmV0Y2RzZXJ2ZXJwYi5SZXNwb25zZUhlYWRlchInCghjaGlsZHJlbhgCIAMoCzIVLmV0Y2RsaWtlcGIuRm9vdHByaW50EhAKCG5leHRfa2V5GAMgASgMEiQKBXRvdGFsGAQgASgLMhUuZXRjZGxpa2VwYi5Gb290cHJpbnQSKwoMbGFyZ2VzdF9rZXlzGAUgAygLMhUuZXRjZGxpa2VwYi5Gb290cHJpbnQiGwoKVG9wUmVxdWVzdBINCgVsaW1pdBgBIAEoAyJeCgdLZXlMb2FkEgsKA2tleRgBIAEoDBITCgt3cml0ZV9jb3VudBgCIAEoAxIbChNsYXJnZXN0X3ZhbHVlX2J5dGVzGAMgASgDEhQKDGlzX3RydW5jYXRlZBgEIAEoCCJeCgdUcmFmZmljEhIKCnJlYWRfY291bnQYASABKAMSEwoLd3JpdGVfY291bnQYAiABKAMSFgoOcmVjZWl2ZWRfYnl0ZXMYAyABKAMSEgoKc2VudF9ieXRlcxgEIAEoAyJCCgpQcmVmaXhMb2FkEg4KBnByZWZpeBgBIAEoDBIkCgd0cmFmZmljGAIgASgLMhMuZXRjZGxpa2VwYi5UcmFmZmljIlEKCkNsaWVudExvYWQSDAoEdXNlchgBIAEoCRIPCgdhZGRyZXNzGAIgASgJEiQKB3RyYWZmaWMYAyABKAsyEy5ldGNkbGlrZXBiLlRyYWZmaWMiYwoLU2xvd1dhdGNoZXISDAoEdXNlchgBIAEoCRIPCgdhZGRyZXNzGAIgASgJEgsKA2tleRgDIAEoDBIRCglyYW5nZV9lbmQYBCABKAwSFQoNbGFnX3JldmlzaW9ucxgFIAEoAyKpAgoLVG9wUmVzcG9uc2USLAoGaGVhZGVyGAEgASgLMhwuZXRjZHNlcnZlcnBiLlJlc3BvbnNlSGVhZGVyEhEKCXdpbmRvd19tcxgCIAEoAxIpCgxsYXJnZXN0X2tleXMYAyADKAsyEy5ldGNkbGlrZXBiLktleUxvYWQSKwoOcmV3cml0dGVuX2tleXMYBCADKAsyEy5ldGNkbGlrZXBiLktleUxvYWQSKAoIcHJlZml4ZXMYBSADKAsyFi5ldGNkbGlrZXBiLlByZWZpeExvYWQSJwoHY2xpZW50cxgGIAMoCzIWLmV0Y2RsaWtlcGIuQ2xpZW50TG9hZBIuCg1zbG93X3dhdGNoZXJzGAcgAygLMhcuZXRjZGxpa2VwYi5TbG93V2F0Y2hlciJjCg1TZWFyY2hSZXF1ZXN0Eg4KBnByZWZpeBgBIAEoDBIPCgdwYXR0ZXJuGAIgASgMEg8KB2lzX2dsb2IYAyABKAgSDQoFbGltaXQYBCABKAMSEQoJc3RhcnRfa2V5GAUgASgMInYKDlNlYXJjaFJlc3BvbnNlEiwKBmhlYWRlchgBIAEoCzIcLmV0Y2RzZXJ2ZXJwYi5SZXNwb25zZUhlYWRlchIMCgRrZXlzGAIgAygMEhAKCG5leHRfa2V5GAMgASgMEhYKDmV4YW1pbmVkX2NvdW50GAQgASgDMs0BCgVVc2FnZRJHCghDaGlsZHJlbhIbLmV0Y2RsaWtlcGIuQ2hpbGRyZW5SZXF1ZXN0GhwuZXRjZGxpa2VwYi5DaGlsZHJlblJlc3BvbnNlIgASOAoDVG9wEhYuZXRjZGxpa2VwYi5Ub3BSZXF1ZXN0GhcuZXRjZGxpa2VwYi5Ub3BSZXNwb25zZSIAEkEKBlNlYXJjaBIZLmV0Y2RsaWtlcGIuU2VhcmNoUmVxdWVzdBoaLmV0Y2RsaWtlcGIuU2VhcmNoUmVzcG9uc2UiAGIGcHJvdG8z", [file_etcdserverpb_rpc]);
 
 /**
  * The space that a key, or all keys with a prefix, take. The size of a version is the length of its encoded mvccpb.KeyValue.
@@ -85,14 +85,14 @@ export type ChildrenRequest = Message<"etcdlikepb.ChildrenRequest"> & {
   view: ChildrenRequest_View;
 
   /**
-   * The largest number of children: 100 if 0, and at most 1,000.
+   * The largest number of children: 100 if 0, and at most 1,000. A list also ends once its keys have 256 KiB.
    *
    * @generated from field: int64 limit = 4;
    */
   limit: bigint;
 
   /**
-   * The next_key of the previous page.
+   * The next_key of the previous page. It must be empty with BY_SIZE.
    *
    * @generated from field: bytes start_key = 5;
    */
@@ -217,6 +217,8 @@ export type KeyLoad = Message<"etcdlikepb.KeyLoad"> & {
   key: Uint8Array;
 
   /**
+   * Puts and deletions.
+   *
    * @generated from field: int64 write_count = 2;
    */
   writeCount: bigint;
@@ -225,6 +227,13 @@ export type KeyLoad = Message<"etcdlikepb.KeyLoad"> & {
    * @generated from field: int64 largest_value_bytes = 3;
    */
   largestValueBytes: bigint;
+
+  /**
+   * The key is cut to 512 bytes, and stands for all keys that start with them.
+   *
+   * @generated from field: bool is_truncated = 4;
+   */
+  isTruncated: boolean;
 };
 
 /**
@@ -235,7 +244,8 @@ export const KeyLoadSchema: GenMessage<KeyLoad> = /*@__PURE__*/
   messageDesc(file_etcdlikepb_usage, 4);
 
 /**
- * The requests that this member received, and the bytes of those requests and their responses.
+ * The requests that this member received, and the bytes of those requests and their responses. Watch events add to
+ * sent_bytes. Lists are ordered by the number of requests, plus one for every 4 KiB.
  *
  * @generated from message etcdlikepb.Traffic
  */
@@ -269,6 +279,8 @@ export const TrafficSchema: GenMessage<Traffic> = /*@__PURE__*/
   messageDesc(file_etcdlikepb_usage, 5);
 
 /**
+ * A request counts for a prefix of its first key, such as /registry/pods/ or session:.
+ *
  * @generated from message etcdlikepb.PrefixLoad
  */
 export type PrefixLoad = Message<"etcdlikepb.PrefixLoad"> & {
@@ -322,6 +334,8 @@ export const ClientLoadSchema: GenMessage<ClientLoad> = /*@__PURE__*/
   messageDesc(file_etcdlikepb_usage, 7);
 
 /**
+ * A watcher whose events had to wait because its client did not read them. Each stream reports the one that waited longest.
+ *
  * @generated from message etcdlikepb.SlowWatcher
  */
 export type SlowWatcher = Message<"etcdlikepb.SlowWatcher"> & {
@@ -336,6 +350,8 @@ export type SlowWatcher = Message<"etcdlikepb.SlowWatcher"> & {
   address: string;
 
   /**
+   * As in WatchCreateRequest, but cut to 512 bytes.
+   *
    * @generated from field: bytes key = 3;
    */
   key: Uint8Array;
@@ -346,7 +362,7 @@ export type SlowWatcher = Message<"etcdlikepb.SlowWatcher"> & {
   rangeEnd: Uint8Array;
 
   /**
-   * The number of revisions by which the watcher is behind the store.
+   * The largest number of revisions by which the watcher was behind the store within the window.
    *
    * @generated from field: int64 lag_revisions = 5;
    */
@@ -361,7 +377,9 @@ export const SlowWatcherSchema: GenMessage<SlowWatcher> = /*@__PURE__*/
   messageDesc(file_etcdlikepb_usage, 8);
 
 /**
- * Each list starts with its largest entry. The figures are estimates once there are more keys or clients than the member tracks.
+ * Each list starts with its largest entry. The figures are estimates above 256 requests or writes per second, and once there
+ * are more keys or clients than the member tracks. A user without the root role sees only keys and prefixes that it may read
+ * entirely, and only its own traffic and watchers.
  *
  * @generated from message etcdlikepb.TopResponse
  */
@@ -384,6 +402,8 @@ export type TopResponse = Message<"etcdlikepb.TopResponse"> & {
   largestKeys: KeyLoad[];
 
   /**
+   * Keys that were written more than once.
+   *
    * @generated from field: repeated etcdlikepb.KeyLoad rewritten_keys = 4;
    */
   rewrittenKeys: KeyLoad[];
@@ -394,8 +414,6 @@ export type TopResponse = Message<"etcdlikepb.TopResponse"> & {
   prefixes: PrefixLoad[];
 
   /**
-   * A user without the root role sees only its own requests and watchers.
-   *
    * @generated from field: repeated etcdlikepb.ClientLoad clients = 6;
    */
   clients: ClientLoad[];
@@ -424,6 +442,7 @@ export type SearchRequest = Message<"etcdlikepb.SearchRequest"> & {
 
   /**
    * A substring of the key. With is_glob, a pattern for the whole key: * matches any bytes, ? matches one, and \ escapes the next.
+   * At most 256 bytes.
    *
    * @generated from field: bytes pattern = 2;
    */
@@ -495,6 +514,7 @@ export const SearchResponseSchema: GenMessage<SearchResponse> = /*@__PURE__*/
 /**
  * Tells what fills the store and who loads the member. etcd does not have this service.
  * A response covers only the keys that the caller may read, so it reveals nothing about other keys.
+ * Like a serializable range, a request reads the state of the member that receives it.
  *
  * @generated from service etcdlikepb.Usage
  */

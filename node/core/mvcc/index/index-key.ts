@@ -130,6 +130,14 @@ export function headKeyOf(historyKey: Uint8Array): Uint8Array {
   return historyKey.subarray(1, historyKey.length - historySuffixBytes);
 }
 
+/** Says whether the key of an older version belongs to the place. Neighbours differ late, so it compares from the end. */
+export function isHistoryOf(place: KeyPlace, key: Uint8Array): boolean {
+  const { bucket, headKey } = place;
+  if (key.length !== historyKeyBytes(place) || key[0] !== (bucket === "index" ? 0 : 1)) return false;
+  for (let i = headKey.length; i > 0; i--) if (key[i] !== headKey[i - 1]) return false;
+  return true;
+}
+
 /** Returns the key after all older versions of a user key. */
 export function historyEnd({ bucket, headKey }: KeyPlace): Uint8Array {
   const key = new Uint8Array(1 + headKey.length);

@@ -8,6 +8,7 @@ import {
   chunkBytesMax,
   endings,
   indexKey,
+  type KeyPlace,
   rootTable,
   type Table,
   tableEnd,
@@ -24,6 +25,9 @@ export interface WalkRange {
   readonly end: Uint8Array | undefined;
   readonly revision: Revision;
 }
+
+/** A range whose walk visits every key of the index with its newest version, also if that is a tombstone. */
+type HeadsRange = Omit<WalkRange, "revision"> & { readonly revision: "any" };
 
 /**
  * A walk within one table. `start` and `end` are the bounds without the bytes that the links to this table stand for.
@@ -52,6 +56,7 @@ export class VersionWalk {
   readonly #reader: BackendReader;
   readonly #end: Uint8Array | undefined;
   readonly #revision: Revision;
+  readonly #visitsTombstones: boolean;
   readonly #frames: Frame[] = [];
   /** The key at which the next slice starts; undefined while cursors are open. */
   #resume: Uint8Array | undefined;
@@ -68,10 +73,11 @@ export class VersionWalk {
   #entryKey: Uint8Array = emptyBytes;
   #entryTextEnd = 0;
 
-  constructor(reader: BackendReader, range: WalkRange) {
+  constructor(reader: BackendReader, range: WalkRange | HeadsRange) {
     this.#reader = reader;
     this.#end = range.end;
-    this.#revision = range.revision;
+    this.#revision = range.revision === "any" ? Number.MAX_SAFE_INTEGER : range.revision;
+    this.#visitsTombstones = range.revision === "any";
     this.#resume = range.start;
     this.#isDone = range.end !== undefined && compareBytes(range.start, range.end) >= 0;
   }
@@ -93,6 +99,27 @@ export class VersionWalk {
     const text = textOf(frame.table, this.#entryKey, this.#entryTextEnd);
     if (this.#frames.length === 1) return text;
     return concatBytes([...this.#frames.map(({ chunk }) => chunk), text]);
+  }
+
+  /** Returns the current key like `key`, but as a view of the index if possible. The caller must not change it. */
+  keyView(): Uint8Array {
+    const isPlain = this.#frames.length === 1 && this.#entryKey.indexOf(0) === this.#entryTextEnd;
+    return isPlain ? this.#entryKey.subarray(0, this.#entryTextEnd) : this.key();
+  }
+
+  /** The table of the current key. */
+  get table(): Table {
+    return (this.#frames[this.#frames.length - 1] as Frame).table;
+  }
+
+  /** The place of the current key's newest version. */
+  get place(): KeyPlace {
+    return { bucket: bucketOf(this.table), headKey: this.#entryKey };
+  }
+
+  /** Counts work of the caller against the slice, in entries. */
+  spend(entries: number): void {
+    this.#entriesLeft -= entries;
   }
 
   /** Starts a slice: the following calls of `next` visit about this many index entries before they stop. */
@@ -168,7 +195,7 @@ export class VersionWalk {
     if (mainOfVersion(head) <= this.#revision) {
       this.#versionBytes = head;
       this.#version = undefined;
-      return !isTombstoneVersion(head);
+      return this.#visitsTombstones || !isTombstoneVersion(head);
     }
     this.#entriesLeft--;
     const place = { bucket: bucketOf(frame.table), headKey };

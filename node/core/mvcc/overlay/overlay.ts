@@ -97,6 +97,11 @@ export class Overlay implements Backend {
     return layered(this.#active, bucket, range, layered(this.#flushing, bucket, range, lower));
   }
 
+  /** A record of the bucket `key` never changes, so the layers cannot have a newer one than the engine. */
+  recordBytes(key: Uint8Array): number | undefined {
+    return this.#engine.recordBytes?.(key);
+  }
+
   put(bucket: Bucket, key: Uint8Array, value: Uint8Array): void {
     if (this.#former.size > 0) this.#keep(bucket, key);
     if (bucket === "index") this.#indexFilter?.keys.add(key);

@@ -23,6 +23,11 @@ export class FixedView {
     this.#parts = parts;
   }
 
+  /** The records themselves. They include those of later revisions, and those that a compaction has yet to remove. */
+  get reader(): BackendReader {
+    return this.#parts.reader;
+  }
+
   get currentRevision(): Revision {
     return this.#parts.currentRevision;
   }

@@ -23,6 +23,7 @@ export function startGrpcServer(options: Wanted & Partial<GrpcServerOptions>): G
     admission: admissionOf(clock),
     leader: { hasLeader: () => true, onLeaderLost: () => () => {} },
     metrics: silentGrpcMetrics,
+    traffic: { request() {}, streamed() {} },
     log: silentLogger,
     http: async () => ({ status: 404, fields: [], body: Readable.from([]) }),
     maxRequestBytes: 1024 * 1024,

@@ -1,8 +1,9 @@
-// Maps the paths of the gateway to gRPC methods. There is a row for each HTTP binding of etcd's services.
+// Maps the paths of the gateway to gRPC methods. There is a row for each HTTP binding of etcd's services, and for
+// each method of our Usage service.
 
 import { type Method, services } from "../../../wire/services.ts";
 
-const { kv, watch, lease, cluster, maintenance, auth, lock, election } = services;
+const { kv, watch, lease, cluster, maintenance, auth, lock, election, usage } = services;
 
 const paths: Readonly<Record<string, Method>> = {
   "/v3/kv/range": kv.range,
@@ -56,6 +57,9 @@ const paths: Readonly<Record<string, Method>> = {
   "/v3/election/leader": election.leader,
   "/v3/election/observe": election.observe,
   "/v3/election/resign": election.resign,
+  "/v3/etcdlike/usage/children": usage.children,
+  "/v3/etcdlike/usage/search": usage.search,
+  "/v3/etcdlike/usage/top": usage.top,
 };
 
 /** This is a map, because an object would also find the properties of its prototype. */

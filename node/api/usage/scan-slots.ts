@@ -1,0 +1,43 @@
+// Bounds the number of scans that run at once. Further requests wait in a bounded queue, in the order of their arrival.
+
+import type { Call } from "../call.ts";
+import { apiError } from "../errors.ts";
+
+const waitingMax = 64;
+
+export class ScanSlots {
+  #freeCount: number;
+  readonly #waiting = new Set<() => void>();
+
+  constructor(count: number) {
+    this.#freeCount = count;
+  }
+
+  /**
+   * Waits for a slot, and returns the function that frees it, which must be called once. Rejects with an ApiError when the
+   * queue is full or the call is cancelled.
+   */
+  take(call: Pick<Call, "onCancel">): Promise<() => void> {
+    if (this.#freeCount > 0) {
+      this.#freeCount--;
+      return Promise.resolve(this.#release);
+    }
+    if (this.#waiting.size >= waitingMax) return Promise.reject(apiError("tooManyRequests"));
+    return new Promise((resolve, reject) => {
+      const start = (): void => resolve(this.#release);
+      this.#waiting.add(start);
+      call.onCancel(() => {
+        if (this.#waiting.delete(start)) reject(apiError("canceled"));
+      });
+    });
+  }
+
+  readonly #release = (): void => {
+    const [next] = this.#waiting;
+    if (next === undefined) this.#freeCount++;
+    else {
+      this.#waiting.delete(next);
+      next();
+    }
+  };
+}

@@ -1,0 +1,49 @@
+// Builds the lists of a TopResponse from the member's counts, for one viewer.
+//
+// A viewer without the root role gets the keys that it may read, and only its own traffic and watchers. The traffic of other
+// users on its prefixes is left out too, because a range or a transaction that starts there can reach into other keys.
+
+import type { KeyRanges } from "../../core/auth/key-ranges.ts";
+import { keptKeyBytes, type UsageRows } from "../../core/usage/recent-usage.ts";
+import { emptyBytes, prefixEnd } from "../../lib/bytes.ts";
+import { bytesOfSortKey } from "../../lib/collections/sort-key.ts";
+import type { KeyLoad, SlowWatcher } from "../../wire/rpc.ts";
+import { mergeTop, type TopLists } from "../../wire/top-lists.ts";
+
+export interface Viewer {
+  /** Undefined for a viewer that sees all users. */
+  readonly user: string | undefined;
+  readonly readable: KeyRanges;
+}
+
+const noEnd = Uint8Array.of(0);
+
+export function topOf(rows: UsageRows, viewer: Viewer, limit: number): TopLists {
+  const isOwn = ({ user }: { readonly user: string }): boolean =>
+    viewer.user === undefined || user === viewer.user;
+  const isReadable = (prefix: Uint8Array): boolean =>
+    viewer.readable.covers(prefix, prefixEnd(prefix) ?? noEnd);
+  const keys = [...rows.keys]
+    .map(
+      ([key, row]): KeyLoad => ({
+        key: bytesOfSortKey(key),
+        isTruncated: key.length >= keptKeyBytes,
+        ...row,
+      }),
+    )
+    .filter(({ key, isTruncated }) => (isTruncated ? isReadable(key) : viewer.readable.covers(key)));
+  const lists = {
+    largestKeys: keys.filter(({ largestValueBytes }) => largestValueBytes > 0),
+    rewrittenKeys: keys.filter(({ writeCount }) => writeCount > 1),
+    prefixes: rows.prefixes
+      .filter(isOwn)
+      .map(({ prefix, traffic }) => ({ prefix: bytesOfSortKey(prefix), traffic }))
+      .filter(({ prefix }) => isReadable(prefix)),
+    clients: rows.clients.filter(isOwn),
+    slowWatchers: rows.watchers.filter(isOwn).map(({ range, ...row }): SlowWatcher => {
+      const end = range.end === undefined ? noEnd : bytesOfSortKey(range.end);
+      return { ...row, key: bytesOfSortKey(range.start), rangeEnd: range.isSingleKey ? emptyBytes : end };
+    }),
+  };
+  return mergeTop([lists], limit);
+}

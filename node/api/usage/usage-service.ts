@@ -1,0 +1,188 @@
+// Serves the Usage service: what fills the store, and who loads this member. It reads this member's state without a read
+// barrier, so it also works without a quorum. A scan visits only the keys that the caller may read, so no figure and no
+// next key depends on other keys. It is tested on a member in member/usage.test.ts.
+
+import { scanByKey, scanBySize } from "../../core/mvcc/usage/children.ts";
+import { KeyPattern } from "../../core/mvcc/usage/key-pattern.ts";
+import { scanNames } from "../../core/mvcc/usage/names.ts";
+import type { Parent, Scan, ScanOptions } from "../../core/mvcc/usage/scan.ts";
+import { searchKeys } from "../../core/mvcc/usage/search.ts";
+import { bytesPerVersion } from "../../core/mvcc/usage/version-batch.ts";
+import { compareBytes, emptyBytes, prefixEnd } from "../../lib/bytes.ts";
+import {
+  type ChildrenRequest,
+  type ChildrenResponse,
+  ChildrenView,
+  type ResponseHeader,
+  type SearchRequest,
+  type SearchResponse,
+  type TopRequest,
+  type TopResponse,
+} from "../../wire/rpc.ts";
+import { topLimits } from "../../wire/top-lists.ts";
+import type { Call } from "../call.ts";
+import { ApiError, apiError } from "../errors.ts";
+import { type MemberApi, readSlice } from "../member-api.ts";
+import { ScanSlots } from "./scan-slots.ts";
+import { topOf } from "./top.ts";
+
+const pageLimits = { usual: 100, max: 1000 };
+const largestKeysMax = 20;
+/** Two lists of this size, and a last key of the largest usual size in each, nearly fit gRPC's default limit of 4 MiB. */
+const keyBytesMax = 256 * 1024;
+/** A search request takes about a tenth of a second for this many. */
+const searchEntriesMax = 250_000;
+/** Matching the longest pattern with a key of a megabyte takes some tens of milliseconds. */
+const patternBytesMax = 256;
+/** A scan runs slices for this long before other work gets its turn. */
+const turnMs = 2;
+const sizeScansMax = 4;
+const otherRequestsMax = 16;
+const slash = 0x2f;
+
+export class UsageService {
+  readonly #api: MemberApi;
+  readonly #batchVersionsMax: number;
+  /** The other requests have their own slots, so that they do not wait for scans of the whole store. */
+  readonly #sizeSlots = new ScanSlots(sizeScansMax);
+  readonly #otherSlots = new ScanSlots(otherRequestsMax);
+
+  /** `scanBytesMax` is the memory that one scan of sizes may take. */
+  constructor(api: MemberApi, scanBytesMax: number) {
+    this.#api = api;
+    this.#batchVersionsMax = 2 ** Math.floor(Math.log2(scanBytesMax / bytesPerVersion));
+  }
+
+  async children(request: ChildrenRequest, call: Call): Promise<ChildrenResponse> {
+    const parent = parentOf(request);
+    const batchVersionsMax = this.#batchVersionsMax;
+    const paged = { total: undefined, largestKeys: [] };
+    switch (request.view) {
+      case ChildrenView.BY_KEY: {
+        const { header, children, nextKey } = await this.#scan(this.#sizeSlots, request, call, (options) =>
+          scanByKey(parent, { ...options, batchVersionsMax }),
+        );
+        return { header, children, nextKey: nextKey ?? emptyBytes, ...paged };
+      }
+      case ChildrenView.BY_SIZE: {
+        if (request.startKey.length > 0)
+          throw invalid("start_key is set, but the view BY_SIZE has a single page");
+        const found = await this.#scan(this.#sizeSlots, request, call, (options) =>
+          scanBySize(parent, { ...options, batchVersionsMax, keysMax: largestKeysMax }),
+        );
+        return {
+          ...found,
+          nextKey: emptyBytes,
+          total: { key: request.prefix, isPrefix: true, ...found.total },
+        };
+      }
+      case ChildrenView.NAMES: {
+        const { header, items, nextKey } = await this.#scan(this.#otherSlots, request, call, (options) =>
+          scanNames(parent, options),
+        );
+        const children = items.map((child) => ({ ...child, keyCount: 0, liveBytes: 0, historyBytes: 0 }));
+        return { header, children, nextKey: nextKey ?? emptyBytes, ...paged };
+      }
+      default:
+        throw invalid(`invalid view ${request.view}: expected BY_KEY, BY_SIZE or NAMES`);
+    }
+  }
+
+  async search(request: SearchRequest, call: Call): Promise<SearchResponse> {
+    const pattern = patternOf(request);
+    const found = await this.#scan(this.#otherSlots, request, call, (options) =>
+      searchKeys(pattern, { ...options, entriesMax: searchEntriesMax }),
+    );
+    return { ...found, nextKey: found.nextKey ?? emptyBytes };
+  }
+
+  async top(request: TopRequest, call: Call): Promise<TopResponse> {
+    const limit = limitOf(request.limit, topLimits);
+    const { callers, replica, options } = this.#api;
+    // Merging full tables takes some milliseconds, so requests take turns.
+    const release = await this.#otherSlots.take(call);
+    try {
+      await this.#api.givingWay();
+      const { who, readable } = callers.requireReader(call);
+      const isRoot = replica.applier.auth.refusalOfRoot(who) === undefined;
+      replica.usage.noteWatchers(replica.hub.streams, this.#api.currentRevision);
+      const rows = replica.usage.rows();
+      return {
+        header: this.#api.header(this.#api.currentRevision),
+        windowMs: Math.ceil(options.clock.nowMs() - rows.startMs),
+        ...topOf(rows, { user: isRoot ? undefined : who.username, readable }, limit),
+      };
+    } finally {
+      release();
+    }
+  }
+
+  /** Runs a scan over the keys with the prefix, from the start key on, that the caller may read. Rejects with an ApiError. */
+  async #scan<Result extends object>(
+    slots: ScanSlots,
+    request: Pick<ChildrenRequest, "prefix" | "startKey" | "limit">,
+    call: Call,
+    start: (options: ScanOptions) => Scan<Result>,
+  ): Promise<Result & { readonly header: ResponseHeader }> {
+    const { prefix, startKey } = request;
+    const limit = limitOf(request.limit, pageLimits);
+    const { callers, replica } = this.#api;
+    const release = await slots.take(call);
+    const view = replica.store.openView();
+    try {
+      const { who, readable } = callers.requireReader(call);
+      const spans = readable.within(
+        compareBytes(startKey, prefix) > 0 ? startKey : prefix,
+        prefixEnd(prefix),
+      );
+      const header = this.#api.header(view.currentRevision);
+      const sliceEntries = readSlice.recordsMax;
+      const result = await this.#finish(start({ view, spans, sliceEntries, limit, keyBytesMax }), call);
+      callers.requireUnchanged(who);
+      return { ...result, header };
+    } finally {
+      view.close();
+      release();
+    }
+  }
+
+  async #finish<Result>(scan: Scan<Result>, call: Call): Promise<Result> {
+    const { clock } = this.#api.options;
+    const checkStore = this.#api.storeCheck();
+    for (;;) {
+      // Scans take turns from their first slice on, so many requests in one read of a socket do not add up.
+      await this.#api.givingWay();
+      checkStore();
+      if (call.isCancelled) throw apiError("canceled");
+      const endMs = clock.nowMs() + turnMs;
+      do {
+        const slice = scan.next();
+        if (slice.done === true) return slice.value;
+      } while (clock.nowMs() < endMs);
+    }
+  }
+}
+
+function parentOf({ prefix, separator }: ChildrenRequest): Parent {
+  if (separator.length > 1)
+    throw invalid(`invalid separator of ${separator.length} bytes: expected one byte`);
+  return { prefix, separator: separator[0] ?? slash };
+}
+
+function patternOf({ pattern, isGlob }: SearchRequest): KeyPattern {
+  if (pattern.length > patternBytesMax) {
+    throw invalid(`invalid pattern of ${pattern.length} bytes: expected at most ${patternBytesMax}`);
+  }
+  const parsed = isGlob ? KeyPattern.glob(pattern) : KeyPattern.substring(pattern);
+  if (parsed === undefined) throw invalid("invalid glob: it ends with a backslash, expected a byte after it");
+  return parsed;
+}
+
+function limitOf(limit: number, { usual, max }: { readonly usual: number; readonly max: number }): number {
+  if (limit < 0 || limit > max) throw invalid(`invalid limit ${limit}: expected 0 to ${max}`);
+  return limit === 0 ? usual : limit;
+}
+
+function invalid(text: string): ApiError {
+  return new ApiError("InvalidArgument", `etcdlike: ${text}`);
+}

@@ -1,0 +1,245 @@
+// Sums the sizes of the versions below each child of a prefix. It collects versions from the index until a batch is full,
+// measures the batch, and adds it to the sums. So its memory depends on neither the number of keys nor that of children.
+
+import type { RecordId } from "../index/version.ts";
+import { keyOfRecord, recordAt } from "../records.ts";
+import { type Child, childOf, KeyPage, type Parent, type Scan, type ScanOptions } from "./scan.ts";
+import { StoredVersions, type VersionVisitor } from "./stored-versions.ts";
+import { marks, stepsPerEntry, VersionBatch } from "./version-batch.ts";
+
+export interface Sizes {
+  /** The number of keys that exist. */
+  keyCount: number;
+  /** The length of the records of their current versions. */
+  liveBytes: number;
+  /** The length of the records of older versions and tombstones. */
+  historyBytes: number;
+}
+
+export type Footprint = Child & Readonly<Sizes>;
+
+export interface SizeScanOptions extends ScanOptions {
+  /** The most versions that are measured at once. */
+  readonly batchVersionsMax: number;
+}
+
+/** Returns the first page of the children in key order. It reads no further than the page reaches. */
+export function* scanByKey(
+  parent: Parent,
+  options: SizeScanOptions,
+): Scan<{ readonly children: readonly Footprint[]; readonly nextKey: Uint8Array | undefined }> {
+  const page = new KeyPage<Child>(options);
+  const sums: Sizes[] = [];
+  yield* sum(parent, options, {
+    begins: (key) => page.add(childOf(parent, key)),
+    child: (sizes) => sums.push({ ...sizes }),
+    key() {},
+  });
+  return {
+    children: page.items.map((child, i) => ({ ...child, ...(sums[i] as Sizes) })),
+    nextKey: page.nextKey,
+  };
+}
+
+export interface LargestChildren {
+  readonly children: readonly Footprint[];
+  readonly total: Readonly<Sizes>;
+  readonly largestKeys: readonly Footprint[];
+}
+
+/** Returns the largest children, and the `keysMax` largest keys at any depth. Equal sizes are in key order. */
+export function* scanBySize(
+  parent: Parent,
+  options: SizeScanOptions & { readonly keysMax: number },
+): Scan<LargestChildren> {
+  const children = new Largest(options.limit);
+  const keys = new Largest(options.keysMax);
+  const total = noSizes();
+  yield* sum(parent, options, {
+    begins: () => true,
+    child(sizes, sample) {
+      addTo(total, sizes);
+      children.offer(sizes, sample);
+    },
+    key: (sizes, sample) => keys.offer(sizes, sample),
+  });
+  return {
+    children: yield* children.named(options, (key) => childOf(parent, key)),
+    total,
+    largestKeys: yield* keys.named(options, (key) => ({ key: new Uint8Array(key), isPrefix: false })),
+  };
+}
+
+/** Receives the sums in key order. `sample` is one of the summed versions. The sizes change after the call. */
+interface SumReceiver {
+  /** Called with the first key of each child. Returning false ends the scan before that child. */
+  begins(key: Uint8Array): boolean;
+  child(sizes: Readonly<Sizes>, sample: RecordId): void;
+  key(sizes: Readonly<Sizes>, sample: RecordId): void;
+}
+
+function* sum(parent: Parent, options: SizeScanOptions, receiver: SumReceiver): Scan<void> {
+  const { view, spans, sliceEntries, batchVersionsMax } = options;
+  const batch = new VersionBatch();
+  const collector = new Collector(parent, batch, receiver);
+  const sums = new Sums(receiver);
+  const sliceSteps = sliceEntries * stepsPerEntry;
+  function* sumBatch(): Scan<void> {
+    yield* batch.measure(view.reader, sliceEntries);
+    for (let at = 0; at < batch.count; at += sliceSteps, yield) {
+      sums.add(batch, at, Math.min(batch.count, at + sliceSteps));
+    }
+    batch.clear();
+  }
+  for (const span of spans) {
+    const versions = new StoredVersions(view, span, collector);
+    for (let isDone = false; !isDone; yield) {
+      isDone = versions.step(sliceEntries);
+      // A slice adds at most two versions more than it has entries.
+      if (batch.count + sliceEntries + 2 > batchVersionsMax) yield* sumBatch();
+    }
+    if (collector.isEnded) break;
+  }
+  yield* sumBatch();
+  sums.endKey();
+  sums.endChild();
+}
+
+/** Adds versions to a batch, and marks where keys and children begin. */
+class Collector implements VersionVisitor {
+  isEnded = false;
+  readonly #parent: Parent;
+  readonly #batch: VersionBatch;
+  readonly #receiver: SumReceiver;
+  /** The first key of the current child, and the length of the child if it is a prefix, or else 0. */
+  #first: Uint8Array = new Uint8Array(0);
+  #childBytes = 0;
+  #mark = 0;
+
+  constructor(parent: Parent, batch: VersionBatch, receiver: SumReceiver) {
+    this.#parent = parent;
+    this.#batch = batch;
+    this.#receiver = receiver;
+  }
+
+  key(key: Uint8Array): boolean {
+    this.#mark = marks.newKey;
+    if (this.#isInChild(key)) return true;
+    this.#mark |= marks.newChild;
+    this.#first = key;
+    this.#childBytes = key.indexOf(this.#parent.separator, this.#parent.prefix.length) + 1;
+    this.isEnded = !this.#receiver.begins(key);
+    return !this.isEnded;
+  }
+
+  version(version: RecordId, isLive: boolean): void {
+    this.#batch.add(version, isLive ? this.#mark | marks.live : this.#mark);
+    this.#mark = 0;
+  }
+
+  #isInChild(key: Uint8Array): boolean {
+    const [first, start] = [this.#first, this.#parent.prefix.length];
+    if (this.#childBytes === 0 || key.length < this.#childBytes) return false;
+    for (let i = this.#childBytes - 1; i >= start; i--) if (key[i] !== first[i]) return false;
+    return true;
+  }
+}
+
+/** Adds up measured versions. A key or a child can continue in the next batch. */
+class Sums {
+  readonly #receiver: SumReceiver;
+  readonly #key = noSizes();
+  readonly #child = noSizes();
+  /** A version of the current key; undefined before the first. */
+  #sample: RecordId | undefined;
+
+  constructor(receiver: SumReceiver) {
+    this.#receiver = receiver;
+  }
+
+  add(batch: VersionBatch, start: number, end: number): void {
+    for (let i = start; i < end; i++) {
+      const mark = batch.marks[i] as number;
+      if ((mark & marks.newKey) !== 0) {
+        this.endKey();
+        if ((mark & marks.newChild) !== 0) this.endChild();
+        this.#sample = batch.recordId(i);
+      }
+      if ((mark & marks.live) === 0) this.#key.historyBytes += batch.sizes[i] as number;
+      else {
+        this.#key.keyCount = 1;
+        this.#key.liveBytes = batch.sizes[i] as number;
+      }
+    }
+  }
+
+  endKey(): void {
+    if (this.#sample === undefined) return;
+    this.#receiver.key(this.#key, this.#sample);
+    addTo(this.#child, this.#key);
+    clear(this.#key);
+  }
+
+  endChild(): void {
+    if (this.#sample === undefined) return;
+    this.#receiver.child(this.#child, this.#sample);
+    clear(this.#child);
+  }
+}
+
+/** Keeps the largest of the offered sums. It keeps a record's id instead of the key, which may be a megabyte long. */
+class Largest {
+  readonly #limit: number;
+  readonly #kept: { readonly sizes: Sizes; readonly sample: RecordId }[] = [];
+  /** A sum has to be larger than this to be among the largest. */
+  #bytesMin = 0;
+
+  constructor(limit: number) {
+    this.#limit = limit;
+  }
+
+  offer(sizes: Readonly<Sizes>, sample: RecordId): void {
+    if (bytesOf(sizes) <= this.#bytesMin) return;
+    this.#kept.push({ sizes: { ...sizes }, sample });
+    if (this.#kept.length >= 2 * this.#limit) this.#trim();
+  }
+
+  /** Returns the sums, largest first, with the names that `nameOf` derives from a key that belongs to each. */
+  *named(options: ScanOptions, nameOf: (key: Uint8Array) => Child): Scan<readonly Footprint[]> {
+    this.#trim();
+    const page = new KeyPage<Footprint>({ ...options, limit: this.#limit });
+    for (const { sizes, sample } of this.#kept) {
+      if (!page.add({ ...nameOf(keyOfRecord(recordAt(options.view.reader, sample))), ...sizes })) break;
+      yield;
+    }
+    return page.items;
+  }
+
+  #trim(): void {
+    this.#kept.sort((a, b) => bytesOf(b.sizes) - bytesOf(a.sizes));
+    const last = this.#kept[this.#limit - 1];
+    if (last === undefined) return;
+    this.#kept.length = this.#limit;
+    this.#bytesMin = bytesOf(last.sizes);
+  }
+}
+
+function noSizes(): Sizes {
+  return { keyCount: 0, liveBytes: 0, historyBytes: 0 };
+}
+
+function bytesOf({ liveBytes, historyBytes }: Readonly<Sizes>): number {
+  return liveBytes + historyBytes;
+}
+
+function addTo(total: Sizes, part: Readonly<Sizes>): void {
+  total.keyCount += part.keyCount;
+  total.liveBytes += part.liveBytes;
+  total.historyBytes += part.historyBytes;
+}
+
+function clear(sizes: Sizes): void {
+  sizes.keyCount = 0;
+  sizes.liveBytes = 0;
+  sizes.historyBytes = 0;
+}

@@ -1,0 +1,80 @@
+// Matches keys against a substring or a glob. The pattern becomes a nondeterministic automaton whose states are bits
+// (the shift-and algorithm), so a match takes one pass over the key, whatever the pattern is. It is tested against
+// regular expressions.
+
+const star = 0x2a;
+const questionMark = 0x3f;
+const backslash = 0x5c;
+
+/** A byte, any one byte, or any number of bytes. */
+type Token = number | "one" | "many";
+
+export class KeyPattern {
+  /** The number of 32-bit words of state. Each byte of a key costs one step per word. */
+  readonly wordCount: number;
+  /** Bit i of the state is set when the first i tokens other than stars match. These are the bits that a byte may set. */
+  readonly #reachedBy: Int32Array;
+  /** The states that are followed by a star, and so last over any byte. */
+  readonly #lasting: Int32Array;
+  readonly #state: Int32Array;
+  readonly #finalState: number;
+
+  static substring(text: Uint8Array): KeyPattern {
+    return new KeyPattern(["many", ...text, "many"]);
+  }
+
+  /** `*` matches any bytes, `?` matches one, and `\` escapes the next. Returns undefined if the glob ends with a lone `\`. */
+  static glob(text: Uint8Array): KeyPattern | undefined {
+    const tokens: Token[] = [];
+    for (let i = 0; i < text.length; i++) {
+      const byte = text[i] as number;
+      const token =
+        byte === backslash ? text[++i] : byte === star ? "many" : byte === questionMark ? "one" : byte;
+      if (token === undefined) return undefined;
+      tokens.push(token);
+    }
+    return new KeyPattern(tokens);
+  }
+
+  private constructor(tokens: readonly Token[]) {
+    this.#finalState = tokens.filter((token) => token !== "many").length;
+    this.wordCount = (this.#finalState >>> 5) + 1;
+    this.#reachedBy = new Int32Array(256 * this.wordCount);
+    this.#lasting = new Int32Array(this.wordCount);
+    this.#state = new Int32Array(this.wordCount);
+    let state = 0;
+    for (const token of tokens) {
+      if (token === "many") {
+        setBit(this.#lasting, 0, state);
+        continue;
+      }
+      state++;
+      for (let byte = 0; byte < 256; byte++) {
+        if (token === "one" || token === byte) setBit(this.#reachedBy, byte * this.wordCount, state);
+      }
+    }
+  }
+
+  /** This runs for every key of a search. */
+  matches(key: Uint8Array): boolean {
+    const { wordCount } = this;
+    const [state, reachedBy, lasting] = [this.#state, this.#reachedBy, this.#lasting];
+    for (let word = 0; word < wordCount; word++) state[word] = word === 0 ? 1 : 0;
+    for (let i = 0; i < key.length; i++) {
+      const row = (key[i] as number) * wordCount;
+      let carry = 0;
+      for (let word = 0; word < wordCount; word++) {
+        const bits = state[word] as number;
+        state[word] =
+          (((bits << 1) | carry) & (reachedBy[row + word] as number)) | (bits & (lasting[word] as number));
+        carry = bits >>> 31;
+      }
+    }
+    return ((state[this.#finalState >>> 5] as number) & (1 << (this.#finalState & 31))) !== 0;
+  }
+}
+
+function setBit(words: Int32Array, offset: number, bit: number): void {
+  const at = offset + (bit >>> 5);
+  words[at] = (words[at] as number) | (1 << (bit & 31));
+}

@@ -1,0 +1,116 @@
+// Visits every version of the keys in a span that a finished compaction would leave: keys in ascending order, and the
+// versions of a key newest first. Versions that a running compaction has not removed yet are skipped, so the result is
+// the same on all members.
+//
+// Heads and older versions are in different buckets with the same order. So one cursor follows the walk over the heads
+// through the older versions, and a key costs no seek.
+
+import type { Cursor } from "../../../lib/backend.ts";
+import { successor } from "../../../lib/bytes.ts";
+import { historyKey, isHistoryOf, type KeyPlace, type Table } from "../index/index-key.ts";
+import { decodeVersion, type RecordId } from "../index/version.ts";
+import { VersionWalk } from "../index/version-walk.ts";
+import { bytesPerEntry, type KeySpan, type ScanView } from "./scan.ts";
+
+export interface VersionVisitor {
+  /** Called before the first version of a key. It must not change the bytes. Returning false ends the visit. */
+  key(key: Uint8Array): boolean;
+  /** `isLive` is true for the current version of a key that exists. */
+  version(version: RecordId, isLive: boolean): void;
+}
+
+export class StoredVersions {
+  readonly #view: ScanView;
+  readonly #visitor: VersionVisitor;
+  readonly #walk: VersionWalk;
+  /** The cursor over the older versions. While it is open, it is at the first one that was not visited, if `#hasOlder`. */
+  #older: Cursor | undefined;
+  #hasOlder = false;
+  /** The table of the keys whose older versions the cursor is among. */
+  #olderTable: Table | undefined;
+  /** The current key. It is visited once it turns out to have a version. */
+  #key: Uint8Array | undefined;
+  /** True when a version of the current key at or below the view's revision was passed. */
+  #hasNewest = false;
+  /** True when a version of the current key at or below the compact revision was passed. */
+  #isCompacted = false;
+  /** Where the next slice starts, if the last one ended among the older versions of a key. */
+  #paused: { readonly place: KeyPlace; readonly start: Uint8Array } | undefined;
+  #isEnded = false;
+
+  constructor(view: ScanView, span: KeySpan, visitor: VersionVisitor) {
+    this.#view = view;
+    this.#visitor = visitor;
+    this.#walk = new VersionWalk(view.reader, { ...span, revision: "any" });
+  }
+
+  /** Visits about `entriesMax` index entries, and at least one. Returns true after the last one. */
+  step(entriesMax: number): boolean {
+    const walk = this.#walk;
+    walk.allow(entriesMax);
+    if (this.#paused !== undefined) {
+      const { place, start } = this.#paused;
+      this.#paused = undefined;
+      this.#openOlder(start);
+      this.#visitOlder(place);
+    }
+    while (this.#paused === undefined && !this.#isEnded && walk.next()) this.#visitKey();
+    this.#closeOlder();
+    if (this.#isEnded) walk.finish();
+    else walk.pause();
+    return walk.isDone;
+  }
+
+  /** This runs for every key. */
+  #visitKey(): void {
+    const walk = this.#walk;
+    this.#key = walk.keyView();
+    this.#hasNewest = false;
+    this.#isCompacted = false;
+    walk.spend(Math.floor(this.#key.length / bytesPerEntry));
+    this.#visit(walk.version);
+    if (this.#olderTable !== walk.table) {
+      this.#openOlder(historyKey(walk.place, Number.MAX_SAFE_INTEGER, 0xffff_ffff));
+      this.#olderTable = walk.table;
+    }
+    if (this.#hasOlder) this.#visitOlder(walk.place);
+  }
+
+  #visitOlder(place: KeyPlace): void {
+    const older = this.#older as Cursor;
+    while (this.#hasOlder && !this.#isEnded && isHistoryOf(place, older.key)) {
+      this.#visit(decodeVersion(older.value));
+      this.#walk.spend(1);
+      if (this.#walk.entriesLeft <= 0) {
+        this.#paused = { place, start: successor(older.key) };
+        return;
+      }
+      this.#hasOlder = older.next();
+    }
+  }
+
+  #visit(version: RecordId): void {
+    const { currentRevision, compactRevision } = this.#view;
+    const { main, isTombstone } = version;
+    if (main > currentRevision || this.#isCompacted) return;
+    const isLive = !this.#hasNewest && !isTombstone;
+    this.#hasNewest = true;
+    this.#isCompacted = main <= compactRevision;
+    if (isTombstone && main < compactRevision) return;
+    if (this.#key !== undefined) this.#isEnded = !this.#visitor.key(this.#key);
+    this.#key = undefined;
+    if (!this.#isEnded) this.#visitor.version(version, isLive);
+  }
+
+  #openOlder(start: Uint8Array): void {
+    this.#closeOlder();
+    this.#older = this.#view.reader.cursor("index_history", { start });
+    this.#hasOlder = this.#older.next();
+  }
+
+  #closeOlder(): void {
+    this.#older?.close();
+    this.#older = undefined;
+    this.#olderTable = undefined;
+  }
+}

@@ -1,0 +1,34 @@
+// A bounded table of rows by name. When it is full, it drops the lower-ranking half. A row that comes back starts from
+// zero, so a figure is never raised by the events of other rows.
+
+/** The table holds at most twice as many rows. */
+const keptRows = 256;
+
+export class Tally<Row> {
+  #rows = new Map<string, Row>();
+  readonly #rank: (row: Row) => number;
+  /** The rank of the lowest row that was kept when rows were last dropped, or 0 if none were. */
+  floor = 0;
+
+  constructor(rank: (row: Row) => number) {
+    this.#rank = rank;
+  }
+
+  get rows(): ReadonlyMap<string, Row> {
+    return this.#rows;
+  }
+
+  set(name: string, row: Row): void {
+    this.#rows.set(name, row);
+    if (this.#rows.size >= 2 * keptRows) this.trim();
+  }
+
+  /** Drops all rows but the highest-ranking ones. */
+  trim(): void {
+    if (this.#rows.size <= keptRows) return;
+    const rank = this.#rank;
+    const kept = [...this.#rows].sort((a, b) => rank(b[1]) - rank(a[1])).slice(0, keptRows);
+    this.floor = rank((kept[keptRows - 1] as [string, Row])[1]);
+    this.#rows = new Map(kept);
+  }
+}
