@@ -1,6 +1,9 @@
 // The client with which commands talk to one member, of etcdlike or of etcd, with TLS and authentication. A member never
 // loads it. Tested here against a small gRPC server, and through the commands against real members.
 
+import { isIP } from "node:net";
+import { Readable, type Writable } from "node:stream";
+import { checkServerIdentity, type SecureContext } from "node:tls";
 import {
   type ChannelCredentials,
   Client,
@@ -20,6 +23,8 @@ export interface MemberTls {
   /** The files of a client certificate and its key. Set both or neither. */
   readonly certFile: string | undefined;
   readonly keyFile: string | undefined;
+  /** Accepts any server certificate. */
+  readonly skipsVerification?: boolean;
 }
 
 /** The user and password to sign in with, for clusters with authentication. Hashes and snapshots are for the role root. */
@@ -31,6 +36,8 @@ export interface Login {
 export interface MemberAccess {
   readonly tls: MemberTls | undefined;
   readonly login: Login | undefined;
+  /** The time between pings (default 30 s), and how long a ping may stay unanswered (default 20 s). */
+  readonly keepalive?: { readonly timeMs: number; readonly timeoutMs: number };
 }
 
 export interface ClusterAccess {
@@ -55,7 +62,7 @@ export interface HashAnswer {
 }
 
 /** A method whose request is encoded from `Request`, and whose response decodes to `Response`. */
-type MethodOf<Request, Response> = Method<Codec<unknown, Request>, Codec<Response, never>>;
+export type MethodOf<Request, Response> = Method<Codec<unknown, Request>, Codec<Response, never>>;
 
 const askTimeoutMs = 10_000;
 /** Hashes and snapshots take as long as the store is large. The caller's own deadline usually ends them first. */
@@ -72,20 +79,32 @@ export class MemberClient {
   #signedIn: Metadata | undefined;
 
   /** `endpoint` is http(s)://HOST:PORT. Throws an Error for another form, and when a certificate cannot be read. */
-  constructor(endpoint: string, { tls, login }: MemberAccess) {
+  constructor(endpoint: string, { tls, login, keepalive }: MemberAccess) {
     const match = /^(https?):\/\/([^/]+:\d+)$/.exec(endpoint);
     if (match === null)
       throw new Error(`invalid endpoint "${endpoint}": expected http://HOST:PORT or https://HOST:PORT`);
     const [, scheme, address] = match as unknown as [string, string, string];
     this.endpoint = endpoint;
     this.#login = login;
-    this.#client = new Client(address, credentialsOf(scheme, tls), {
-      "grpc.keepalive_time_ms": 30_000,
-      // A message can hold a request of any size that the member accepts.
-      "grpc.max_receive_message_length": -1,
-      // Behind a Service, a new client must get a new connection to have a chance of reaching another member.
-      "grpc.use_local_subchannel_pool": 1,
-    });
+    const host = address.replace(/:\d+$/, "").replace(/^\[(.*)\]$/, "$1");
+    this.#client = new Client(
+      address,
+      scheme === "http" ? credentials.createInsecure() : credentialsOf(host, tls),
+      {
+        // The library sends the host as the TLS server name, and Node rejects an IP address there.
+        ...(scheme === "https" && isIP(host) !== 0
+          ? { "grpc.ssl_target_name_override": "address.invalid" }
+          : {}),
+        "grpc.keepalive_time_ms": keepalive?.timeMs ?? 30_000,
+        "grpc.keepalive_timeout_ms": keepalive?.timeoutMs ?? 20_000,
+        // A member that is back is noticed soon, however long it was away.
+        "grpc.max_reconnect_backoff_ms": 3_000,
+        // A message can hold a request of any size that the member accepts.
+        "grpc.max_receive_message_length": -1,
+        // Behind a Service, a new client must get a new connection to have a chance of reaching another member.
+        "grpc.use_local_subchannel_pool": 1,
+      },
+    );
   }
 
   async status(): Promise<MemberStatus> {
@@ -130,30 +149,37 @@ export class MemberClient {
     method: MethodOf<Request, Response>,
     request: Request,
     timeoutMs = askTimeoutMs,
+    stop?: AbortSignal,
   ): Promise<Response> {
     try {
-      return await this.#unary(method, request, { metadata: await this.#signIn(), timeoutMs });
+      return await this.#unary(method, request, { metadata: await this.#signIn(stop), timeoutMs, stop });
     } catch (error) {
       if (this.#login === undefined || !staleToken.includes(textOf((error as Error).cause))) throw error;
       this.#signedIn = undefined;
-      return this.#unary(method, request, { metadata: await this.#signIn(), timeoutMs });
+      return this.#unary(method, request, { metadata: await this.#signIn(stop), timeoutMs, stop });
     }
   }
 
-  /** Yields the responses of a stream until it ends. Rejects with a RequestError, also when `stop` is aborted. */
+  /**
+   * Yields the responses of a stream until it ends. `more` has the further requests of a bidirectional stream. Rejects with a
+   * RequestError, also when `stop` is aborted.
+   */
   async *stream<Request, Response>(
     method: MethodOf<Request, Response>,
     request: Request,
     stop: AbortSignal,
+    more: AsyncIterable<Request> | Iterable<Request> = [],
   ): AsyncGenerator<Response> {
     const metadata = await this.#signIn(stop);
-    const stream = this.#client.makeServerStreamRequest(
+    const stream = this.#client.makeBidiStreamRequest(
       method.path,
-      (bytes: Uint8Array) => Buffer.from(bytes),
+      (one: Request) => Buffer.from(method.request.encode(one)),
       (bytes: Buffer) => method.response.decode(bytes),
-      method.request.encode(request),
       metadata,
     );
+    stream.write(request);
+    const requests = Readable.from(more);
+    requests.pipe(stream as Writable);
     // The cancellation is an error event, which may come after the last read.
     stream.on("error", () => {});
     const release = cancelOn(stop, stream);
@@ -163,6 +189,7 @@ export class MemberClient {
       throw new RequestError(method.name, this.endpoint, stop.aborted ? stop.reason : error);
     } finally {
       release();
+      requests.destroy();
       stream.cancel();
     }
   }
@@ -259,8 +286,15 @@ function cancelOn(stop: AbortSignal | undefined, call: { cancel(): void }): () =
   return () => stop?.removeEventListener("abort", cancel);
 }
 
-function credentialsOf(scheme: string, tls: MemberTls | undefined): ChannelCredentials {
-  if (scheme === "http") return credentials.createInsecure();
+function credentialsOf(host: string, tls: MemberTls | undefined): ChannelCredentials {
+  return credentials.createFromSecureContext(contextOf(tls), {
+    rejectUnauthorized: tls?.skipsVerification !== true,
+    checkServerIdentity: (_, certificate) => checkServerIdentity(host, certificate),
+  });
+}
+
+/** Creates the TLS context of a client. Throws an Error that names the flag of a file that cannot be used. */
+export function contextOf(tls: MemberTls | undefined): SecureContext {
   if ((tls?.certFile === undefined) !== (tls?.keyFile === undefined)) {
     throw new Error("--cert-file and --key-file must be set together");
   }
@@ -274,7 +308,7 @@ function credentialsOf(scheme: string, tls: MemberTls | undefined): ChannelCrede
   const ca =
     tls?.caFile === undefined ? undefined : readCertificates({ flag: "trusted-ca-file", path: tls.caFile });
   // As in Go, every certificate in the CA file is a trust anchor, also an intermediate without its root.
-  return credentials.createFromSecureContext(secureContextOf(pair, { ca, allowPartialTrustChain: true }));
+  return secureContextOf(pair, { ca, allowPartialTrustChain: true });
 }
 
 function textOf(error: unknown): string {

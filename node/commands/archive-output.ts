@@ -2,9 +2,9 @@
 
 import type { Change } from "../backup/archive/changes.ts";
 import { type Moment, type Recoverable, timeText } from "../backup/archive/points.ts";
+import { keyText } from "../lib/text/key-text.ts";
 import { plainLine } from "../lib/text/plain-text.ts";
 import { tableText } from "./table.ts";
-import { keyText } from "./terminal.ts";
 
 /** Returns one row for each range, and then a line for each gap. */
 export function statusText(ranges: readonly Recoverable[]): string {

@@ -7,7 +7,6 @@ import type { Workspace } from "../backup/archive/replay.ts";
 import type { Environment } from "../config/sources.ts";
 import { endProcess } from "../lib/end-process.ts";
 import type { Logger } from "../lib/log.ts";
-import { escapedByte, stringOfBytes } from "../lib/text/go-string.ts";
 import { plainLine } from "../lib/text/plain-text.ts";
 import { OfflineUsageError, usageWith } from "./offline-flags.ts";
 import type { CommandResult } from "./snapshot-command.ts";
@@ -64,13 +63,4 @@ export function failureOf(error: unknown, usage: string): CommandResult {
   return error.wantsHelp
     ? { exitCode: 0, stdout: usage, stderr: "" }
     : { exitCode: 2, stdout: "", stderr: usageWith(error, usage) };
-}
-
-/** Returns a key for one line of output. Control characters and invalid UTF-8 are escaped. */
-export function keyText(key: Uint8Array): string {
-  const text = plainLine(stringOfBytes(key).replaceAll("\\", "\\\\"));
-  return text.replace(
-    new RegExp(escapedByte, "gu"),
-    (unit) => `\\x${(unit.charCodeAt(0) & 0xff).toString(16)}`,
-  );
 }

@@ -19,12 +19,13 @@ import { parseFolder } from "../backup/location.ts";
 import { openStore } from "../backup/open-store.ts";
 import { type ClusterAccess, firstResponding, type MemberClient } from "../client/member-client.ts";
 import { bytesOfString } from "../lib/text/go-string.ts";
+import { keyText } from "../lib/text/key-text.ts";
 import { clusterOf, targetOf, undoFlags, undoUsage } from "./archive-flags.ts";
 import { serverOf } from "./backup-flags.ts";
 import { type OfflineArguments, OfflineUsageError, readOfflineArguments } from "./offline-flags.ts";
 import { identitiesOf } from "./packing-flags.ts";
 import type { CommandResult } from "./snapshot-command.ts";
-import { failureOf, inWorkspace, keyText, type Terminal } from "./terminal.ts";
+import { failureOf, inWorkspace, type Terminal } from "./terminal.ts";
 
 const exitCodes = { done: 0, notConfirmed: 1, keysLeftAlone: 3 } as const;
 const leaseGoneText = "its lease no longer exists";

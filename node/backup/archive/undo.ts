@@ -3,15 +3,22 @@
 // A plan compares the past with the cluster at one revision. Each write is conditional on the key's revision in the plan, so a
 // key that has changed since is left alone. Keys that are as they were need no write, so an undo can be repeated.
 
+import { pagesOf, rangeOf, spanOfPrefix } from "../../client/key-pages.ts";
 import { type ClusterAccess, MemberClient, RequestError } from "../../client/member-client.ts";
 import { VersionWalk } from "../../core/mvcc/index/version-walk.ts";
 import { recordAt } from "../../core/mvcc/records.ts";
 import type { BackendReader } from "../../lib/backend.ts";
-import { compareBytes, equalBytes, successor } from "../../lib/bytes.ts";
+import { compareBytes, equalBytes } from "../../lib/bytes.ts";
 import { type LeaseId, noLease } from "../../lib/ids.ts";
 import { codecs } from "../../wire/codecs.ts";
 import { decodeKeyValue } from "../../wire/hot-kv.ts";
-import { CompareResult, CompareTarget, type KeyValue, type RequestOp } from "../../wire/rpc.ts";
+import {
+  CompareResult,
+  CompareTarget,
+  type KeyValue,
+  type RangeRequest,
+  type RequestOp,
+} from "../../wire/rpc.ts";
 import { services } from "../../wire/services.ts";
 
 const requestTimeoutMs = 60_000;
@@ -40,7 +47,11 @@ export async function revisionIfKept(
   revision: number,
 ): Promise<number | undefined> {
   // One key of the prefix, because the user may have no permission for others.
-  const request = codecs.RangeRequest.create({ key: startOf(prefix), revision, keysOnly: true });
+  const request = codecs.RangeRequest.create({
+    key: rangeOf(spanOfPrefix(prefix)).key,
+    revision,
+    keysOnly: true,
+  });
   try {
     return (await client.call(services.kv.range, request)).header?.revision;
   } catch (error) {
@@ -71,18 +82,8 @@ export async function* keysInCluster(
   prefix: Uint8Array,
   revision: number,
 ): AsyncGenerator<KeyValue> {
-  const rangeEnd = endOf(prefix) ?? Uint8Array.of(0);
-  let key = startOf(prefix);
-  for (let limit = 16; ; ) {
-    const request = codecs.RangeRequest.create({ key, rangeEnd, limit, revision });
-    const { kvs, more } = await client.call(services.kv.range, request, requestTimeoutMs);
-    yield* kvs;
-    const last = kvs.at(-1);
-    if (!more || last === undefined) return;
-    key = successor(last.key);
-    const bytes = kvs.reduce((sum, kv) => sum + kv.key.length + kv.value.length, 0);
-    limit = Math.max(1, Math.min(pageKeysMax, 4 * limit, Math.floor((limit * pageBytes) / bytes)));
-  }
+  const read = (request: RangeRequest) => client.call(services.kv.range, request, requestTimeoutMs);
+  for await (const { kvs } of pagesOf(read, spanOfPrefix(prefix), { revision })) yield* kvs;
 }
 
 /** Yields the keys of a prefix in a store that nobody writes to. The revision must not be compacted. */
@@ -91,7 +92,7 @@ export function* keysInStore(
   prefix: Uint8Array,
   revision: number,
 ): Generator<KeyValue> {
-  const walk = new VersionWalk(reader, { start: prefix, end: endOf(prefix), revision });
+  const walk = new VersionWalk(reader, { ...spanOfPrefix(prefix), revision });
   while (!walk.isDone) {
     const page: Uint8Array[] = [];
     for (let bytes = 0; bytes < pageBytes && page.length < pageKeysMax && walk.next(); ) {
@@ -103,16 +104,6 @@ export function* keysInStore(
     walk.pause();
     for (const record of page) yield decodeKeyValue(record);
   }
-}
-
-function startOf(prefix: Uint8Array): Uint8Array {
-  return prefix.length === 0 ? Uint8Array.of(0) : prefix;
-}
-
-/** Returns the first key after all keys with the prefix, or undefined if there is none. */
-function endOf(prefix: Uint8Array): Uint8Array | undefined {
-  const last = prefix.findLastIndex((byte) => byte < 0xff);
-  return last < 0 ? undefined : Uint8Array.from([...prefix.subarray(0, last), (prefix[last] as number) + 1]);
 }
 
 /** Yields the steps that turn `present` into `past`, in key order. `client` is asked which leases exist. */
@@ -149,13 +140,13 @@ export async function* planUndo(
 
 /** Carries out the steps, and reports each. Rejects with a RequestError; the steps of that request may have been done. */
 export async function applyUndo(
-  steps: Iterable<Step>,
+  steps: Iterable<Step> | AsyncIterable<Step>,
   client: MemberClient,
   onOutcome: (step: Step, outcome: Outcome) => void,
 ): Promise<void> {
   let waiting: Step[] = [];
   let waitingBytes = 0;
-  for (const step of steps) {
+  for await (const step of steps) {
     if (step.action === "leaseGone") continue;
     const bytes = 2 * step.kv.key.length + step.kv.value.length;
     if (waiting.length === batch.stepsMax || waitingBytes + bytes > batch.bytesMax) {
