@@ -1,6 +1,6 @@
 // Serves the Usage service: what fills the store, and who loads this member. It reads this member's state without a read
 // barrier, so it also works without a quorum. A scan visits only the keys that the caller may read, so no figure and no
-// next key depends on other keys. It is tested on a member in member/usage.test.ts.
+// next key depends on other keys. It is tested against real members in test/e2e/usage.
 
 import { scanByKey, scanBySize } from "../../core/mvcc/usage/children.ts";
 import { KeyPattern } from "../../core/mvcc/usage/key-pattern.ts";
@@ -30,8 +30,9 @@ const pageLimits = { usual: 100, max: 1000 };
 const largestKeysMax = 20;
 /** Two lists of this size, and a last key of the largest usual size in each, nearly fit gRPC's default limit of 4 MiB. */
 const keyBytesMax = 256 * 1024;
-/** A search request takes about a tenth of a second for this many. */
+/** A request takes a few tenths of a second for this many. */
 const searchEntriesMax = 250_000;
+const pageVersionsMax = 100_000;
 /** Matching the longest pattern with a key of a megabyte takes some tens of milliseconds. */
 const patternBytesMax = 256;
 /** A scan runs slices for this long before other work gets its turn. */
@@ -60,7 +61,7 @@ export class UsageService {
     switch (request.view) {
       case ChildrenView.BY_KEY: {
         const { header, children, nextKey } = await this.#scan(this.#sizeSlots, request, call, (options) =>
-          scanByKey(parent, { ...options, batchVersionsMax }),
+          scanByKey(parent, { ...options, batchVersionsMax, pageVersionsMax }),
         );
         return { header, children, nextKey: nextKey ?? emptyBytes, ...paged };
       }

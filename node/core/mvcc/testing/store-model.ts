@@ -2,6 +2,7 @@
 // store with it.
 
 import { compareBytes, equalBytes } from "../../../lib/bytes.ts";
+import { sortKeyOf } from "../../../lib/collections/sort-key.ts";
 import { updateCrc32c } from "../../../lib/crc32c.ts";
 import { type LeaseId, noLease } from "../../../lib/ids.ts";
 import { goSorted } from "../../../lib/testing/go-sorted.ts";
@@ -84,7 +85,7 @@ export class StoreModel {
     for (const version of this.versions) {
       const isInRange =
         compareBytes(version.key, start) >= 0 && (end === undefined || compareBytes(version.key, end) < 0);
-      if (isInRange && version.main <= revision) newest.set(version.key.join(), version);
+      if (isInRange && version.main <= revision) newest.set(sortKeyOf(version.key), version);
     }
     return [...newest.values()].filter((v) => !v.isTombstone).sort((a, b) => compareBytes(a.key, b.key));
   }
@@ -118,11 +119,11 @@ export class StoreModel {
   stored(): ModelVersion[] {
     const newest = new Map<string, ModelVersion>();
     for (const version of this.versions) {
-      if (version.main <= this.compactRevision) newest.set(version.key.join(), version);
+      if (version.main <= this.compactRevision) newest.set(sortKeyOf(version.key), version);
     }
     return this.versions.filter((v) => {
       if (v.main > this.compactRevision) return true;
-      return newest.get(v.key.join()) === v && (!v.isTombstone || v.main === this.compactRevision);
+      return newest.get(sortKeyOf(v.key)) === v && (!v.isTombstone || v.main === this.compactRevision);
     });
   }
 

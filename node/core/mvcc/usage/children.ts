@@ -23,15 +23,21 @@ export interface SizeScanOptions extends ScanOptions {
   readonly batchVersionsMax: number;
 }
 
-/** Returns the first page of the children in key order. It reads no further than the page reaches. */
+/**
+ * Returns the first page of the children in key order. It reads no further than the page reaches. The page also ends with
+ * the child at which it covers `pageVersionsMax` versions.
+ */
 export function* scanByKey(
   parent: Parent,
-  options: SizeScanOptions,
+  options: SizeScanOptions & { readonly pageVersionsMax?: number },
 ): Scan<{ readonly children: readonly Footprint[]; readonly nextKey: Uint8Array | undefined }> {
   const page = new KeyPage<Child>(options);
   const sums: Sizes[] = [];
   yield* sum(parent, options, {
-    begins: (key) => page.add(childOf(parent, key)),
+    begins(key, versionCount) {
+      if (versionCount >= (options.pageVersionsMax ?? Number.POSITIVE_INFINITY)) page.close();
+      return page.add(childOf(parent, key));
+    },
     child: (sizes) => sums.push({ ...sizes }),
     key() {},
   });
@@ -72,8 +78,8 @@ export function* scanBySize(
 
 /** Receives the sums in key order. `sample` is one of the summed versions. The sizes change after the call. */
 interface SumReceiver {
-  /** Called with the first key of each child. Returning false ends the scan before that child. */
-  begins(key: Uint8Array): boolean;
+  /** Called with the first key of each child, and the number of versions before it. Returning false ends the scan there. */
+  begins(key: Uint8Array, versionCount: number): boolean;
   child(sizes: Readonly<Sizes>, sample: RecordId): void;
   key(sizes: Readonly<Sizes>, sample: RecordId): void;
 }
@@ -115,6 +121,7 @@ class Collector implements VersionVisitor {
   #first: Uint8Array = new Uint8Array(0);
   #childBytes = 0;
   #mark = 0;
+  #versionCount = 0;
 
   constructor(parent: Parent, batch: VersionBatch, receiver: SumReceiver) {
     this.#parent = parent;
@@ -128,13 +135,14 @@ class Collector implements VersionVisitor {
     this.#mark |= marks.newChild;
     this.#first = key;
     this.#childBytes = key.indexOf(this.#parent.separator, this.#parent.prefix.length) + 1;
-    this.isEnded = !this.#receiver.begins(key);
+    this.isEnded = !this.#receiver.begins(key, this.#versionCount);
     return !this.isEnded;
   }
 
   version(version: RecordId, isLive: boolean): void {
     this.#batch.add(version, isLive ? this.#mark | marks.live : this.#mark);
     this.#mark = 0;
+    this.#versionCount++;
   }
 
   #isInChild(key: Uint8Array): boolean {

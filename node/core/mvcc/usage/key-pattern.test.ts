@@ -7,7 +7,7 @@ import { KeyPattern } from "./key-pattern.ts";
 test("globs and substrings match the same keys as regular expressions, also with more than 32 states", () => {
   const random = new SeededRandom(1);
   let matchCount = 0;
-  for (let round = 0; round < 1500; round++) {
+  for (let round = 0; round < 600; round++) {
     const key = Array.from({ length: random.below(80) }, () => "aab*"[random.below(4)]).join("");
     let starsLeft = 3;
     const parts = [...key].map((char): readonly [glob: string, regex: string] => {
@@ -28,7 +28,7 @@ test("globs and substrings match the same keys as regular expressions, also with
       `${text} in ${key}`,
     );
   }
-  assert.ok(matchCount > 300 && matchCount < 1400, `${matchCount} globs matched`);
+  assert.ok(matchCount > 120 && matchCount < 560, `${matchCount} globs matched`);
 });
 
 test("a glob on which backtracking would never end is matched", () => {

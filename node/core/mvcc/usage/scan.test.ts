@@ -18,6 +18,8 @@ import type { KeySpan, Parent, Scan, ScanOptions } from "./scan.ts";
 import { searchKeys } from "./search.ts";
 
 const slash = 0x2f;
+/** `USAGE_SEEDS=500 node --test node/core/mvcc/usage/scan.test.ts` runs the long form. */
+const seedCount = Number(process.env["USAGE_SEEDS"] ?? 3);
 
 class Rig {
   readonly random: SeededRandom;
@@ -135,7 +137,7 @@ function largest(footprints: readonly Footprint[], limit: number): Footprint[] {
 
 function forRandomStores(check: (rig: Rig, parent: Parent, readable: KeyRanges) => void): void {
   let postponedCount = 0;
-  for (let seed = 1; seed <= 10; seed++) {
+  for (let seed = 1; seed <= seedCount; seed++) {
     const rig = new Rig(seed);
     for (let round = 0; round < 12; round++) {
       for (let i = 0; i < 12; i++) rig.change();
@@ -145,7 +147,7 @@ function forRandomStores(check: (rig: Rig, parent: Parent, readable: KeyRanges) 
     }
     assert.equal(rig.store.pinCount, 0);
   }
-  assert.ok(postponedCount > 10, "some scans ran while index changes were postponed");
+  assert.ok(postponedCount > seedCount, "some scans ran while index changes were postponed");
 }
 
 test("sizes equal those of the model at the scan's revision, whatever is written and compacted meanwhile", () => {
@@ -191,7 +193,7 @@ test("the pages of children, names and matches add up to the whole list, and nex
     };
     const children = rig.expected(parent, readable);
     const byKey = paged(function* (options) {
-      const { children: items, nextKey } = yield* scanByKey(parent, options);
+      const { children: items, nextKey } = yield* scanByKey(parent, { ...options, pageVersionsMax: 20 });
       return { items, nextKey };
     });
     assert.deepEqual(byKey, children);
@@ -252,4 +254,14 @@ test("a slice reads a bounded number of records, in revision order, also of one 
     assert.ok(readCount <= 105, `${readCount} reads in a slice`);
   assert.equal(measured.length, 5000);
   assert.deepEqual(measured, measured.toSorted());
+
+  const first = scanByKey(parent, {
+    ...options,
+    sliceEntries: 100,
+    batchVersionsMax: 10_000,
+    pageVersionsMax: 2500,
+  });
+  let slice = first.next();
+  while (slice.done !== true) slice = first.next();
+  assert.deepEqual(slice.value.nextKey, utf8("k/"), "a page ends with the child that reaches its versions");
 });

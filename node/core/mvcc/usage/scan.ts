@@ -74,6 +74,11 @@ export class KeyPage<Item extends { readonly key: Uint8Array }> {
     this.#bytesLeft = keyBytesMax;
   }
 
+  /** Makes the page full. */
+  close(): void {
+    this.#bytesLeft = 0;
+  }
+
   /** Adds an item. If the page is full, the item starts the next page instead, and the result is false. */
   add(item: Item): boolean {
     if (this.items.length >= this.#limit || this.#bytesLeft <= 0) {

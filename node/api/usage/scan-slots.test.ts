@@ -1,0 +1,28 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { setImmediate as turn } from "node:timers/promises";
+import { ScanSlots } from "./scan-slots.ts";
+
+test("scans beyond the slots wait in order, a cancelled one leaves the queue, and a full queue rejects", async () => {
+  const slots = new ScanSlots(2);
+  const cancels: (() => void)[] = [];
+  const releases = new Map<number, () => void>();
+  const errors = new Map<number, string>();
+  for (let i = 0; i < 67; i++) {
+    slots.take({ onCancel: (cancel) => (cancels[i] = cancel) }).then(
+      (release) => releases.set(i, release),
+      (error: Error) => errors.set(i, error.message),
+    );
+  }
+  await turn();
+  assert.deepEqual([...releases.keys()], [0, 1]);
+  cancels[2]?.();
+  releases.get(1)?.();
+  await turn();
+  // A call that is cancelled while it scans keeps its slot until the scan has stopped.
+  cancels[3]?.();
+  await turn();
+  assert.deepEqual([...releases.keys()], [0, 1, 3]);
+  assert.deepEqual([...errors.keys()], [66, 2]);
+  assert.match(errors.get(66) ?? "", /too many requests/);
+});
