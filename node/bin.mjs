@@ -14,8 +14,13 @@ const required = [24, 18, 1];
 
 const supported = "Linux on x64 or arm64 with glibc 2.34 or newer (Debian 12, Ubuntu 22.04, RHEL 9)";
 
+/** kubectl-bin.mjs imports this file with a query. */
+const isPlugin = import.meta.url.endsWith("?kubectl");
+
 /** From this file's folder: a checkout's sources, or what the build made of them, in an image and in the package. */
-const programs = ["main.ts", "main.js", "../dist/node/main.js"];
+const programs = isPlugin
+  ? ["../operator/plugin/main.ts", "../dist/plugin/main.js"]
+  : ["main.ts", "main.js", "../dist/node/main.js"];
 
 function isAtLeast(version, least) {
   const parts = version.split(".").map(Number);
@@ -128,7 +133,7 @@ function confineTypeStripping() {
 /** Becomes the other Node, so that whoever started this process has the member itself; else stands for it. */
 function handOver(node) {
   const environment = { ...process.env, ETCDLIKE_NODE_FOUND: "1" };
-  const argv = [self, ...process.argv.slice(2)];
+  const argv = [isPlugin ? join(dirname(self), "kubectl-bin.mjs") : self, ...process.argv.slice(2)];
   const become = process.execve ?? executeByLibrary;
   become.call(process, node, [node, ...argv], environment);
   // The channel tells the member when this process was killed, so that it does not live on alone.

@@ -1,4 +1,4 @@
-// Makes what runs without the sources: dist/node, a member, and dist/operator, each bundled with the packages it uses.
+// Makes what runs without the sources: dist/node (a member), dist/operator and dist/plugin, each bundled with its packages.
 // The package and the images hold this; a checkout runs its sources and needs none of it.
 //
 //   node node/build.mjs             builds
@@ -52,6 +52,7 @@ async function build() {
   const apart = fs.globSync(startedByName, { cwd: root, exclude: ["**/testing"] });
   for (const file of apart.sort()) member.push(...(await bundle(file, "node")));
   const operator = await bundle("operator/main.ts", "operator");
+  const plugin = await bundle("operator/plugin/main.ts", "plugin");
 
   const node = join(dist, "node");
   copyFileSync(join(root, "node", "bin.mjs"), join(node, "bin.mjs"));
@@ -59,7 +60,7 @@ async function build() {
   writeFileSync(join(node, "callers.json"), JSON.stringify(callers));
   const index = readFileSync(join(root, "node", "index.ts"), "utf8");
   writeFileSync(join(node, "index.d.ts"), isolatedDeclarationSync("index.ts", index).code);
-  for (const [folder, chunks] of Object.entries({ node: member, operator })) {
+  for (const [folder, chunks] of Object.entries({ node: member, operator, plugin })) {
     const packages = packagesOf(chunks);
     writeFileSync(join(dist, folder, "LICENSES"), licensesOf(packages));
     writeFileSync(join(dist, folder, "bundled.cdx.json"), sbomOf(packages));

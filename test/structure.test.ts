@@ -104,6 +104,15 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     "operator/render",
     "operator/snapshots/decide",
   ],
+  "operator/plugin": [
+    "operator/lib",
+    "operator/api",
+    "operator/kube",
+    "operator/model",
+    "operator/render",
+    "operator/member",
+    "operator/pki",
+  ],
   operator: [
     "operator/lib",
     "operator/api",

@@ -20,6 +20,17 @@ export interface TransportOptions {
   readonly userAgent: string;
   /** Called with the status code of every answer, and with code 0 when there was none. */
   readonly onAnswer?: (method: string, code: number) => void;
+  /** Connects with the agent that the access provides, which goes through a kubeconfig's `proxy-url`. */
+  readonly usesProxy?: boolean;
+}
+
+export interface Transport extends KubeClient {
+  /** Resolves with the body as it arrives. `timeoutMs` limits only the wait for its start. Rejects as `request` does. */
+  stream(request: Omit<ApiRequest, "method">): Promise<IncomingMessage>;
+  /** Returns the URL, agent and credentials of a request, for a caller that upgrades the connection. */
+  prepared(
+    request: Pick<ApiRequest, "method" | "path" | "query">,
+  ): Promise<{ url: URL; options: RequestOptions }>;
 }
 
 const defaultTimeoutMs = 30_000;
@@ -28,7 +39,7 @@ const watchAnswerTimeoutMs = 30_000;
 // Objects are at most 1.5 MiB in etcd; managed fields and encoding add to that.
 const lineBytesMax = 16 * 1024 * 1024;
 
-export function createTransport(access: ApiAccess, options: TransportOptions): KubeClient {
+export function createTransport(access: ApiAccess, options: TransportOptions): Transport {
   let agent: { readonly key: string; readonly agent: HttpAgent | HttpsAgent } | undefined;
 
   /**
@@ -62,7 +73,7 @@ export function createTransport(access: ApiAccess, options: TransportOptions): K
       url,
       options: {
         method: request.method,
-        agent: agent.agent,
+        agent: options.usesProxy === true ? given.agent : agent.agent,
         ...(given.auth === undefined ? {} : { auth: given.auth }),
         headers: { ...given.headers, accept: "application/json", "user-agent": options.userAgent },
       } as RequestOptions & { headers: Record<string, string> },
@@ -100,7 +111,26 @@ export function createTransport(access: ApiAccess, options: TransportOptions): K
     });
   }
 
+  async function stream(request: Omit<ApiRequest, "method">): Promise<IncomingMessage> {
+    const what = `${request.query?.["watch"] === undefined ? "GET" : "watch"} ${request.path}`;
+    const { response, stopTimer } = await open(
+      { ...request, method: "GET" },
+      request.timeoutMs ?? defaultTimeoutMs,
+    );
+    if (response.statusCode !== 200) {
+      const text = await textOf(response, what);
+      stopTimer();
+      parsedAnswer(response, text);
+      throw new Error(`${what} returned status ${response.statusCode}, expected 200`);
+    }
+    stopTimer();
+    return response;
+  }
+
   return {
+    stream,
+    prepared,
+
     async request(request: ApiRequest): Promise<unknown> {
       const { response, stopTimer } = await open(request, request.timeoutMs ?? defaultTimeoutMs);
       const text = await textOf(response, `${request.method} ${request.path}`);
@@ -109,16 +139,9 @@ export function createTransport(access: ApiAccess, options: TransportOptions): K
     },
 
     async watch(request: WatchRequest): Promise<void> {
-      const watched = { method: "GET" as const, path: request.path, signal: request.signal };
+      const { path, signal } = request;
       const query = { ...request.query, watch: "true" };
-      const { response, stopTimer } = await open({ ...watched, query }, watchAnswerTimeoutMs);
-      if (response.statusCode !== 200) {
-        const text = await textOf(response, `watch ${request.path}`);
-        stopTimer();
-        parsedAnswer(response, text);
-        throw new Error(`watch ${request.path} returned status ${response.statusCode}, expected 200`);
-      }
-      stopTimer();
+      const response = await stream({ path, signal, query, timeoutMs: watchAnswerTimeoutMs });
       await eventsOf(response, request);
     },
   };

@@ -3,6 +3,8 @@
 // does.
 
 const mebibyte = 2 ** 20;
+/** etcd's default quota, which clusters have whose spec and status name none. */
+export const plainQuotaBytes = 2 * 2 ** 30;
 /** The room for a member's log: entries for others to catch up, its segments and what comes before the next snapshot. */
 const logBytesMax = 256 * mebibyte;
 /** File systems and Kubernetes' own limits take their part. */

@@ -104,6 +104,19 @@ test("with an older Node the process that was started becomes the member", async
   await assertServes(member, client);
 });
 
+test("with an older Node the kubectl plugin runs from the package, and loads its Kubernetes client", async () => {
+  const command = join(project, "node_modules", ".bin", "kubectl-etcdlike");
+  const options = { cwd: project, nodeFolder: await olderNode(olderVersion) };
+  const help = await startAsUser([command, "--help"], options).finished;
+  assert.match(help.stdout, /^Usage:\n {2}kubectl etcdlike COMMAND/, help.stderr);
+  await writeFile(join(project, "kubeconfig"), "contexts: [{ name: one, context: { cluster: one } }]\n");
+  const { code, stderr } = await startAsUser(
+    [command, "status", "--kubeconfig=kubeconfig", "--context=two"],
+    options,
+  ).finished;
+  assert.deepEqual([code, stderr], [1, 'Error: the kubeconfig has no context "two"; it has: one\n']);
+});
+
 test("installed for the machine, another user runs it", async () => {
   const prefix = await scratch("prefix");
   await npm(prefix, "install", "--global", "--prefix", prefix, packageFile);

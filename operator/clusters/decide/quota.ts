@@ -2,15 +2,13 @@
 import type { ClusterStatus } from "../../api/cluster-status.ts";
 import type { ClusterVerdictOf } from "../../api/reasons.ts";
 import { amountOf } from "../../lib/quantity.ts";
-import { fitOf, quotaBytesFor, quotaBytesMaxOf } from "../../model/disk-space.ts";
+import { fitOf, plainQuotaBytes, quotaBytesFor, quotaBytesMaxOf } from "../../model/disk-space.ts";
 import type { Observation } from "../../model/observation.ts";
 import { recordsOf } from "../../model/volume-record.ts";
 import { isUsable } from "../../model/volumes.ts";
 import { type Step, wait } from "./decision.ts";
 import type { MemberView, View } from "./view.ts";
 
-/** etcd's own, which clusters without a record have. */
-const plainQuotaBytes = 2 * 2 ** 30;
 /** Operators before 0.2.0 derived no larger quota. A cluster that has it on record keeps it, so that no member restarts. */
 const formerQuotaBytesMax = 8 * 2 ** 30;
 /** A store that takes this much of a quota would soon refuse writes. */

@@ -1,0 +1,82 @@
+// The shape of a command, and the wait for work that the operator does.
+
+import { setTimeout as sleep } from "node:timers/promises";
+import { ApiError } from "../kube/client.ts";
+import { type Api, explain } from "./api.ts";
+import type { Arguments, Flags } from "./flags.ts";
+import { note, print, printJson } from "./terminal.ts";
+import { durationText } from "./text.ts";
+
+export interface Context {
+  readonly api: Api;
+  readonly given: Arguments;
+  /** The positional arguments after the command's name. */
+  readonly words: readonly string[];
+  readonly environment: NodeJS.ProcessEnv;
+  readonly isJson: boolean;
+}
+
+export interface Command {
+  /** The arguments in its usage line. */
+  readonly synopsis: string;
+  readonly summary: string;
+  readonly details: string;
+  /** The least and the most positional arguments. */
+  readonly wordCount: readonly [number, number];
+  /** It needs the arguments of another program after `--`. */
+  readonly takesRest?: true;
+  readonly flags: Flags;
+  /** Resolves with the exit code. Rejects with UsageError for wrong arguments, and with an Error for a failure. */
+  run(context: Context): Promise<number>;
+}
+
+/** Prints `value` with `-o json`, and the lines otherwise. Resolves with exit code 0. */
+export async function finish({ isJson }: Context, value: unknown, lines: readonly string[]): Promise<0> {
+  await (isJson ? printJson(value) : print(lines));
+  return 0;
+}
+
+export const waitFlags: Flags = {
+  wait: { help: "wait for the result, and show progress (default: true)" },
+  timeout: { value: "DURATION", help: "stop waiting after this time; the operator continues (default: 1h)" },
+};
+
+const pollMs = 1_000;
+const repeatMs = 30_000;
+
+/** Returns how long to wait in milliseconds; undefined with `--wait=false`. Call it before anything is changed. */
+export function patienceMsOf(given: Arguments): number | undefined {
+  const timeoutMs = given.durationMs("timeout") ?? 3_600_000;
+  return given.text("wait") === "false" ? undefined : timeoutMs;
+}
+
+/**
+ * Reads an object every second until `progressOf` returns undefined, and prints each new text of it. An API server that is
+ * away for a while does not end the wait. Rejects with an Error after `patienceMs`.
+ */
+export async function waitFor<T>(
+  patienceMs: number,
+  read: () => Promise<T>,
+  progressOf: (value: T) => string | undefined,
+): Promise<T> {
+  const startedMs = performance.now();
+  for (let shown = { text: "", atMs: 0 }; ; await sleep(pollMs)) {
+    const result = await read().then(
+      (value) => ({ value }),
+      (error) => {
+        if (error instanceof ApiError && error.status < 429) throw error;
+        return { failure: `retrying: ${explain(error)}` };
+      },
+    );
+    const text = "value" in result ? progressOf(result.value) : result.failure;
+    if (text === undefined && "value" in result) return result.value;
+    const atMs = performance.now() - startedMs;
+    if (atMs >= patienceMs)
+      throw new Error(
+        `stopped waiting after ${durationText(atMs)} (--timeout), but the operator continues: ${text}`,
+      );
+    if (text === shown.text && atMs - shown.atMs < repeatMs) continue;
+    shown = { text: text ?? "", atMs };
+    note(`${durationText(atMs).padStart(5)}  ${text}`);
+  }
+}

@@ -1,0 +1,165 @@
+// The commands `backup` and `backups`.
+
+import type { Destination, Packing } from "../../api/artifact.ts";
+import { labels } from "../../api/group.ts";
+import { snapshotNameMax } from "../../api/snapshot.ts";
+import { kinds } from "../../kube/objects.ts";
+import { secondTime } from "../../lib/time.ts";
+import type { Cluster } from "../../model/objects.ts";
+import { type Schedule, type Snapshot, takenMsOf } from "../../model/snapshot-objects.ts";
+import { namesOf } from "../api.ts";
+import { type Command, finish, patienceMsOf, waitFlags, waitFor } from "../command.ts";
+import { UsageError } from "../flags.ts";
+import { commandText, conditionOf, failureOf, newestFirst } from "../status/facts.ts";
+import { windowText } from "../status/page.ts";
+import { note } from "../terminal.ts";
+import { bytesText, countText, durationText, tableLines } from "../text.ts";
+
+/** The API server appends this many characters to a `generateName`. */
+const suffixLength = 5;
+
+export const backup: Command = {
+  synopsis: "[CLUSTER] [flags]",
+  summary: "Takes a snapshot and waits until it is verified.",
+  details: `The destination, compression and encryption are those of the cluster's schedule, or else of its continuous archive, or else of
+its newest good snapshot. No retention policy deletes the snapshot.`,
+  wordCount: [0, 1],
+  flags: {
+    name: { value: "NAME", help: "name of the EtcdLikeSnapshot (default: a generated one)" },
+    schedule: { value: "NAME", help: "use the destination of this EtcdLikeSnapshotSchedule" },
+    pvc: { value: "NAME", help: "write an unencrypted snapshot to this PVC" },
+    ...waitFlags,
+  },
+  async run(context) {
+    const { api, given, words } = context;
+    const [patienceMs, name, claimName] = [patienceMsOf(given), given.text("name"), given.text("pvc")];
+    given.oneOf("schedule", "pvc");
+    const cluster = await api.cluster(words[0]);
+    const { origin, ...storage } =
+      claimName === undefined
+        ? storageOf(cluster, {
+            wanted: given.text("schedule"),
+            schedules: await api.listFor<Schedule>(kinds.schedule, cluster),
+            snapshots: await api.listFor<Snapshot>(kinds.snapshot, cluster),
+          })
+        : { origin: `PVC ${claimName}`, destination: { pvc: { claimName } } };
+    const created = await api.create<Snapshot>(kinds.snapshot, {
+      metadata:
+        name === undefined ? { generateName: namePrefixOf(cluster, "manual", snapshotNameMax) } : { name },
+      spec: { clusterRef: { name: cluster.metadata.name }, ...storage },
+    });
+    const title = `EtcdLikeSnapshot ${created.metadata.name}`;
+    if (patienceMs === undefined) return finish(context, created, [`Created ${title}.`]);
+    note(`Created ${title}, which goes to ${origin}.`);
+    const snapshot = await waitFor(
+      patienceMs,
+      () => api.get<Snapshot>(kinds.snapshot, created.metadata.name),
+      progressOfRun,
+    );
+    const { phase, artifact, revision, totalKeys = 0 } = snapshot.status ?? {};
+    if (phase !== "Succeeded")
+      throw new Error(
+        `${title} ${failureOf(snapshot)}; ${commandText(cluster, "logs", "--jobs")} shows the Job's log`,
+      );
+    const content = `revision ${revision}, ${countText(totalKeys, "key")}, ${bytesText(artifact?.sizeBytes ?? 0)}`;
+    return finish(context, snapshot, [`${title} is stored and verified: ${content}, at ${artifact?.uri}`]);
+  },
+};
+
+/** Returns a `generateName` with which the name has at most `lengthMax` characters. */
+export function namePrefixOf({ metadata }: Cluster, word: string, lengthMax: number): string {
+  return `${metadata.name.slice(0, lengthMax - suffixLength - word.length - 2)}-${word}-`;
+}
+
+/** Returns the state of a snapshot or restore in words; undefined once it has ended. */
+export function progressOfRun(
+  run: Parameters<typeof conditionOf>[0] & { readonly status?: { readonly phase?: string } },
+): string | undefined {
+  if (run.status?.phase === "Succeeded" || run.status?.phase === "Failed") return undefined;
+  return conditionOf(run, "Complete")?.message ?? "waiting for the operator";
+}
+
+type Storage = Packing & { readonly destination: Destination };
+
+/** Chooses where and how a snapshot is stored. Throws UsageError if that is unknown or ambiguous. */
+export function storageOf(
+  cluster: Cluster,
+  {
+    wanted,
+    schedules,
+    snapshots,
+  }: {
+    readonly wanted: string | undefined;
+    readonly schedules: readonly Schedule[];
+    readonly snapshots: readonly Snapshot[];
+  },
+): Storage & { readonly origin: string } {
+  const like = (what: string, { destination, compression, encryption }: Storage) => ({
+    origin: `the destination of ${what}`,
+    destination,
+    ...(compression && { compression }),
+    ...(encryption && { encryption }),
+  });
+  const [schedule, another] = schedules.filter(
+    ({ metadata }) => wanted === undefined || metadata.name === wanted,
+  );
+  if (wanted !== undefined && schedule === undefined)
+    throw new UsageError(
+      `cluster ${cluster.metadata.name} has no schedule "${wanted}"; it has: ${namesOf(schedules)}`,
+    );
+  if (another !== undefined)
+    throw new UsageError(`choose one of the cluster's schedules with --schedule: ${namesOf(schedules)}`);
+  if (schedule !== undefined) return like(`schedule ${schedule.metadata.name}`, schedule.spec.template);
+  if (cluster.spec.backup?.continuous !== undefined)
+    return like("the continuous archive", cluster.spec.backup.continuous);
+  const last = newestFirst(snapshots).find(({ status }) => status?.phase === "Succeeded");
+  if (last !== undefined) return like(`snapshot ${last.metadata.name}`, last.spec);
+  throw new UsageError(
+    `cluster ${cluster.metadata.name} has no backup destination: pass --pvc NAME, create an EtcdLikeSnapshotSchedule, or set spec.backup.continuous`,
+  );
+}
+
+export const backups: Command = {
+  synopsis: "[CLUSTER]",
+  summary: "Lists the snapshots, newest first, and the recovery window of the archive.",
+  details:
+    'Only snapshots that have an EtcdLikeSnapshot object are listed. "etcdlike snapshot list" reads a bucket.',
+  wordCount: [0, 1],
+  flags: {},
+  async run(context) {
+    const cluster = await context.api.cluster(context.words[0]);
+    const objects = newestFirst(await context.api.listFor<Snapshot>(kinds.snapshot, cluster));
+    const snapshots = objects.map((snapshot) => {
+      const { metadata, status: { phase = "Pending", revision, totalKeys, artifact } = {} } = snapshot;
+      const verified = conditionOf(snapshot, "Verified")?.status;
+      return {
+        name: metadata.name,
+        takenAt: secondTime(takenMsOf(snapshot)),
+        state:
+          verified === "True"
+            ? "Verified"
+            : verified === "False"
+              ? "Damaged"
+              : phase === "Succeeded"
+                ? "Unverified"
+                : phase,
+        schedule: metadata.labels?.[labels.schedule],
+        ...{ revision, totalKeys, sizeBytes: artifact?.sizeBytes, uri: artifact?.uri },
+        problem: failureOf(snapshot),
+      };
+    });
+    const [nowMs, archive] = [Date.now(), cluster.status?.archive ?? null];
+    const table = tableLines([
+      ["NAME", "TAKEN", "AGE", "STATE", "REVISION", "KEYS", "SIZE", "LOCATION OR PROBLEM"],
+      ...snapshots.map(({ name, takenAt, state, revision, totalKeys, sizeBytes, uri, problem }) => [
+        ...[name, takenAt, durationText(nowMs - Date.parse(takenAt)), state, revision, totalKeys],
+        ...[sizeBytes && bytesText(sizeBytes), problem ?? uri],
+      ]),
+    ]);
+    return finish(context, { snapshots, archive }, [
+      ...(snapshots.length === 0 ? [`Cluster ${cluster.metadata.name} has no snapshots.`] : table),
+      "",
+      `Recovery window: ${windowText(archive, nowMs)}`,
+    ]);
+  },
+};

@@ -1,0 +1,195 @@
+// The commands that run a client through forwarded ports: etcdctl, console and undo.
+
+import { createInterface } from "node:readline";
+import type { Readable } from "node:stream";
+import type { Cluster } from "../../model/objects.ts";
+import { archiveIn } from "../../render/archive.ts";
+import { explain } from "../api.ts";
+import type { Command, Context } from "../command.ts";
+import { privateFile, runChild } from "../connect/child.ts";
+import { connectTo, memberNamed, secretOf, servingMembers } from "../connect/connection.ts";
+import { type Flags, UsageError } from "../flags.ts";
+import { copyAsText, note, print, printJson } from "../terminal.ts";
+
+const userFlag: Flags = {
+  "etcd-user": { value: "NAME", help: "authenticate as this EtcdLikeUser instead of root" },
+};
+
+export const etcdctl: Command = {
+  synopsis: "[CLUSTER] [flags] -- ARGUMENTS...",
+  summary: "Runs etcdctl against the cluster, with the cluster's credentials.",
+  details: `etcdctl must be in the PATH. Its endpoints are forwarded ports of the healthy voters.
+
+Example:
+  kubectl etcdlike etcdctl example -- get --prefix /app/`,
+  wordCount: [0, 1],
+  takesRest: true,
+  flags: { member: { value: "NAME", help: "connect to this member only" }, ...userFlag },
+  async run(context) {
+    const { api, given, words, isJson } = context;
+    const args = given.rest ?? [];
+    for (const name of ["endpoints", "cluster"]) {
+      if (hasFlag(args, name))
+        throw new UsageError(
+          `etcdctl's --${name} does not work through forwarded ports: leave it out to use all healthy voters, or put --member before "--"`,
+        );
+    }
+    const cluster = await api.cluster(words[0]);
+    const member = given.text("member");
+    const members = member === undefined ? servingMembers(cluster) : [memberNamed(cluster, member).name];
+    const isSingle = args.some((word, i) => word === "snapshot" && args[i + 1] === "save");
+    const environment = await connectTo(context, cluster, { members, isSingle });
+    if (isJson) environment["ETCDCTL_WRITE_OUT"] = "json";
+    return runChild({ program: "etcdctl", args, environment: withoutShadowed(environment, args) });
+  },
+};
+
+function hasFlag(args: readonly string[], name: string): boolean {
+  const own = args.includes("--") ? args.slice(0, args.indexOf("--")) : args;
+  return own.some(
+    (word) => word.split("=")[0] === `--${name}` || (name === "write-out" && word.startsWith("-w")),
+  );
+}
+
+/** etcdctl rejects a setting that is both a flag and a variable. Another user must not get root's password either. */
+function withoutShadowed(environment: NodeJS.ProcessEnv, args: readonly string[]): NodeJS.ProcessEnv {
+  const isShadowed = (variable: string) =>
+    variable.startsWith("ETCDCTL_") &&
+    (hasFlag(args, variable.slice("ETCDCTL_".length).toLowerCase().replaceAll("_", "-")) ||
+      (variable === "ETCDCTL_PASSWORD" && hasFlag(args, "user")));
+  return Object.fromEntries(Object.entries(environment).filter(([variable]) => !isShadowed(variable)));
+}
+
+export const consoleCommand: Command = {
+  synopsis: "[CLUSTER] [flags]",
+  summary: "Serves the web console for the cluster on this machine.",
+  details: "Prints the console's URL, and runs until you press Ctrl-C.",
+  wordCount: [0, 1],
+  flags: {
+    port: {
+      value: "PORT",
+      help: "port on 127.0.0.1; 0 picks a free one (default: that of etcdlike console)",
+    },
+    "allow-writes": { help: "allow edits, deletions and undo" },
+    ...userFlag,
+  },
+  async run(context) {
+    const { api, given, words, isJson } = context;
+    const port = given.integer("port", 0, 65_535);
+    const cluster = await api.cluster(words[0]);
+    // Members that are down get a port too, so that the console shows them when they are back.
+    const members = [
+      ...new Set([...servingMembers(cluster), ...(cluster.status?.members ?? []).map(({ name }) => name)]),
+    ];
+    const args = [
+      "console",
+      ...(port === undefined ? [] : [`--listen=127.0.0.1:${port}`]),
+      ...(given.isSet("allow-writes") ? ["--allow-writes"] : []),
+    ];
+    const onOutput = async (input: Readable) => {
+      let isFirst = true;
+      for await (const line of createInterface({ input })) {
+        if (isFirst) await print([isJson ? JSON.stringify({ url: line }) : line]);
+        else note(line);
+        isFirst = false;
+      }
+    };
+    return runChild({
+      program: "etcdlike",
+      args,
+      environment: await connectTo(context, cluster, { members }),
+      onOutput,
+    });
+  },
+};
+
+const undoFlags: Flags = {
+  prefix: { value: "PREFIX", help: 'the keys to put back; "" means all keys' },
+  "to-time": { value: "TIME", help: 'a time such as 2026-03-10T02:00:00Z or "10m ago"' },
+  "to-revision": { value: "N", help: "a revision" },
+  timeline: { value: "N", help: "read the old values from this timeline of the archive" },
+  snapshot: {
+    value: "FILE",
+    help: "read compacted values from a local snapshot file instead of the archive",
+  },
+  "s3-endpoint": { value: "URL", help: "address of the archive's object storage as seen from this machine" },
+  "age-identity": {
+    value: "FILE",
+    help: "private key of the backup (default: the cluster's identitySecretRef)",
+  },
+  "scratch-dir": { value: "DIR", help: "directory with space for two copies of the database" },
+  yes: { short: "y", help: "do not ask for confirmation" },
+  "dry-run": { help: "only print what would be done" },
+};
+
+export const undo: Command = {
+  synopsis: "[CLUSTER] --prefix PREFIX (--to-time TIME | --to-revision N) [flags]",
+  summary: "Puts the keys under a prefix back as they were, while the cluster keeps running.",
+  details: `Prints a preview and asks for confirmation. Compacted values come from the cluster's archive in object storage. The exit code
+is 3 if keys were skipped because they had changed again or had lost their lease.`,
+  wordCount: [0, 1],
+  flags: { ...undoFlags, ...userFlag },
+  async run(context) {
+    const { api, given, words, isJson } = context;
+    const prefix = given.text("prefix");
+    if (prefix === undefined) throw new UsageError("--prefix is required");
+    if (given.oneOf("to-time", "to-revision") === undefined && given.text("snapshot") === undefined)
+      throw new UsageError("--to-time or --to-revision is required");
+    given.integer("to-revision", 1);
+    const cluster = await api.cluster(words[0]);
+    const connection = await connectTo(context, cluster, { members: servingMembers(cluster) });
+    const archive = await archiveAccessOf(context, cluster).catch((error) => {
+      note(
+        `Warning: only the cluster's history is used, because the archive is not accessible: ${explain(error)}`,
+      );
+      return undefined;
+    });
+    const passed = Object.keys(undoFlags).flatMap((name) =>
+      given.list(name).map((value) => `--${name}=${value}`),
+    );
+    const exitCode = await runChild({
+      program: "etcdlike",
+      args: ["undo", ...(archive?.args ?? []), ...passed],
+      environment: { ...connection, ...archive?.environment },
+      onOutput: (output) => copyAsText(output, isJson ? process.stderr : process.stdout),
+    });
+    const done = given.isSet("dry-run") ? "Previewed" : "Applied";
+    const outcome = exitCode === 0 ? done : exitCode === 3 ? "KeysSkipped" : "Failed";
+    if (isJson) await printJson({ cluster: cluster.metadata.name, prefix, outcome });
+    return exitCode;
+  },
+};
+
+/** Returns the flags and variables with which `etcdlike undo` reads the cluster's archive, if it has one. */
+async function archiveAccessOf({ api, given }: Context, { metadata, spec }: Cluster) {
+  const { destination, encryption } = spec.backup?.continuous ?? {};
+  if (destination === undefined || given.text("snapshot") !== undefined) return undefined;
+  const { s3 } = archiveIn(destination, metadata);
+  if (s3 === undefined) throw new Error("it is on a PVC");
+  const environment: NodeJS.ProcessEnv = {};
+  if (s3.credentialsSecretRef !== undefined) {
+    const keys = await secretOf(api, s3.credentialsSecretRef.name);
+    // The user's own profile or session token would take precedence, or spoil these keys.
+    for (const name of ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN"])
+      environment[name] = keys[name];
+    environment["AWS_PROFILE"] = undefined;
+  }
+  if (s3.caSecretRef !== undefined)
+    environment["NODE_EXTRA_CA_CERTS"] = privateFile(
+      "s3-ca.crt",
+      (await secretOf(api, s3.caSecretRef.name))["ca.crt"] ?? "",
+    );
+  if (encryption?.identitySecretRef !== undefined && given.text("age-identity") === undefined)
+    environment["ETCDLIKE_AGE_IDENTITY"] = (await secretOf(api, encryption.identitySecretRef.name))[
+      "identity"
+    ];
+  const args = [
+    `--archive=s3://${s3.bucket}/${s3.key}`,
+    `--s3-region=${s3.region}`,
+    ...(s3.endpoint === undefined || given.text("s3-endpoint") !== undefined
+      ? []
+      : [`--s3-endpoint=${s3.endpoint}`]),
+    ...(s3.forcePathStyle ? ["--s3-path-style"] : []),
+  ];
+  return { args, environment };
+}

@@ -1,0 +1,135 @@
+// Port forwarding through the API server. client-node's PortForward is not used, because it has no backpressure and drops
+// the reason for a rejection.
+
+import { once } from "node:events";
+import { get, type IncomingMessage } from "node:http";
+import type { AddressInfo, Server, Socket } from "node:net";
+import { Duplex, pipeline } from "node:stream";
+import { type ClientOptions, WebSocket } from "ws";
+import { apiErrorOf } from "../../kube/client.ts";
+import { kinds, resourcePath } from "../../kube/objects.ts";
+import { metricsPort } from "../../model/names.ts";
+import { type Api, explain } from "../api.ts";
+import { fieldsOf } from "../pods.ts";
+import { note } from "../terminal.ts";
+
+const channels = { data: 0, error: 1 } as const;
+const connectionsMax = 256;
+/** This is many times the size of a member's metrics. */
+const bodyBytesMax = 4 << 20;
+
+/** Opens one connection to a port of a Pod. Rejects with ApiError if the API server does. */
+export async function openTunnel(api: Api, pod: string, port: number): Promise<Duplex> {
+  const path = resourcePath(kinds.pod, { namespace: api.namespace, name: pod, subresource: "portforward" });
+  const { url, options } = await api.transport.prepared({
+    method: "GET",
+    path,
+    query: { ports: String(port) },
+  });
+  const socket = new WebSocket(url, ["v4.channel.k8s.io"], {
+    ...(options as ClientOptions),
+    // The request goes on to the kubelet, which rejects one that accepts only JSON.
+    headers: { ...(options as ClientOptions).headers, accept: "*/*" },
+    handshakeTimeout: api.timeoutMs,
+    perMessageDeflate: false,
+  });
+  return new Promise((resolve, reject) => {
+    socket.on("error", reject);
+    socket.on("open", () => resolve(streamOf(socket)));
+    socket.on("unexpected-response", (_, response) => {
+      bodyOf(response)
+        .then(
+          (body) => reject(apiErrorOf(fieldsOf(body) ?? { message: body }, response.statusCode ?? 0)),
+          reject,
+        )
+        .finally(() => socket.terminate());
+    });
+  });
+}
+
+/** Each message begins with its channel, and each channel begins with the two bytes of the port. */
+function streamOf(socket: WebSocket): Duplex {
+  const stream = new Duplex({
+    read: () => socket.resume(),
+    write: (bytes: Buffer, _, done) => socket.send(Buffer.concat([Buffer.of(channels.data), bytes]), done),
+    final(done) {
+      socket.close();
+      done();
+    },
+    destroy(error, done) {
+      socket.terminate();
+      done(error);
+    },
+  });
+  const begun = new Set<number | undefined>();
+  socket.on("message", (message: Buffer) => {
+    const bytes = message.subarray(begun.has(message[0]) ? 1 : 3);
+    begun.add(message[0]);
+    if (bytes.length === 0) return;
+    if (message[0] === channels.error) stream.destroy(new Error(bytes.toString()));
+    else if (!stream.push(bytes)) socket.pause();
+  });
+  socket.on("close", () => stream.push(null));
+  socket.on("error", (error) => stream.destroy(error));
+  // Whoever takes the stream may attach its own handler only after the first error.
+  return stream.on("error", () => {});
+}
+
+/**
+ * Makes `server` listen on a free port of 127.0.0.1 until the process ends, and connects each client to a stream from `open`.
+ * Resolves with the port. A failure to connect is reported once, until a connection has succeeded again.
+ */
+export async function forward<S extends Socket>(
+  pod: string,
+  { server, event }: { readonly server: Server; readonly event: "connection" | "secureConnection" },
+  open: (client: S) => Promise<Duplex>,
+): Promise<number> {
+  let isFailing = false;
+  server.maxConnections = connectionsMax;
+  server.on(event, (client: S) => {
+    // A broken connection is the client's to report and to retry.
+    client.setNoDelay().on("error", () => {});
+    open(client).then(
+      (upstream) => {
+        isFailing = false;
+        if (client.destroyed) upstream.destroy();
+        else pipeline(client, upstream, client, () => upstream.destroy());
+      },
+      (error) => {
+        if (!isFailing) note(`Warning: cannot connect to ${pod}: ${explain(error)}`);
+        isFailing = true;
+        client.destroy();
+      },
+    );
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  return (server.address() as AddressInfo).port;
+}
+
+/** Resolves with a member's metrics, in Prometheus' text format. They need no credentials of the cluster. */
+export async function metricsOf(api: Api, pod: string): Promise<string> {
+  const tunnel = await openTunnel(api, pod, metricsPort);
+  try {
+    const signal = AbortSignal.timeout(api.timeoutMs);
+    const request = get({ host: "localhost", path: "/metrics", createConnection: () => tunnel, signal });
+    // An error after the response has begun also ends the response, which reports it.
+    const [response] = (await once(
+      request.on("error", () => {}),
+      "response",
+    )) as [IncomingMessage];
+    if (response.statusCode !== 200)
+      throw new Error(`/metrics of ${pod} returned status ${response.statusCode}`);
+    return await bodyOf(response);
+  } finally {
+    tunnel.destroy();
+  }
+}
+
+async function bodyOf(response: IncomingMessage): Promise<string> {
+  let body = "";
+  for await (const text of response.setEncoding("utf8")) {
+    body += text;
+    if (body.length > bodyBytesMax) throw new Error(`a response is longer than ${bodyBytesMax} bytes`);
+  }
+  return body;
+}

@@ -1,0 +1,166 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { nowMs } from "../clusters/decide/testing/situation.ts";
+import { secondTime } from "../lib/time.ts";
+import { storageOf } from "./commands/backup.ts";
+import { fencedMembersAfter } from "./commands/members.ts";
+import { Arguments, commandWordOf, type Flags, globalFlags } from "./flags.ts";
+import { concerns, logLineOf } from "./pods.ts";
+import { redactedLine, redactedObject } from "./redact.ts";
+import { type Present, planOf, wishOf } from "./restore-plan.ts";
+import { clusterIn, scheduleNamed, snapshotNamed } from "./testing/objects.ts";
+
+const named = (names: string, flag: Flags[string]) =>
+  Object.fromEntries(names.split(" ").map((name) => [name, flag]));
+const flags = {
+  ...globalFlags,
+  ...named("snapshot to-time to-revision timeline member", { value: "X", help: "" }),
+  ...named("latest survivor accept-behind dry-run", { help: "" }),
+};
+const read = (...argv: readonly string[]) => new Arguments(argv, flags);
+const healthy = clusterIn({});
+
+test("flags have kubectl's forms, and the words after -- stay as they are", () => {
+  for (const form of [["-n", "a"], ["-na"], ["-n=a"], ["--namespace=a"], ["--namespace", "b", "-n", "a"]])
+    assert.equal(read("status", ...form).text("namespace"), "a");
+  const given = read("etcdctl", "--user", "a", "c", "--", "get", "--user", "b");
+  assert.deepEqual(
+    [given.positionals, given.text("user"), given.rest],
+    [["etcdctl", "c"], "a", ["get", "--user", "b"]],
+  );
+  assert.equal(commandWordOf(["-n", "apps", "status"]), "status");
+  assert.equal(read("--request-timeout=1m30s").durationMs("request-timeout"), 90_000);
+});
+
+test("a wrong argument is rejected with its value", () => {
+  const wrong: readonly (readonly [readonly string[], RegExp])[] = [
+    [[], /choose what to restore/],
+    [["--constructor"], /unknown flag --constructor/],
+    [["--snapshot", "--dry-run"], /--snapshot needs a value/],
+    [["--latest", "--dry-run=yes"], /true or false, not "yes"/],
+    [["--latest", "--snapshot=a"], /exclude each other/],
+    [["--to-revision=1e3"], /whole number .* not "1e3"/],
+    [["--to-time=2025-02-30T00:00:00Z"], /not "2025-02-30/],
+    [["--to-time=2025-02-03T00:00:00"], /a time with a zone/],
+    [["--to-time=2030-01-01T00:00:00Z"], /in the future/],
+    [["--latest", "--timeline=2"], /--timeline needs/],
+    [["--survivor", "--accept-behind"], /needs --survivor and --member/],
+  ];
+  for (const [argv, message] of wrong)
+    assert.throws(() => wishOf(read(...argv), nowMs), { name: "UsageError", message });
+});
+
+test("a restore counts lost revisions only within one history, and rejects what cannot work", () => {
+  const snapshots = [
+    snapshotNamed("own", { ageMinutes: 30, clusterId: healthy.status?.clusterId ?? "" }),
+    snapshotNamed("older-history", { ageMinutes: 40 }),
+    snapshotNamed("foreign", { ageMinutes: 1, cluster: "other" }),
+    snapshotNamed("bad", { ageMinutes: 2, failure: "no space" }),
+  ];
+  const plan = (flag: string, more: Partial<Present> = {}) =>
+    planOf(wishOf(read(flag), nowMs), { nowMs, cluster: healthy, snapshots, revision: 25, ...more });
+  assert.match(plan("--snapshot=own").loses, /\(30m ago\): 15 revisions so far/);
+  assert.match(plan("--snapshot=own", { revision: undefined }).loses, /\(30m ago\)$/);
+  assert.match(plan("--snapshot=older-history").loses, /\(40m ago\)$/);
+  assert.match(plan("--snapshot=foreign").loses, /all current data/);
+  assert.throws(() => plan("--snapshot=bad"), /bad failed: no space/);
+  assert.throws(() => plan("--snapshot=none"), /no EtcdLikeSnapshot "none"; it has: foreign, bad/);
+  assert.throws(() => plan("--to-time=5m ago"), /no spec.backup.continuous/);
+  assert.deepEqual(plan("--latest").source, { snapshotRef: { name: "own" } });
+
+  const destination = { pvc: { claimName: "archive" } };
+  const archivedUntil = (ageMinutes: number) => {
+    const window = {
+      firstRecoverableTime: secondTime(nowMs - 7_200_000),
+      lastRecoverableTime: secondTime(nowMs - ageMinutes * 60_000),
+    };
+    const { spec, ...cluster } = clusterIn({ spec: { backup: { continuous: { destination } } } });
+    return {
+      cluster: { ...cluster, spec, status: { archive: { uri: "", enabledAt: "", timeline: 1, ...window } } },
+    };
+  };
+  assert.deepEqual(plan("--latest", archivedUntil(1)).source, { archive: destination });
+  assert.deepEqual(plan("--latest", archivedUntil(60)).source, { snapshotRef: { name: "own" } });
+  assert.deepEqual(plan("--to-time=5m ago", archivedUntil(1)).source, { toTime: "2026-01-01T11:55:00Z" });
+  assert.throws(() => plan("--to-time=3h ago", archivedUntil(1)), /the recovery window begins at/);
+  assert.throws(() => plan("--to-revision=26", archivedUntil(1)), /only at revision 25/);
+});
+
+test("a backup goes where the cluster's backups go, and never guesses between schedules", () => {
+  const [a, b] = [scheduleNamed("a"), scheduleNamed("b")];
+  const snapshots = [
+    snapshotNamed("good", { ageMinutes: 9 }),
+    snapshotNamed("bad", { ageMinutes: 1, failure: "x" }),
+  ];
+  const claimOf = (schedules: (typeof a)[], wanted?: string) =>
+    storageOf(healthy, { wanted, schedules, snapshots }).destination.pvc?.claimName;
+  assert.deepEqual([claimOf([a]), claimOf([a, b], "b"), claimOf([])], ["a", "b", "good"]);
+  assert.throws(() => claimOf([a, b]), /--schedule: a, b/);
+  assert.throws(() => claimOf([a], "c"), /no schedule "c"; it has: a/);
+  assert.throws(
+    () => storageOf(healthy, { wanted: undefined, schedules: [], snapshots: [] }),
+    /no backup destination/,
+  );
+});
+
+test("a fence that would break quorum is rejected", () => {
+  const ill = clusterIn({ silent: ["c-2"] });
+  assert.deepEqual(fencedMembersAfter(ill, "c-2", true), ["c-2"]);
+  assert.throws(
+    () => fencedMembersAfter(ill, "c-1", true),
+    /would leave 1 healthy voter, and quorum needs 2/,
+  );
+  // The operator has not stopped the listed member yet.
+  const listed = { ...healthy, spec: { ...healthy.spec, fencedMembers: ["c-0", "gone"] } };
+  assert.throws(() => fencedMembersAfter(listed, "c-1", true), /quorum needs 2/);
+  assert.deepEqual(fencedMembersAfter(listed, "gone", false), ["c-0"]);
+  assert.throws(() => fencedMembersAfter(healthy, "c-9", false), /no member "c-9"; it has: c-0, c-1, c-2/);
+});
+
+test("a report keeps no text that could be a secret or a key", () => {
+  const sidecar = {
+    name: "side",
+    args: ["SECRET"],
+    env: [{ name: "A", value: "SECRET" }],
+    lifecycle: { preStop: { exec: { command: ["SECRET"] } } },
+  };
+  const object = {
+    metadata: { annotations: { last: "SECRET", "etcdlike.io/verify": "kept" }, managedFields: ["SECRET"] },
+    spec: {
+      endpoint: "https://user:SECRET@s3.example",
+      permissions: [{ prefix: "SECRET" }],
+      options: { logLevel: "kept" },
+      template: {
+        agentAnnotations: { token: "SECRET" },
+        pod: {
+          containers: [sidecar, { name: "etcdlike", args: ["kept"] }],
+          volumes: [{ flexVolume: { options: { a: "SECRET" } } }],
+        },
+      },
+    },
+  };
+  const text = JSON.stringify(redactedObject(object));
+  assert.deepEqual(text.match(/SECRET|kept/g), ["kept", "kept", "kept"]);
+  const line = JSON.stringify({ msg: "kept", request: 'key:"SECRET"', "request content": "SECRET" });
+  for (const one of [line, line.slice(0, -5)])
+    assert.deepEqual(redactedLine(one).match(/SECRET|kept/g), ["kept"]);
+});
+
+test("log lines sort by time in any zone, and the operator's are filtered by cluster", () => {
+  assert.deepEqual(logLineOf("p", "2026-01-01T01:00:00.5+02:00 a b"), {
+    pod: "p",
+    time: "2025-12-31T23:00:00.500000000Z",
+    text: "a b",
+  });
+  const { namespace } = healthy.metadata;
+  const lines = [
+    {},
+    { namespace, cluster: "c" },
+    { namespace, cluster: "d" },
+    { namespace: "other", cluster: "c" },
+  ];
+  assert.deepEqual(
+    lines.map((fields) => concerns(healthy, JSON.stringify(fields))),
+    [true, true, false, false],
+  );
+});

@@ -1,0 +1,47 @@
+// Removes from a report what could be a secret or the cluster's data. The report never reads a Secret or a key, so this
+// concerns what users write into other objects, and the requests that members quote in their logs. Pure.
+
+import { group } from "../api/group.ts";
+import { fieldsOf } from "./pods.ts";
+
+const removed = "[removed]";
+/** The operator writes the arguments of these containers, and `spec.template.pod` cannot change them. */
+const ownContainers: readonly unknown[] = ["etcdlike", "restore", "agent", "operator"];
+/** Free text that goes to a program. */
+const freeFields = ["command", "args", "httpHeaders", "options", "volumeAttributes"];
+/** A slow or failed request is logged with its keys. */
+const requestFields = ["request", "request content"];
+
+/** Returns a copy of a Kubernetes object without literal variables, foreign annotations and foreign command lines. */
+export function redactedObject(value: unknown, parent = ""): unknown {
+  if (typeof value === "string") return withoutLogins(value);
+  if (Array.isArray(value)) return value.map((item) => redactedObject(item, parent));
+  if (typeof value !== "object" || value === null) return value;
+  const isOwn = "name" in value && ownContainers.includes(value.name);
+  const isRemoved = (key: string) => {
+    if (/annotations$/i.test(parent)) return !key.startsWith(`${group}/`);
+    if (parent === "spec") return key === "permissions";
+    return (parent === "env" && key === "value") || (freeFields.includes(key) && !(isOwn && key === "args"));
+  };
+  const entries = Object.entries(value).filter(([key]) => key !== "managedFields");
+  return Object.fromEntries(
+    entries.map(([key, item]) => [key, isRemoved(key) ? removed : redactedObject(item, key)]),
+  );
+}
+
+/** Returns a log line without the request that it quotes. */
+export function redactedLine(line: string): string {
+  const fields = fieldsOf(line);
+  // A line that the container runtime has cut is not JSON any more.
+  if (fields === undefined)
+    return withoutLogins(line.replace(/("request(?: content)?":).*/s, `$1"${removed}"`));
+  const quoting = requestFields.filter((name) => name in fields).map((name) => [name, removed]);
+  return withoutLogins(
+    quoting.length === 0 ? line : JSON.stringify({ ...fields, ...Object.fromEntries(quoting) }),
+  );
+}
+
+/** Removes the user and password from URLs. */
+export function withoutLogins(text: string): string {
+  return text.replace(/:\/\/[^/\s"]+@/g, `://${removed}@`);
+}

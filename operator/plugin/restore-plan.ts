@@ -1,0 +1,172 @@
+// Decides what a restore asks of the operator, and says what it would discard. Pure.
+
+import type { RestoreSpec } from "../api/restore.ts";
+import { secondTime } from "../lib/time.ts";
+import type { Cluster } from "../model/objects.ts";
+import { type Snapshot, takenMsOf } from "../model/snapshot-objects.ts";
+import { namesOf } from "./api.ts";
+import { type Arguments, UsageError } from "./flags.ts";
+import { conditionOf, failureOf, newestFirst } from "./status/facts.ts";
+import { countText, timeText } from "./text.ts";
+
+export type Wish =
+  | { readonly kind: "snapshot"; readonly name: string }
+  | { readonly kind: "latest" }
+  | { readonly kind: "time"; readonly timeMs: number; readonly timeline: number | undefined }
+  | { readonly kind: "revision"; readonly revision: number; readonly timeline: number | undefined }
+  | { readonly kind: "survivor"; readonly member: string | undefined; readonly acceptsBehind: boolean };
+
+export interface Present {
+  readonly nowMs: number;
+  readonly cluster: Cluster;
+  /** All snapshots of the namespace: one cluster can be restored from another's. */
+  readonly snapshots: readonly Snapshot[];
+  /** The current revision; undefined if no member told it. */
+  readonly revision: number | undefined;
+}
+
+export interface Plan {
+  readonly source: Partial<RestoreSpec>;
+  readonly restores: string;
+  readonly loses: string;
+}
+
+/** Reads the source of the restore from the flags. Throws UsageError. */
+export function wishOf(given: Arguments, nowMs: number): Wish {
+  const chosen = given.oneOf("snapshot", "latest", "to-time", "to-revision", "survivor");
+  const [timeMs, revision] = [given.timeMs("to-time", nowMs), given.integer("to-revision", 1)];
+  const [timeline, member, name] = [
+    given.integer("timeline", 1),
+    given.text("member"),
+    given.text("snapshot"),
+  ];
+  const acceptsBehind = given.isSet("accept-behind");
+  if (timeline !== undefined && (timeMs ?? revision) === undefined)
+    throw new UsageError("--timeline needs --to-time or --to-revision");
+  if (member !== undefined && chosen !== "survivor") throw new UsageError("--member needs --survivor");
+  if (acceptsBehind && member === undefined)
+    throw new UsageError("--accept-behind needs --survivor and --member");
+  if (timeMs !== undefined && timeMs > nowMs)
+    throw new UsageError(`--to-time is in the future: ${secondTime(timeMs)}`);
+  if (timeMs !== undefined) return { kind: "time", timeMs, timeline };
+  if (revision !== undefined) return { kind: "revision", revision, timeline };
+  if (name !== undefined) return { kind: "snapshot", name };
+  if (chosen === "latest") return { kind: "latest" };
+  if (chosen === "survivor") return { kind: "survivor", member, acceptsBehind };
+  throw new UsageError(
+    "choose what to restore: --snapshot NAME, --to-time TIME, --to-revision N, --latest or --survivor",
+  );
+}
+
+/** Throws an Error if the cluster's status already shows that the restore cannot work. */
+export function planOf(wish: Wish, present: Present): Plan {
+  switch (wish.kind) {
+    case "snapshot":
+      return snapshotPlan(wish.name, present);
+    case "latest":
+      return latestPlan(present);
+    case "time":
+    case "revision":
+      return archivePlan(wish, present);
+    case "survivor": {
+      const { member, acceptsBehind } = wish;
+      return {
+        source: {
+          survivor: { ...(member && { member }), ...(member && acceptsBehind && { acceptBehind: member }) },
+        },
+        restores: `the data of ${member ?? "the member with the most up-to-date Raft log"}`,
+        loses: acceptsBehind
+          ? `every write that ${member} lacks, even if it was acknowledged and other members have it`
+          : "every write that is stored only on volumes that are lost, even if it was acknowledged",
+      };
+    }
+  }
+}
+
+function snapshotPlan(name: string, { cluster, snapshots, revision, nowMs }: Present): Plan {
+  const snapshot = snapshots.find(({ metadata }) => metadata.name === name);
+  if (snapshot === undefined)
+    throw new Error(
+      `namespace ${cluster.metadata.namespace} has no EtcdLikeSnapshot "${name}"; it has: ${namesOf(newestFirst(snapshots))}`,
+    );
+  const { status = {}, spec } = snapshot;
+  const failure =
+    failureOf(snapshot) ?? (status.artifact === undefined ? "has not completed yet" : undefined);
+  if (failure !== undefined) throw new Error(`EtcdLikeSnapshot ${name} ${failure}`);
+  const taken = timeText(secondTime(takenMsOf(snapshot)), nowMs);
+  // Revisions of another cluster, or from before a restore, cannot be compared with the current one.
+  const isSameHistory = status.clusterId === cluster.status?.clusterId;
+  return {
+    source: { snapshotRef: { name } },
+    restores: `snapshot ${name}, with ${countText(status.totalKeys ?? 0, "key")} at revision ${status.revision}`,
+    loses:
+      spec.clusterRef.name === cluster.metadata.name
+        ? `every write since ${taken}${isSameHistory ? revisionsText(status.revision, revision) : ""}`
+        : `all current data, because the snapshot was taken from cluster ${spec.clusterRef.name}, at ${taken}`,
+  };
+}
+
+function latestPlan(present: Present): Plan {
+  const { cluster, snapshots, revision, nowMs } = present;
+  const { lastRecoverableTime: last, lastRecoverableRevision } = cluster.status?.archive ?? {};
+  const destination = cluster.spec.backup?.continuous?.destination;
+  const snapshot = newestFirst(snapshots).find(
+    (one) =>
+      one.spec.clusterRef.name === cluster.metadata.name && conditionOf(one, "Verified")?.status === "True",
+  );
+  // An archive that has stopped may be older than the newest snapshot.
+  if (
+    destination !== undefined &&
+    last !== undefined &&
+    (snapshot === undefined || Date.parse(last) >= takenMsOf(snapshot))
+  ) {
+    return {
+      source: { archive: destination },
+      restores: "the latest state in the continuous archive",
+      loses: `at most the writes since ${timeText(last, nowMs)}${revisionsText(lastRecoverableRevision, revision)}`,
+    };
+  }
+  if (snapshot !== undefined) return snapshotPlan(snapshot.metadata.name, present);
+  throw new Error(`cluster ${cluster.metadata.name} has neither a verified snapshot nor a recovery window`);
+}
+
+function archivePlan(
+  wish: Wish & { readonly kind: "time" | "revision" },
+  { cluster, revision, nowMs }: Present,
+): Plan {
+  const { metadata, spec, status: { archive } = {} } = cluster;
+  if (spec.backup?.continuous === undefined)
+    throw new Error(
+      `--to-${wish.kind} needs a continuous archive, but cluster ${metadata.name} has no spec.backup.continuous`,
+    );
+  const timeline = wish.timeline && { timeline: wish.timeline };
+  const where =
+    wish.timeline === undefined
+      ? "the continuous archive"
+      : `timeline ${wish.timeline} of the continuous archive`;
+  if (wish.kind === "revision") {
+    const isSameHistory = archive?.timeline === 1;
+    if (isSameHistory && revision !== undefined && wish.revision > revision)
+      throw new Error(`--to-revision is ${wish.revision}, but the cluster is only at revision ${revision}`);
+    return {
+      source: { toRevision: wish.revision, ...timeline },
+      restores: `revision ${wish.revision} from ${where}`,
+      loses: `every write after that revision${isSameHistory ? revisionsText(wish.revision, revision) : ""}`,
+    };
+  }
+  const toTime = new Date(wish.timeMs).toISOString().replace(".000Z", "Z");
+  const first = archive?.firstRecoverableTime;
+  if (first !== undefined && wish.timeMs < Date.parse(first))
+    throw new Error(`--to-time is ${toTime}, but the recovery window begins at ${timeText(first, nowMs)}`);
+  return {
+    source: { toTime, ...timeline },
+    restores: `the state at ${toTime} from ${where}`,
+    loses: `every write since ${timeText(toTime, nowMs)}${revision === undefined ? "" : `, up to the current revision ${revision}`}`,
+  };
+}
+
+function revisionsText(restored: number | undefined, current: number | undefined): string {
+  if (restored === undefined || current === undefined || current < restored) return "";
+  if (current === restored) return ": no key has changed so far";
+  return `: ${countText(current - restored, "revision")} so far, up to the current revision ${current}`;
+}

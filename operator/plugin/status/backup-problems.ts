@@ -1,0 +1,95 @@
+// Finds what keeps a cluster from having a recent backup.
+
+import { labels, resources } from "../../api/group.ts";
+import { isWithin } from "../../lib/time.ts";
+import { type Snapshot, takenMsOf } from "../../model/snapshot-objects.ts";
+import { durationText, timeText } from "../text.ts";
+import { commandText, conditionOf, type Facts, failureOf, newestFirst, type Problem } from "./facts.ts";
+
+const archiveLagMsMax = 5 * 60_000;
+const recentGapMs = 86_400_000;
+
+export function* backupProblems(facts: Facts): Generator<Problem> {
+  const { cluster, schedules, nowMs, unread } = facts;
+  const snapshots = newestFirst(facts.snapshots);
+  // A good snapshot taken by hand does not show that a schedule works again. Any good one supersedes a failure by hand.
+  const scheduleOf = ({ metadata }: Snapshot) => metadata.labels?.[labels.schedule];
+  const failing = (some: readonly Snapshot[]) => {
+    const last = some.find((one) => one.status?.phase === "Succeeded" || failureOf(one) !== undefined);
+    return last !== undefined && failureOf(last) !== undefined ? last : undefined;
+  };
+  const problemOf = (snapshot: Snapshot, origin: string, ...args: readonly string[]): Problem => ({
+    code: "BackupFailing",
+    severity: "Warning",
+    cause: `Snapshot ${snapshot.metadata.name}${origin} from ${durationText(nowMs - takenMsOf(snapshot))} ago ${failureOf(snapshot)}`,
+    advice: [
+      `Correct the cause, and confirm it with ${commandText(cluster, "backup", ...args)}.`,
+      `${commandText(cluster, "logs", "--jobs")} shows the logs of the backup Jobs.`,
+    ],
+  });
+  for (const schedule of schedules) {
+    const { name } = schedule.metadata;
+    const scheduled = conditionOf(schedule, "Scheduled");
+    const failed = failing(snapshots.filter((one) => scheduleOf(one) === name));
+    if (failed !== undefined) yield problemOf(failed, ` of schedule ${name}`, "--schedule", name);
+    if (schedule.spec.suspend) {
+      const advice = [`Set spec.suspend of elss/${name} to false.`];
+      yield { code: "ScheduleSuspended", severity: "Notice", cause: `Schedule ${name} is suspended`, advice };
+    } else if (scheduled !== undefined && scheduled.reason !== "Scheduled") {
+      const advice = [
+        `Check the schedule with "kubectl describe elss ${name} -n ${cluster.metadata.namespace}".`,
+      ];
+      yield {
+        code: "BackupFailing",
+        severity: "Warning",
+        cause: `Schedule ${name}: ${scheduled.message}`,
+        advice,
+      };
+    }
+  }
+  const other = failing(snapshots);
+  if (other !== undefined && !schedules.some(({ metadata }) => metadata.name === scheduleOf(other)))
+    yield problemOf(other, "");
+  yield* archiveProblems(facts);
+  if (
+    schedules.length === 0 &&
+    cluster.spec.backup?.continuous === undefined &&
+    !unread.has(resources.schedule.plural)
+  ) {
+    const advice = ["Create an EtcdLikeSnapshotSchedule, or set spec.backup.continuous."];
+    yield { code: "NoBackup", severity: "Notice", cause: "Nothing backs up this cluster regularly", advice };
+  }
+}
+
+function* archiveProblems({ cluster, nowMs }: Facts): Generator<Problem> {
+  const { message, archivedUntil, lastGapAt, rehearsal } = cluster.status?.archive ?? {};
+  if (cluster.spec.backup?.continuous === undefined || cluster.spec.replicas === 0) return;
+  const logs = `${commandText(cluster, "logs", "--jobs")} shows the archiver's log.`;
+  if (message !== undefined) {
+    const advice = [
+      "If this lasts, check the destination in spec.backup.continuous and its credentials.",
+      logs,
+    ];
+    yield {
+      code: "ArchiveFailing",
+      severity: "Warning",
+      cause: `The continuous archive reports: ${message}`,
+      advice,
+    };
+  } else if (archivedUntil !== undefined && nowMs - Date.parse(archivedUntil) > archiveLagMsMax) {
+    const cause = `The continuous archive has no writes after ${timeText(archivedUntil, nowMs)}`;
+    yield { code: "ArchiveLagging", severity: "Warning", cause, advice: [logs] };
+  }
+  if (lastGapAt !== undefined && isWithin(recentGapMs, lastGapAt, nowMs)) {
+    const cause = `The archiver found a gap at ${timeText(lastGapAt, nowMs)}, and times within it cannot be restored`;
+    yield { code: "ArchiveGap", severity: "Notice", cause, advice: [logs] };
+  }
+  if (rehearsal?.result === "Failed") {
+    const cause = `The last restore rehearsal failed: ${rehearsal.message}`;
+    const advice = [
+      `Take a snapshot with ${commandText(cluster, "backup")}, since the archive may not be restorable.`,
+      logs,
+    ];
+    yield { code: "RehearsalFailed", severity: "Warning", cause, advice };
+  }
+}

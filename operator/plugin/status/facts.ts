@@ -1,0 +1,60 @@
+// The inputs of the status page, and a problem as the page reports it.
+
+import type { Condition } from "../../api/conditions.ts";
+import { plainQuotaBytes } from "../../model/disk-space.ts";
+import type { Cluster } from "../../model/objects.ts";
+import { type Restore, type Schedule, type Snapshot, takenMsOf } from "../../model/snapshot-objects.ts";
+
+export interface Facts {
+  /** Unix time. */
+  readonly nowMs: number;
+  readonly cluster: Cluster;
+  readonly snapshots: readonly Snapshot[];
+  readonly schedules: readonly Schedule[];
+  readonly restores: readonly Restore[];
+  /** The state of each member's node that is not ready, by name, such as "is not ready". */
+  readonly nodeProblems: ReadonlyMap<string, string>;
+  /** Why some of the lists above could not be read, by the resource's plural. */
+  readonly unread: ReadonlyMap<string, string>;
+}
+
+export interface Problem {
+  /** One word for programs, such as QuorumLost. */
+  readonly code: string;
+  /** Critical: the cluster rejects writes. Notice: the state may be intended. */
+  readonly severity: "Critical" | "Warning" | "Notice";
+  readonly cause: string;
+  /** Sentences that say what to do. */
+  readonly advice: readonly string[];
+}
+
+export function conditionOf(
+  { status }: { readonly status?: { readonly conditions?: readonly Condition[] } },
+  type: string,
+): Condition | undefined {
+  return status?.conditions?.find((one) => one.type === type);
+}
+
+export function quotaBytesOf({ spec, status }: Cluster): number {
+  return spec.options.quotaBackendBytes ?? status?.quotaBackendBytes ?? plainQuotaBytes;
+}
+
+/** Returns a command line of the plugin for this cluster, in quotes. */
+export function commandText({ metadata }: Cluster, command: string, ...args: readonly string[]): string {
+  return `"${["kubectl etcdlike", command, metadata.name, "-n", metadata.namespace, ...args].join(" ")}"`;
+}
+
+export function newestFirst(snapshots: readonly Snapshot[]): readonly Snapshot[] {
+  const kept = snapshots.filter(({ metadata }) => metadata.deletionTimestamp === undefined);
+  return kept.toSorted((a, b) => takenMsOf(b) - takenMsOf(a));
+}
+
+/** Returns why a snapshot is damaged, has failed or cannot be taken; undefined if it is good or in progress. */
+export function failureOf(snapshot: Snapshot): string | undefined {
+  const [complete, verified] = [conditionOf(snapshot, "Complete"), conditionOf(snapshot, "Verified")];
+  if (verified?.status === "False") return `is damaged: ${verified.message}`;
+  if (snapshot.status?.phase === "Failed") return `failed: ${(verified ?? complete)?.message}`;
+  return complete?.status === "False" && complete.reason !== "Running"
+    ? `cannot be taken: ${complete.message}`
+    : undefined;
+}

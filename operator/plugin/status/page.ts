@@ -1,0 +1,177 @@
+// The status page, as data for `-o json` and as lines of text. Pure.
+
+import type { ArchiveStatus } from "../../api/backup-spec.ts";
+import type { ClusterStatus, MemberStatus } from "../../api/cluster-status.ts";
+import type { PlaneStatus } from "../../api/tls-status.ts";
+import type { Cluster } from "../../model/objects.ts";
+import { bytesText, durationText, tableLines, timeText } from "../text.ts";
+import { conditionOf, type Facts, type Problem, quotaBytesOf } from "./facts.ts";
+import { problemsOf } from "./problems.ts";
+
+/** Times are RFC 3339. A value that the cluster does not have is null. */
+export interface StatusPage {
+  readonly namespace: string;
+  readonly name: string;
+  readonly state:
+    | "Healthy"
+    | "Progressing"
+    | "Degraded"
+    | "Unavailable"
+    | "Hibernated"
+    | "Starting"
+    | "Unknown";
+  readonly problems: readonly Problem[];
+  /** What the operator is doing or waiting for. */
+  readonly activity: string;
+  readonly release: string | null;
+  readonly etcdVersion: string | null;
+  readonly quorum: string | null;
+  readonly quotaBytes: number;
+  readonly members: readonly MemberStatus[];
+  readonly lastBackup: NonNullable<ClusterStatus["lastBackup"]> | null;
+  readonly nextBackupAt: string | null;
+  readonly archive: ArchiveStatus | null;
+  readonly certificates: readonly PlaneStatus[];
+  /** Why parts of the page could not be checked. */
+  readonly unchecked: readonly string[];
+}
+
+export function pageOf(facts: Facts): StatusPage {
+  const { cluster, schedules, unread } = facts;
+  const { metadata, status = {} } = cluster;
+  const problems = problemsOf(facts);
+  return {
+    namespace: metadata.namespace,
+    name: metadata.name,
+    state: stateOf(cluster, problems),
+    problems,
+    activity: activityOf(facts),
+    release: status.currentRelease ?? null,
+    etcdVersion: status.currentVersion ?? null,
+    quorum: status.quorum ?? null,
+    quotaBytes: quotaBytesOf(cluster),
+    members: status.members ?? [],
+    lastBackup: status.lastBackup ?? null,
+    nextBackupAt: schedules.flatMap((one) => one.status?.nextScheduleTime ?? []).sort()[0] ?? null,
+    archive: status.archive ?? null,
+    certificates: status.certificates ?? [],
+    unchecked: [...unread].map(([plural, why]) => `${plural}: ${why}`),
+  };
+}
+
+function stateOf(cluster: Cluster, problems: readonly Problem[]): StatusPage["state"] {
+  const has = (wanted: string) =>
+    problems.some(({ code, severity }) => code === wanted || severity === wanted);
+  if (has("OperatorSilent")) return "Unknown";
+  if (has("Hibernated")) return "Hibernated";
+  if (has("Bootstrapping")) return "Starting";
+  if (has("Critical")) return "Unavailable";
+  if (has("Warning")) return "Degraded";
+  return isSettled(cluster) ? "Healthy" : "Progressing";
+}
+
+/** Returns whether the operator has seen the current spec, and the cluster is what it says. */
+export function isSettled(cluster: Cluster): boolean {
+  const { status, observedGeneration } = conditionOf(cluster, "Ready") ?? {};
+  return status === "True" && observedGeneration === cluster.metadata.generation;
+}
+
+/** Returns what the operator is doing to the cluster, or waiting for. */
+export function progressOf(cluster: Cluster): string {
+  const { reason, message, observedGeneration } = conditionOf(cluster, "Progressing") ?? {};
+  if (observedGeneration !== cluster.metadata.generation)
+    return "The operator has not seen the latest spec yet";
+  if (cluster.spec.paused) return "Paused";
+  return reason === "Idle" ? "Idle" : `${reason}: ${message}`;
+}
+
+function activityOf({ cluster, restores, nowMs }: Facts): string {
+  const { operation } = cluster.status ?? {};
+  if (operation !== undefined)
+    return `${progressOf(cluster)} (for ${durationText(nowMs - Date.parse(operation.startedAt))})`;
+  const restore = restores.find(({ status }) => status?.phase !== "Succeeded" && status?.phase !== "Failed");
+  if (restore === undefined) return progressOf(cluster);
+  const message = conditionOf(restore, "Complete")?.message ?? "pending";
+  return `${progressOf(cluster)}; EtcdLikeRestore ${restore.metadata.name} will replace the data: ${message}`;
+}
+
+export function pageLines(page: StatusPage, nowMs: number): readonly string[] {
+  const { lastBackup, nextBackupAt, certificates } = page;
+  const [, healthy, needed, spare] = /^(\d+)\/(\d+) \(\+(\d+)\)$/.exec(page.quorum ?? "") ?? [];
+  const certificateRow = (plane: PlaneStatus["plane"]) => [
+    `${plane} TLS:`,
+    certificateText(
+      certificates.find((one) => one.plane === plane),
+      nowMs,
+    ),
+  ];
+  const summary = tableLines([
+    ["Cluster:", `${page.namespace}/${page.name}`],
+    ["State:", page.state],
+    [
+      "Version:",
+      page.release === null
+        ? undefined
+        : `etcdlike ${page.release}, compatible with etcd ${page.etcdVersion}`,
+    ],
+    ["Voters:", healthy && `${healthy} healthy, ${needed} needed for quorum, ${spare} more may fail`],
+    ["Operator:", page.activity],
+    [
+      "Last good backup:",
+      lastBackup === null
+        ? "none"
+        : `${lastBackup.name}, revision ${lastBackup.revision}, ${timeText(lastBackup.takenAt, nowMs)}`,
+    ],
+    ...(nextBackupAt === null ? [] : [["Next backup:", timeText(nextBackupAt, nowMs)]]),
+    ["Recovery window:", windowText(page.archive, nowMs)],
+    certificateRow("Peer"),
+    certificateRow("Client"),
+  ]);
+  const members = tableLines([
+    [
+      "MEMBER",
+      "ROLE",
+      "HEALTH",
+      "FOR",
+      "NODE",
+      "RELEASE",
+      "SIZE",
+      "IN USE",
+      `OF ${bytesText(page.quotaBytes)}`,
+    ],
+    ...page.members.map(({ name, role, health, since, nodeName, release, dbSizeBytes, dbInUseBytes }) => [
+      ...[name, role, health, durationText(nowMs - Date.parse(since)), nodeName, release],
+      ...[dbSizeBytes, dbInUseBytes].map((bytes) => (bytes === undefined ? undefined : bytesText(bytes))),
+      dbSizeBytes === undefined ? undefined : `${Math.round((100 * dbSizeBytes) / page.quotaBytes)}%`,
+    ]),
+  ]);
+  const problems = page.problems.flatMap(({ severity, cause, advice }) => [
+    "",
+    `${severity}: ${cause.replace(/\.?$/, ".")}`,
+    ...advice.map((text) => `  - ${text}`),
+  ]);
+  return [
+    ...summary,
+    ...(page.members.length === 0 ? [] : ["", ...members]),
+    ...(problems.length === 0 ? ["", "No problems found."] : problems),
+    ...page.unchecked.flatMap((text, i) => [...(i === 0 ? [""] : []), `Not checked: ${text}`]),
+  ];
+}
+
+export function windowText(archive: ArchiveStatus | null, nowMs: number): string {
+  if (archive === null) return "none (spec.backup.continuous is not set)";
+  const { firstRecoverableTime: first, lastRecoverableTime: last } = archive;
+  if (first === undefined || last === undefined) return "none yet: the archive has no base snapshot";
+  return `${timeText(first, nowMs)} to ${timeText(last, nowMs)}`;
+}
+
+function certificateText(plane: PlaneStatus | undefined, nowMs: number): string {
+  if (plane === undefined) return "off";
+  const { source, expiresAt, authorityPhase = "Steady", message } = plane;
+  return [
+    expiresAt === undefined ? "no certificate yet" : `valid until ${timeText(expiresAt, nowMs)}`,
+    source === "Auto" ? "renewed by the operator" : "from your Secret",
+    ...(authorityPhase === "Steady" ? [] : [`CA rotation in phase ${authorityPhase}`]),
+    ...(message === undefined ? [] : [message]),
+  ].join(", ");
+}

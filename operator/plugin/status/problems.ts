@@ -1,0 +1,323 @@
+// Turns a cluster's status into problems, each with its cause and what to do about it. Pure: the unit tests feed it the
+// statuses that the operator's own decisions write.
+
+import type { MemberStatus } from "../../api/cluster-status.ts";
+import { secondTime } from "../../lib/time.ts";
+import { remedies } from "../../model/exits.ts";
+import type { Cluster } from "../../model/objects.ts";
+import { quorumOf } from "../../model/quorum.ts";
+import { bytesText, countText, durationText, timeText } from "../text.ts";
+import { backupProblems } from "./backup-problems.ts";
+import { commandText, conditionOf, type Facts, type Problem, quotaBytesOf } from "./facts.ts";
+
+/** The operator writes `lastProbeTime` every minute. */
+const silenceMsMax = 3 * 60_000;
+/** Sizes in the status may be 10 % too low. This share still comes before the alert, which fires at 85 %. */
+const nearQuotaShare = 0.75;
+const expiresSoonMs = 14 * 86_400_000;
+const severities = ["Critical", "Warning", "Notice"];
+
+/** Returns the problems, the most severe first. */
+export function problemsOf(facts: Facts): readonly Problem[] {
+  const finders = [
+    ...[operatorProblems, availabilityProblems, memberProblems, progressProblems],
+    ...[quotaProblems, backupProblems, certificateProblems, conditionProblems],
+  ];
+  return finders
+    .flatMap((find) => [...find(facts)])
+    .sort((a, b) => severities.indexOf(a.severity) - severities.indexOf(b.severity));
+}
+
+function* operatorProblems({ cluster, nowMs }: Facts): Generator<Problem> {
+  const probedAt = cluster.status?.lastProbeTime;
+  if (probedAt === undefined || nowMs - Date.parse(probedAt) > silenceMsMax) {
+    const cause =
+      probedAt === undefined
+        ? "No operator has seen this cluster yet"
+        : `The operator last probed the members at ${timeText(probedAt, nowMs)}, so this page may be outdated`;
+    const advice = [
+      'Check the operator with "kubectl get pods -A -l app.kubernetes.io/component=operator".',
+      `If its chart value scope.namespaces is set, it must include ${cluster.metadata.namespace}.`,
+    ];
+    yield { code: "OperatorSilent", severity: "Warning", cause, advice };
+  }
+  if (cluster.spec.paused) {
+    const cause = "The operator neither heals nor updates this cluster, because spec.paused is set";
+    yield { code: "Paused", severity: "Notice", cause, advice: ["Set spec.paused to false."] };
+  }
+}
+
+function* availabilityProblems(facts: Facts): Generator<Problem> {
+  const { cluster } = facts;
+  const { status, reason, message } = conditionOf(cluster, "Available") ?? {};
+  if (status !== "False" || reason === undefined) return;
+  const { operation } = cluster.status ?? {};
+  if (operation?.type === "Restore" && operation.isPreparing !== true) {
+    const cause = `The cluster is unavailable while EtcdLikeRestore ${operation.run} replaces its data`;
+    yield { code: "Restoring", severity: "Critical", cause, advice: ["Wait for the restore to finish."] };
+    return;
+  }
+  if (reason === "QuorumLost") {
+    yield lostQuorum(facts);
+    return;
+  }
+  const advice: Readonly<Record<string, readonly string[]>> = {
+    Hibernated: ["Raise spec.replicas to start the members again."],
+    Bootstrapping: ["Wait for the first member. If the cause names a mistake in the spec, correct it."],
+    LoginRefused: ["Put the password of a user with the root role into the Secret that the cause names."],
+    AlarmNoSpace: [
+      ...spaceAdvice(cluster),
+      `A defragmentation that frees enough space disarms the alarm. Otherwise run ${commandText(cluster, "etcdctl", "-- alarm disarm")} afterwards.`,
+    ],
+    AlarmCorrupt: [
+      "The operator replaces a member whose data differs from a majority's, and then disarms the alarm.",
+    ],
+  };
+  const severity = reason === "Hibernated" || reason === "Bootstrapping" ? "Notice" : "Critical";
+  const cause = sentenceOf(message ?? reason) + (reason === "AlarmNoSpace" ? `. ${usageText(cluster)}` : "");
+  yield { code: reason, severity, cause, advice: advice[reason] ?? [] };
+}
+
+function lostQuorum({ cluster, nodeProblems }: Facts): Problem {
+  const { members = [], votingMembers = members.length, lastBackup, archive } = cluster.status ?? {};
+  const down = members.filter(({ health }) => health !== "Healthy" && health !== "Lagging");
+  const why = down.map((one) => `${one.name} (${nodeText(one, nodeProblems) ?? one.reason})`).join(", ");
+  const needed = `${quorumOf(votingMembers)} of ${countText(votingMembers, "voter")} are needed`;
+  const sources = [
+    ...(down.length < members.length
+      ? [`${commandText(cluster, "restore", "--survivor")} keeps the data of a surviving member.`]
+      : []),
+    ...((lastBackup ?? archive?.lastRecoverableTime)
+      ? [`${commandText(cluster, "restore", "--latest")} restores the newest backup.`]
+      : []),
+  ];
+  return {
+    code: "QuorumLost",
+    severity: "Critical",
+    cause: `Quorum is lost, so the cluster rejects writes: ${needed}, and ${down.length === 0 ? "the members cannot reach each other" : `these are down: ${why}`}`,
+    advice: [
+      "Do not delete any PVC: each may hold the last copy of an acknowledged write.",
+      down.length === 0
+        ? "Check the network and the NetworkPolicies between the members' Pods."
+        : "Bring back the nodes and volumes of these members. The cluster then recovers by itself.",
+      ...sources.map((text, i) =>
+        i === 0 ? `If they are lost for good, ${text}` : `Alternatively, ${text}`,
+      ),
+    ],
+  };
+}
+
+function nodeText({ nodeName = "" }: MemberStatus, problems: Facts["nodeProblems"]): string | undefined {
+  return problems.has(nodeName) ? `its node ${nodeName} ${problems.get(nodeName)}` : undefined;
+}
+
+function* memberProblems({ cluster, nodeProblems, nowMs }: Facts): Generator<Problem> {
+  const { members = [], operation } = cluster.status ?? {};
+  if (
+    ["QuorumLost", "Hibernated", "Bootstrapping", "LoginRefused"].includes(
+      conditionOf(cluster, "Available")?.reason ?? "",
+    )
+  )
+    return;
+  for (const member of members) {
+    const { name, health, reason, since } = member;
+    const node = nodeText(member, nodeProblems);
+    // The operator is starting or restarting it. If that is stuck, the Progressing condition says so.
+    const isExpected = name === (operation?.type === "Replace" ? operation.replacement : operation?.member);
+    if (health === "Healthy" || (isExpected && health !== "Failed" && node === undefined)) continue;
+    if (health === "Fenced") {
+      const advice = [`Start it again with ${commandText(cluster, "unfence", name)}.`];
+      yield {
+        code: "MemberFenced",
+        severity: "Warning",
+        cause: `Member ${name} is fenced. ${toleranceText(cluster)}`,
+        advice,
+      };
+      continue;
+    }
+    const why = node === undefined ? reason : `${node} (${reason})`;
+    const cause = `Member ${name} has been down for ${durationText(nowMs - Date.parse(since))}: ${why}. ${toleranceText(cluster)}`;
+    const first =
+      node === undefined
+        ? `Read its log with ${commandText(cluster, "logs", "--member", name)}; add --previous if it has restarted.`
+        : `Bring node ${member.nodeName} back.`;
+    yield {
+      code: "MemberDown",
+      severity: "Warning",
+      cause,
+      advice: [first, ...healingAdvice(cluster, member, nowMs)],
+    };
+  }
+}
+
+function toleranceText({ status }: Cluster): string {
+  const spare = Number(/\(\+(\d+)\)/.exec(status?.quorum ?? "")?.[1] ?? 0);
+  return spare === 0
+    ? "One more failure would break quorum"
+    : `The cluster tolerates ${countText(spare, "more failure")}`;
+}
+
+function healingAdvice(
+  cluster: Cluster,
+  { name, reason = "", since }: MemberStatus,
+  nowMs: number,
+): readonly string[] {
+  const { metadata, spec, status } = cluster;
+  if (status?.operation?.type === "Replace" && status.operation.member === name)
+    return [`The operator is replacing it with ${status.operation.replacement}.`];
+  if (spec.paused) return [];
+  const remedy = Object.entries(remedies).find(([exit]) => exit === reason)?.[1];
+  if (reason === "DISK_FULL")
+    return ["Raise spec.storage.size. The operator does not replace a member whose disk is full."];
+  if (remedy === "Report") return [`The operator does not replace a member that exited with ${reason}.`];
+  if (remedy !== undefined) return ["The operator replaces it, and keeps its PVC."];
+  const { replaceAfterSeconds, maintenanceSeconds } = spec.healing;
+  const isCordoned =
+    reason.includes("node(s) were unschedulable") && maintenanceSeconds > replaceAfterSeconds;
+  const dueMs = Date.parse(since) + (isCordoned ? maintenanceSeconds : replaceAfterSeconds) * 1000;
+  return [
+    `Otherwise the operator replaces it after ${timeText(secondTime(dueMs), nowMs)}.`,
+    `To replace it now, run "kubectl delete elm ${name} -n ${metadata.namespace} --wait=false".`,
+  ];
+}
+
+const stuckAdvice: Readonly<Record<string, string>> = {
+  Unschedulable: "Free or add a node, or relax spec.spread and the affinity in spec.template.",
+  VolumeNotBound: "Check the StorageClass in spec.storage, and the PVC's Events.",
+  ImagePullBackOff: "Correct spec.version or spec.image. The operator then recreates the Pod.",
+  OOMKilled: "Raise the memory limit in spec.template.resources.",
+  QuotaExceeded: "Raise the namespace's ResourceQuota, or lower spec.template.resources.",
+  LimitRange: "Set spec.template.resources within the namespace's LimitRange.",
+  NotAllowed:
+    "Give the operator the RBAC permission that the cause names, for example by upgrading its chart.",
+  MigrationPaused: "Change the goal in spec.bootstrap.migrateFrom when you are ready.",
+};
+
+/** Reports an update that waits, and any other operation that needs a person. */
+function* progressProblems({ cluster }: Facts): Generator<Problem> {
+  const { spec, status: { members = [], updatedReplicas = 0, operation } = {} } = cluster;
+  const { status, reason = "Idle", message = "" } = conditionOf(cluster, "Progressing") ?? {};
+  const { reason: availability = "" } = conditionOf(cluster, "Available") ?? {};
+  if (["QuorumLost", "LoginRefused", "Hibernated"].includes(availability) && operation?.type !== "Restore")
+    return;
+  const isStuck = status === "False" && reason !== "Idle";
+  const remedy =
+    stuckAdvice[reason] ??
+    `Correct the cause. ${commandText(cluster, "logs", "--operator")} shows what the operator has tried.`;
+  // A member without a Pod counts as outdated, although no update is due.
+  const outdated =
+    members.filter(({ health }) => health !== "Stopped" && health !== "Fenced").length - updatedReplicas;
+  const waiting = (why: string, advice: string): Problem => ({
+    code: "UpdateWaiting",
+    severity: "Warning",
+    cause: `The rolling update is waiting, with ${updatedReplicas} of ${countText(members.length, "member")} up to date: ${why}`,
+    advice: [advice],
+  });
+  const blocker = members.find(
+    ({ name, health }) => health !== "Healthy" && message.includes(`while ${name} `),
+  );
+  if (outdated > 0 && spec.paused) yield waiting("spec.paused is set", "Set spec.paused to false.");
+  else if (outdated > 0 && spec.updateStrategy.type === "OnDelete" && !isStuck)
+    yield waiting(
+      "spec.updateStrategy.type is OnDelete",
+      "Delete the outdated Pods one at a time, the leader's last.",
+    );
+  else if (outdated > 0 && blocker !== undefined) {
+    const step =
+      blocker.health === "Fenced"
+        ? `Run ${commandText(cluster, "unfence", blocker.name)}`
+        : `Bring ${blocker.name} back`;
+    yield waiting(message, `${step}. The update continues once all members are healthy.`);
+  } else if (isStuck && (operation === undefined ? outdated > 0 : operation.type === "Update"))
+    yield waiting(message, remedy);
+  else if (isStuck)
+    yield {
+      code: reason,
+      severity: "Warning",
+      cause: `The operator cannot continue: ${message}`,
+      advice: [remedy],
+    };
+}
+
+function largestStoreOf({ status }: Cluster): { readonly sizeBytes: number; readonly inUseBytes: number } {
+  const [largest] = (status?.members ?? []).toSorted((a, b) => (b.dbSizeBytes ?? 0) - (a.dbSizeBytes ?? 0));
+  return { sizeBytes: largest?.dbSizeBytes ?? 0, inUseBytes: largest?.dbInUseBytes ?? 0 };
+}
+
+function usageText(cluster: Cluster): string {
+  const [{ sizeBytes }, quotaBytes] = [largestStoreOf(cluster), quotaBytesOf(cluster)];
+  return `The database takes ${bytesText(sizeBytes)}, ${Math.round((100 * sizeBytes) / quotaBytes)}% of its quota of ${bytesText(quotaBytes)}`;
+}
+
+function spaceAdvice(cluster: Cluster): readonly string[] {
+  const { sizeBytes, inUseBytes } = largestStoreOf(cluster);
+  const { autoCompaction, quotaBackendBytes } = cluster.spec.options;
+  const isCompacted =
+    autoCompaction !== undefined || conditionOf(cluster, "HistoryCompacted")?.reason === "Compacted";
+  return [
+    ...(inUseBytes < sizeBytes * 0.8
+      ? [`Create an EtcdLikeDefrag, which frees about ${bytesText(sizeBytes - inUseBytes)}.`]
+      : []),
+    ...(isCompacted ? [] : ["Set spec.options.autoCompaction, unless a client compacts the key history."]),
+    `Find the largest prefixes with ${commandText(cluster, "console")}, and delete what you do not need.`,
+    quotaBackendBytes === undefined
+      ? "To raise the quota, raise spec.storage.size, or set spec.options.quotaBackendBytes."
+      : "To raise the quota, raise spec.options.quotaBackendBytes, and spec.storage.size if necessary.",
+  ];
+}
+
+function* quotaProblems({ cluster }: Facts): Generator<Problem> {
+  const isNear = largestStoreOf(cluster).sizeBytes >= quotaBytesOf(cluster) * nearQuotaShare;
+  if (!isNear || conditionOf(cluster, "Available")?.reason === "AlarmNoSpace") return;
+  const cause = `${usageText(cluster)}. At 100% the cluster rejects writes`;
+  yield { code: "NearQuota", severity: "Warning", cause, advice: spaceAdvice(cluster) };
+}
+
+function* certificateProblems({ cluster, nowMs }: Facts): Generator<Problem> {
+  for (const { plane, source, expiresAt } of cluster.status?.certificates ?? []) {
+    const renewalMs =
+      source === "Auto" ? cluster.spec.tls.rotation.renewBeforeSeconds * 1000 : Number.POSITIVE_INFINITY;
+    if (expiresAt === undefined || Date.parse(expiresAt) - nowMs > Math.min(expiresSoonMs, renewalMs))
+      continue;
+    const name = cluster.spec.tls[plane === "Peer" ? "peer" : "client"].secretName;
+    const advice =
+      source === "Auto"
+        ? `The operator should have renewed them. Check ${commandText(cluster, "logs", "--operator")}.`
+        : `Renew the certificate in Secret ${name}.`;
+    const cause = `${plane} certificates are valid until ${timeText(expiresAt, nowMs)}`;
+    yield { code: "CertificateExpiring", severity: "Warning", cause, advice: [advice] };
+  }
+}
+
+/** The remaining conditions that need a person when they are false, with the reasons that pass by themselves. */
+const otherConditions: Readonly<Record<string, readonly [advice: string, ...passing: string[]]>> = {
+  CertificatesReady: ["Correct the Secret that the cause names.", "Issuing"],
+  AuthReady: ["Correct the Secret with root's password.", "Changing", "Disabled", "LoginRefused", "Unknown"],
+  VersionsCompatible: ["Upgrade the operator, or raise spec.version, as the cause says."],
+  StorageReady: [
+    "Check the PVCs' Events, the StorageClass and the ResourceQuota.",
+    "Resizing",
+    "Incomplete",
+    "ChangingClass",
+    "NotBound",
+  ],
+  QuotaFits: ["Raise spec.storage.size, or lower spec.options.quotaBackendBytes."],
+  ObjectsReady: ["Rename the other object, or change the policy or controller that interferes.", "Missing"],
+  BindingsReady: [
+    "Correct spec.binding.deliverTo, or the operator's permissions in the target namespace.",
+    "Pending",
+  ],
+  HistoryCompacted: ["Set spec.options.autoCompaction."],
+};
+
+function* conditionProblems({ cluster }: Facts): Generator<Problem> {
+  for (const [type, [advice, ...passing]] of Object.entries(otherConditions)) {
+    const { status, reason = "", message = "" } = conditionOf(cluster, type) ?? {};
+    if (status === "False" && !passing.includes(reason))
+      yield { code: reason, severity: "Warning", cause: `${type} is false: ${message}`, advice: [advice] };
+  }
+}
+
+function sentenceOf(text: string): string {
+  return text.charAt(0).toUpperCase() + text.slice(1);
+}

@@ -1,0 +1,48 @@
+// Formats tables, sizes and times for people.
+
+import { plainLine } from "../lib/plain-text.ts";
+
+type Cell = string | number | undefined;
+
+/** Returns aligned lines. `-` stands for an undefined cell. */
+export function tableLines(cells: readonly (readonly Cell[])[]): readonly string[] {
+  const rows = cells.map((row) => row.map((cell) => plainLine(String(cell ?? "-"))));
+  const widthOf = (column: number) => rows.reduce((most, row) => Math.max(most, row[column]?.length ?? 0), 0);
+  const widths = (rows[0] ?? []).map((_, column) => widthOf(column));
+  return rows.map((row) =>
+    row
+      .map((cell, column) => cell.padEnd(widths[column] ?? 0))
+      .join("  ")
+      .trimEnd(),
+  );
+}
+
+export function bytesText(bytes: number): string {
+  const power = Math.min(4, Math.floor(Math.log2(Math.max(1, bytes)) / 10));
+  const amount = bytes / 1024 ** power;
+  return `${Number(amount.toFixed(amount < 100 ? 1 : 0))} ${["B", "KiB", "MiB", "GiB", "TiB"][power]}`;
+}
+
+/** Returns a duration in the style of kubectl's ages, such as 45s, 12m or 3d. */
+export function durationText(ms: number): string {
+  const seconds = Math.max(0, Math.floor(ms / 1000));
+  if (seconds < 120) return `${seconds}s`;
+  if (seconds < 120 * 60) return `${Math.floor(seconds / 60)}m`;
+  return seconds < 48 * 3_600 ? `${Math.floor(seconds / 3_600)}h` : `${Math.floor(seconds / 86_400)}d`;
+}
+
+/** Returns an RFC 3339 time with its distance from now: "2026-03-10T02:00:00Z (5m ago)". */
+export function timeText(time: string, nowMs: number): string {
+  const agoMs = nowMs - Date.parse(time);
+  return `${time} (${agoMs > -1_000 ? `${durationText(agoMs)} ago` : `in ${durationText(-agoMs)}`})`;
+}
+
+export function countText(count: number, noun: string): string {
+  return `${count.toLocaleString("en-US")} ${noun}${count === 1 ? "" : "s"}`;
+}
+
+/** Names up to ten things. */
+export function namesText(names: readonly string[]): string {
+  const more = names.length > 10 ? ` and ${names.length - 10} more` : "";
+  return names.length === 0 ? "none" : `${names.slice(0, 10).join(", ")}${more}`;
+}
