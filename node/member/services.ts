@@ -28,7 +28,7 @@ import type { PeerCalls } from "../network/peer/peer-calls.ts";
 import { realClock } from "../observe/real-clock.ts";
 import { nodeDisk } from "../storage/disk.ts";
 import { readCommitted } from "../storage/wal/committed.ts";
-import { responseBudgets, usageScanBytes } from "./memory/memory-budget.ts";
+import { responseBudgets, usageScanLimits } from "./memory/memory-budget.ts";
 
 export interface ServicesOptions {
   readonly api: MemberApi;
@@ -75,7 +75,7 @@ export function createServices({
       readWal: (span) => readCommitted(nodeDisk, walPath, span),
       wallMs: Date.now,
     }),
-    usage: new UsageService(api, usageScanBytes()),
+    usage: new UsageService(api, usageScanLimits()),
     cluster: new ClusterService({
       api,
       leader,

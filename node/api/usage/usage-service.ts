@@ -37,21 +37,27 @@ const pageVersionsMax = 100_000;
 const patternBytesMax = 256;
 /** A scan runs slices for this long before other work gets its turn. */
 const turnMs = 2;
-const sizeScansMax = 4;
 const otherRequestsMax = 16;
 const slash = 0x2f;
+
+export interface ScanLimits {
+  /** The memory that one scan of sizes may take. */
+  readonly bytesMax: number;
+  /** The number of such scans that run at once. */
+  readonly countMax: number;
+}
 
 export class UsageService {
   readonly #api: MemberApi;
   readonly #batchVersionsMax: number;
   /** The other requests have their own slots, so that they do not wait for scans of the whole store. */
-  readonly #sizeSlots = new ScanSlots(sizeScansMax);
+  readonly #sizeSlots: ScanSlots;
   readonly #otherSlots = new ScanSlots(otherRequestsMax);
 
-  /** `scanBytesMax` is the memory that one scan of sizes may take. */
-  constructor(api: MemberApi, scanBytesMax: number) {
+  constructor(api: MemberApi, { bytesMax, countMax }: ScanLimits) {
     this.#api = api;
-    this.#batchVersionsMax = 2 ** Math.floor(Math.log2(scanBytesMax / bytesPerVersion));
+    this.#sizeSlots = new ScanSlots(countMax);
+    this.#batchVersionsMax = 2 ** Math.floor(Math.log2(bytesMax / bytesPerVersion));
   }
 
   async children(request: ChildrenRequest, call: Call): Promise<ChildrenResponse> {

@@ -4,6 +4,7 @@
 
 import { getHeapStatistics } from "node:v8";
 import { type BudgetLimits, ResponseBudget, type ResponseBudgets } from "../../api/limits/response-budget.ts";
+import type { ScanLimits } from "../../api/usage/usage-service.ts";
 import type { ReplicaOptions } from "../../core/replica/options.ts";
 import { fitToMemory, mebibyte, memoryLimitBytes } from "../../lib/memory-limit.ts";
 
@@ -42,9 +43,9 @@ function responseLimits(): Record<keyof ResponseBudgets, BudgetLimits> {
   };
 }
 
-/** The memory of one scan of the Usage service. The full size measures a million versions in one pass over the records. */
-export function usageScanBytes(): number {
-  return fitToMemory(32 * mebibyte);
+/** A scan of the full size measures a million versions in one pass. One scan runs at 128 MiB, and four from 512 MiB on. */
+export function usageScanLimits(): ScanLimits {
+  return { bytesMax: fitToMemory(32 * mebibyte), countMax: Math.min(4, fitToMemory(16)) };
 }
 
 export function replicaSizes(): Pick<
