@@ -16,6 +16,8 @@ COPY tsconfig.json ./
 COPY proto proto
 COPY node node
 COPY operator operator
+# The console shows the runbooks.
+COPY charts/etcdlike/runbooks charts/etcdlike/runbooks
 # Node would run the TypeScript as it is, but every thread would then hold a compiler: 110 MB more in memory.
 RUN npm run build
 # The build takes in all packages but those with native parts, which a member finds beside it.

@@ -30,6 +30,7 @@ async function build() {
   // Loaded here, since `npm ci --omit=dev` leaves it out and needs no build.
   const { rolldown } = await import("rolldown");
   const { isolatedDeclarationSync } = await import("rolldown/experimental");
+  const { bundlePage } = await import("./console/bundle-page.ts");
   rmSync(dist, { recursive: true, force: true });
 
   /** Returns the chunks that came of it. An entry by itself holds what it needs and nothing of its neighbours. */
@@ -56,11 +57,13 @@ async function build() {
 
   const node = join(dist, "node");
   copyFileSync(join(root, "node", "bin.mjs"), join(node, "bin.mjs"));
+  const page = await bundlePage();
+  writeFileSync(join(node, "console-page.json"), JSON.stringify([...page.files]));
   const callers = Object.fromEntries(member.map((chunk) => [chunk.fileName, callersIn(chunk)]));
   writeFileSync(join(node, "callers.json"), JSON.stringify(callers));
   const index = readFileSync(join(root, "node", "index.ts"), "utf8");
   writeFileSync(join(node, "index.d.ts"), isolatedDeclarationSync("index.ts", index).code);
-  for (const [folder, chunks] of Object.entries({ node: member, operator, plugin })) {
+  for (const [folder, chunks] of Object.entries({ node: [...member, page], operator, plugin })) {
     const packages = packagesOf(chunks);
     writeFileSync(join(dist, folder, "LICENSES"), licensesOf(packages));
     writeFileSync(join(dist, folder, "bundled.cdx.json"), sbomOf(packages));

@@ -83,6 +83,10 @@ async function offlineCommand(
       const { runUndo } = await import("./commands/undo-command.ts");
       return (argv) => runUndo(argv, { log: log(), environment, write: writeAll });
     }
+    case "console": {
+      const { runConsole } = await import("./commands/console-command.ts");
+      return (argv) => runConsole(argv, { log: log(), environment, write: writeAll });
+    }
     case "check-peers": {
       const { runCheckPeers } = await import("./commands/check-peers-command.ts");
       return (argv) => runCheckPeers(argv, log());

@@ -21,7 +21,7 @@ function deadExports(files: Files): string[] {
   const code = new Map([...files].map(([path, text]) => [path, withoutComments(text)]));
   const importers = new Map<string, string[]>();
   for (const [path, text] of code) {
-    for (const [, target = ""] of text.matchAll(/"(\.\.?\/[^"]+\.ts)"/g)) {
+    for (const [, target = ""] of text.matchAll(/"(\.\.?\/[^"]+\.tsx?)"/g)) {
       const module = join(dirname(path), target);
       importers.set(module, [...(importers.get(module) ?? []), path]);
     }
@@ -44,7 +44,7 @@ function deadExports(files: Files): string[] {
 }
 
 test("the product has no dead exports", () => {
-  const paths = globSync(["{node,operator,test}/**/*.{ts,mjs}", ".ci/**/*.ts"], { cwd: root });
+  const paths = globSync(["{node,operator,test}/**/*.{ts,tsx,mjs}", ".ci/**/*.ts"], { cwd: root });
   assert.ok(paths.length > 1000);
   assert.deepEqual(
     deadExports(new Map(paths.map((path) => [path, readFileSync(join(root, path), "utf8")]))),

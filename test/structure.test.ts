@@ -72,7 +72,18 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     "node/observe",
     "node/migrate",
   ],
-  "node/commands": ["node/lib", "node/config", "node/migrate", "node/client", "node/backup", "node/member"],
+  "node/console/web": [],
+  "node/console": ["node/lib", "node/wire", ...core, "node/client", "node/backup"],
+  "node/commands": [
+    "node/lib",
+    "node/wire",
+    "node/config",
+    "node/migrate",
+    "node/client",
+    "node/backup",
+    "node/console",
+    "node/member",
+  ],
   node: ["node/lib", "node/config", "node/observe", "node/member", "node/commands"],
 
   "operator/lib": [],
@@ -128,6 +139,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
 
 /** Files that declare a port: adapters may import them wherever they stand. */
 const ports: readonly string[] = [
+  "node/console/calls.ts",
   "node/core/replica/log-store.ts",
   "node/api/snapshot-port.ts",
   "node/network/grpc/metrics.ts",
@@ -182,7 +194,7 @@ function read(path: string): SourceFile {
   return { path, folder: folderOf(path), text, targets };
 }
 
-const sources = globSync("{node,operator}/**/*.ts", { cwd: root })
+const sources = globSync("{node,operator}/**/*.{ts,tsx}", { cwd: root })
   .filter((path) => !path.endsWith(".test.ts") && !path.includes("/testing/"))
   .sort()
   .map(read);
@@ -297,7 +309,7 @@ test("the ban sees what it forbids", () => {
 });
 
 test("a file has at most 500 lines, or says in its header why it is long", () => {
-  const all = globSync("{node,operator,test}/**/*.{ts,mjs}", { cwd: root });
+  const all = globSync("{node,operator,test}/**/*.{ts,tsx,mjs}", { cwd: root });
   const wrong = all.filter((path) => {
     const text = readFileSync(join(root, path), "utf8");
     const header = /^(\/\/.*\n)*/.exec(text)?.[0] ?? "";

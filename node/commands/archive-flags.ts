@@ -89,7 +89,7 @@ Options:
 const text = { kind: "string", default: "" } as const;
 const toggle = { kind: "boolean", default: "false" } as const;
 const tlsNames = { cacert: "trusted-ca-file", cert: "cert-file", key: "key-file" } as const;
-const cluster: OfflineFlags = {
+export const clusterFlags: OfflineFlags = {
   endpoints: { kind: "list", default: "" },
   ...Object.fromEntries([...Object.entries(tlsNames).flat(), "user", "password"].map((name) => [name, text])),
 };
@@ -100,7 +100,7 @@ const restoring = { ...reading, ...target, "to-position": text };
 
 export const archiveFlags = {
   run: {
-    ...{ ...s3Flags, ...cluster, ...packingFlags, listen: text },
+    ...{ ...s3Flags, ...clusterFlags, ...packingFlags, listen: text },
     window: { kind: "string", default: "7d" },
     "base-interval": { kind: "string", default: "24h" },
     "segment-interval": { kind: "string", default: "3s" },
@@ -109,7 +109,7 @@ export const archiveFlags = {
   log: { ...reading, ...format, prefix: text, since: text, until: text },
   restore: { ...restoreFlags, ...restoring, out: text },
   verify: { ...s3Flags, "age-identity": text },
-  rehearse: { ...restoring, ...cluster, "result-file": text },
+  rehearse: { ...restoring, ...clusterFlags, "result-file": text },
   bootstrap: {
     ...{ ...restoreFlags, ...restoring, "result-file": text },
     "initial-cluster-state": { kind: "string", default: "new" },
@@ -117,18 +117,22 @@ export const archiveFlags = {
 } as const satisfies Readonly<Record<string, OfflineFlags>>;
 
 export const undoFlags: OfflineFlags = {
-  ...{ ...reading, ...target, ...cluster },
+  ...{ ...reading, ...target, ...clusterFlags },
   ...{ prefix: text, archive: text, snapshot: text, yes: toggle, "dry-run": toggle },
 };
 
-/** Reads the connection as etcdctl does. An endpoint without a scheme uses TLS if a certificate flag is set. */
-export function clusterOf(given: OfflineArguments, environment: Environment): ClusterAccess {
+/** Reads the connection as etcdctl does. An endpoint without a scheme uses TLS with a certificate flag or `wantsTls`. */
+export function clusterOf(
+  given: OfflineArguments,
+  environment: Environment,
+  wantsTls = false,
+): ClusterAccess {
   const setting = (name: string): string =>
     given.text(name) || environment[`ETCDCTL_${name.toUpperCase()}`] || "";
   const [caFile, certFile, keyFile] = Object.entries(tlsNames).map(
     ([name, other]) => given.text(other) || setting(name) || undefined,
   );
-  const hasTls = (caFile ?? certFile ?? keyFile) !== undefined;
+  const hasTls = wantsTls || (caFile ?? certFile ?? keyFile) !== undefined;
   const endpoints = setting("endpoints")
     .split(",")
     .map((one) => one.trim().replace(/\/$/, ""))

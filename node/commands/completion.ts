@@ -3,6 +3,7 @@
 
 import { flagGroups } from "../config/flags.ts";
 import { archiveFlags, undoFlags } from "./archive-flags.ts";
+import { consoleFlags } from "./console-flags.ts";
 import { hashFlags, restoreFlags, statusFlags } from "./snapshot-flags.ts";
 
 export const shells = ["bash", "zsh", "fish", "powershell"] as const;
@@ -17,6 +18,7 @@ const followers: Readonly<Record<string, readonly string[]>> = {
       "archive",
       "check-peers",
       "completion",
+      "console",
       "defrag",
       "export-datadir",
       "hashkv",
@@ -39,6 +41,7 @@ const followers: Readonly<Record<string, readonly string[]>> = {
     ...["--listen-url", "--timeout-seconds", "--trusted-ca-file"],
   ],
   completion: shells,
+  console: named(consoleFlags),
   defrag: ["--data-dir"],
   "export-datadir": ["--data-dir", "--out", "--wal-dir"],
   hashkv: named(hashFlags),

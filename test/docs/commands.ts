@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { runArchiveCommand } from "../../node/commands/archive-command.ts";
 import { runBackupCommand } from "../../node/commands/backup-command.ts";
 import { runCheckPeers } from "../../node/commands/check-peers-command.ts";
+import { runConsole } from "../../node/commands/console-command.ts";
 import { runDefrag, runExport, runInspect } from "../../node/commands/data-dir-command.ts";
 import { runSnapshotCommand } from "../../node/commands/snapshot-command.ts";
 import { runToolCommand } from "../../node/commands/tool-commands.ts";
@@ -44,6 +45,7 @@ export async function helpTexts(): Promise<ReadonlyMap<string, string>> {
     ),
     archive: await runArchiveCommand(help, terminal),
     undo: await runUndo(help, terminal),
+    console: await runConsole(help, terminal),
     "check-peers": await runCheckPeers(help, log),
     inspect: await runInspect(help),
     "export-datadir": await runExport(help, log),

@@ -17,6 +17,7 @@ const programs: Readonly<Record<string, Program>> = {
   unzip: { path: "/usr/bin/unzip", debianPackage: "unzip" },
   age: { path: "/usr/bin/age", debianPackage: "age" },
   zstd: { path: "/usr/bin/zstd", debianPackage: "zstd" },
+  chromium: { path: "/usr/bin/chromium", debianPackage: "chromium" },
   buildah: { path: "/usr/bin/buildah", debianPackage: "buildah" },
   debootstrap: { path: "/usr/sbin/debootstrap", debianPackage: "debootstrap" },
   registry: { path: "/usr/bin/docker-registry", debianPackage: "docker-registry" },

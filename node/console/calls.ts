@@ -1,0 +1,253 @@
+// The requests that the console's page sends to its server, and their responses. Both sides import these types.
+//
+// A request is POST /api/NAME with a JSON body. The response is a stream of JSON lines (`Line`).
+// Keys and prefixes are text as `keyText` writes it, so any bytes survive JSON, URLs and input fields.
+
+export type Line<Result> =
+  | { readonly progress: string; readonly partial?: Result | undefined }
+  | { readonly result: Result }
+  | { readonly error: string };
+
+export interface Calls {
+  about: Call<Empty, About>;
+  overview: Call<Empty, Overview>;
+  /** The keys and prefixes directly below a prefix. Revision 0 is the current one. */
+  names: Call<{ prefix: string; start: string; revision: number }, Page<Name>>;
+  /** The sizes of the first `limit` children. The list is empty if the server is etcd. */
+  figures: Call<{ prefix: string; start: string; limit: number }, readonly Footprint[]>;
+  search: Call<{ pattern: string; start: string }, Page<string>>;
+  /** Null if the key does not exist at the revision. */
+  value: Call<{ key: string; revision: number; format: Format | "auto"; reveal: boolean }, Value | null>;
+  /** The whole value in base64. */
+  download: Call<{ key: string; revision: number; reveal: boolean }, string>;
+  /** Reports the current revision as a partial result, at first and whenever the key or prefix changes. */
+  follow: Call<{ key: string; isPrefix: boolean }, number>;
+  /** The versions of a key, back from a revision to its creation. */
+  versions: Call<{ key: string; revision: number }, Versions>;
+  /** The latest changes of a key including deletions. This makes the server read its whole history. */
+  changes: Call<{ key: string }, Versions>;
+  revisionAt: Call<{ timeMs: number }, number>;
+  undoPreview: Call<{ prefix: string; revision: number }, UndoPreview>;
+  usage: Call<{ prefix: string }, Usage>;
+  /** Null if the server is etcd or a snapshot. */
+  top: Call<Empty, Top | null>;
+  leases: Call<{ start: string }, Leases>;
+  accounts: Call<Empty, Accounts>;
+  count: Call<{ key: string; isPrefix: boolean }, { readonly count: number; readonly revision: number }>;
+  /** Writes if the key's mod revision is `revision`, where 0 means that it does not exist. Returns the new revision. */
+  put: Call<{ key: string; revision: number; text: string; format: Format }, number>;
+  /** Deletes unless a key was written after `revision`. Returns the number of deleted keys. */
+  delete: Call<{ key: string; isPrefix: boolean; revision: number }, number>;
+  /** Applies the preview that was made at `previewRevision`. */
+  undo: Call<
+    { prefix: string; revision: number; previewRevision: number },
+    { readonly done: number; readonly leftAlone: number }
+  >;
+}
+
+interface Call<Request, Result> {
+  readonly request: Readonly<Request>;
+  readonly result: Result;
+}
+
+type Empty = Record<never, never>;
+
+export type CallName = keyof Calls;
+export type RequestOf<Name extends CallName> = Calls[Name]["request"];
+export type ResultOf<Name extends CallName> = Calls[Name]["result"];
+
+/** The body of a response with status 401. */
+export interface Unauthorized {
+  readonly error: string;
+  readonly needs: "token" | "login";
+}
+
+export interface About {
+  readonly kind: "etcdlike" | "etcd" | "snapshot";
+  /** The endpoints, or the snapshot's path. */
+  readonly place: string;
+  /** Empty without authentication. */
+  readonly user: string;
+  readonly allowsWrites: boolean;
+  readonly hasLogin: boolean;
+}
+
+export interface Page<Item> {
+  readonly items: readonly Item[];
+  /** The `start` of the next page; empty on the last one. */
+  readonly next: string;
+}
+
+export interface Name {
+  readonly key: string;
+  readonly isPrefix: boolean;
+}
+
+export interface Footprint extends Name {
+  readonly keyCount: number;
+  readonly liveBytes: number;
+  readonly historyBytes: number;
+}
+
+export interface UsageNode extends Footprint {
+  /** The largest children, largest first. Empty for a key, and for a prefix that was not looked into. */
+  readonly children: readonly UsageNode[];
+}
+
+export interface Usage {
+  readonly root: UsageNode;
+  readonly largestKeys: readonly Footprint[];
+  /** False if the server is etcd, which does not tell the size of its history. */
+  readonly hasHistory: boolean;
+}
+
+export interface Traffic {
+  readonly readCount: number;
+  readonly writeCount: number;
+  readonly bytes: number;
+}
+
+export interface Top {
+  readonly windowMs: number;
+  readonly missingEndpoints: readonly string[];
+  readonly clients: readonly (Traffic & { readonly client: string })[];
+  readonly prefixes: readonly (Traffic & { readonly prefix: string })[];
+  readonly rewrittenKeys: readonly {
+    readonly key: string;
+    readonly writeCount: number;
+    readonly bytes: number;
+  }[];
+  readonly slowWatchers: readonly { readonly client: string; readonly key: string; readonly lag: number }[];
+}
+
+export type Format = "text" | "json" | "yaml" | "hex";
+
+export interface Version {
+  readonly revision: number;
+  /** A revision at which this version can be read, even if its own has been compacted. */
+  readonly readableAt: number;
+  /** 0 for a deletion. */
+  readonly version: number;
+  readonly bytes: number;
+}
+
+export interface Versions {
+  /** Newest first. */
+  readonly items: readonly Version[];
+  /** Why the list ends. After "more", it goes on below the last revision. */
+  readonly end: "more" | "created" | "compacted" | "missing";
+}
+
+export interface Value extends Omit<Version, "readableAt"> {
+  readonly createRevision: number;
+  /** In hexadecimal; empty without a lease. */
+  readonly lease: string;
+  readonly format: Format;
+  readonly formats: readonly Format[];
+  /** For display: control characters are escaped. */
+  readonly text: string;
+  readonly isTruncated: boolean;
+  /** Such as "v1 Pod"; empty for other values. */
+  readonly description: string;
+  readonly secret: "none" | "masked" | "revealed";
+  /** "text" if the value survives a text field unchanged. */
+  readonly editFormat: "text" | "hex";
+}
+
+export type UndoAction = "create" | "change" | "delete" | "leaseGone";
+
+export interface UndoPreview {
+  readonly previewRevision: number;
+  readonly counts: Readonly<Record<UndoAction, number>>;
+  /** The first steps. */
+  readonly steps: readonly { readonly action: UndoAction; readonly key: string }[];
+}
+
+export interface MemberRow {
+  readonly id: string;
+  readonly name: string;
+  readonly url: string;
+  readonly role: "leader" | "follower" | "learner" | "unknown";
+  /** Undefined if the member did not respond, or was not asked. */
+  readonly status:
+    | {
+        readonly version: string;
+        readonly hasLeader: boolean;
+        /** The entries that the member has yet to apply to reach the newest committed one. */
+        readonly lag: number;
+        readonly sizeBytes: number;
+        readonly sizeInUseBytes: number;
+        readonly quotaBytes: number;
+      }
+    | undefined;
+  /** Why the member did not respond; empty otherwise. */
+  readonly error: string;
+}
+
+export interface Problem {
+  readonly severity: "critical" | "warning";
+  readonly text: string;
+  /** The name of the alert whose runbook applies. */
+  readonly runbook: string;
+}
+
+/** A figure is null when it is not known. */
+export interface Sample {
+  readonly timeMs: number;
+  readonly readsPerSecond: number | null;
+  readonly writesPerSecond: number | null;
+  /** The duration of one linearizable read by the console. */
+  readonly readMs: number | null;
+  /** The 99th percentile of the slowest member. */
+  readonly walSyncMs: number | null;
+}
+
+export interface Overview {
+  readonly revision: number;
+  readonly members: readonly MemberRow[];
+  readonly alarms: readonly { readonly member: string; readonly alarm: string }[];
+  readonly problems: readonly Problem[];
+  readonly samples: readonly Sample[];
+  /** What the page cannot show, and why. */
+  readonly notes: readonly string[];
+}
+
+export interface Lease {
+  readonly id: string;
+  readonly ttlSeconds: number;
+  /** Null in a snapshot. */
+  readonly remainingSeconds: number | null;
+  readonly keyCount: number;
+  /** The first keys. */
+  readonly keys: readonly string[];
+}
+
+export interface Lock {
+  readonly name: string;
+  /** The holder, followed by the first waiters in their order. */
+  readonly queue: readonly { readonly key: string; readonly lease: string }[];
+}
+
+export interface Leases extends Page<Lease> {
+  readonly total: number;
+  readonly locks: readonly Lock[];
+}
+
+export interface Role {
+  readonly name: string;
+  readonly permissions: readonly {
+    readonly access: string;
+    readonly scope: "key" | "prefix" | "range" | "from";
+    readonly key: string;
+    readonly end: string;
+  }[];
+}
+
+export interface Accounts {
+  readonly isEnabled: boolean;
+  /** True if the list has only the caller and its roles. */
+  readonly isOwnOnly: boolean;
+  readonly isTruncated: boolean;
+  readonly users: readonly { readonly name: string; readonly roles: readonly string[] }[];
+  readonly roles: readonly Role[];
+}

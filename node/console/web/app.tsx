@@ -1,0 +1,184 @@
+// The frame around the pages: access, navigation, the theme and keyboard shortcuts.
+
+import type { ComponentType } from "preact";
+import { useEffect, useLayoutEffect, useState } from "preact/hooks";
+import type { Unauthorized } from "../calls.ts";
+import { logOut, rememberToken, whenUnauthorized } from "./api.ts";
+import { AboutContext, useAbout, useAction, useCall } from "./hooks.ts";
+import { HistoryPage } from "./pages/history.tsx";
+import { KeysPage } from "./pages/keys.tsx";
+import { LeasesPage } from "./pages/leases.tsx";
+import { Login } from "./pages/login.tsx";
+import { OverviewPage } from "./pages/overview.tsx";
+import { UsagePage } from "./pages/usage.tsx";
+import { UsersPage } from "./pages/users.tsx";
+import { Dialog } from "./parts/dialog.tsx";
+import { Icon } from "./parts/icon.tsx";
+import { Badge, Empty, Notice, Shown } from "./parts/layout.tsx";
+import { linkTo, type PageName, type Place, useRoute } from "./route.ts";
+
+const pages: readonly { name: PageName; title: string; Page: ComponentType<{ place: Place }> }[] = [
+  { name: "overview", title: "Overview", Page: OverviewPage },
+  { name: "keys", title: "Keys", Page: KeysPage },
+  { name: "history", title: "History", Page: HistoryPage },
+  { name: "usage", title: "Usage", Page: UsagePage },
+  { name: "leases", title: "Leases", Page: LeasesPage },
+  { name: "users", title: "Users", Page: UsersPage },
+];
+
+const shortcuts = [
+  ["1 to 6", "Go to a page"],
+  ["/", "Search keys"],
+  ["↑ ↓ Home End", "Move in the tree"],
+  ["→ ←", "Open or close a prefix"],
+  ["Enter", "Show a key"],
+  ["t", "Switch between light and dark"],
+  ["?", "Show this list"],
+] as const;
+
+const retryMs = 3_000;
+const themeItem = "etcdlike-theme";
+
+function toggleTheme(): void {
+  const { dataset } = document.documentElement;
+  const isDark = dataset["theme"]
+    ? dataset["theme"] === "dark"
+    : matchMedia("(prefers-color-scheme: dark)").matches;
+  dataset["theme"] = isDark ? "light" : "dark";
+  localStorage.setItem(themeItem, dataset["theme"]);
+}
+
+export function App() {
+  const [denied, setDenied] = useState<Unauthorized | undefined>(undefined);
+  useLayoutEffect(() => {
+    whenUnauthorized(setDenied);
+    document.documentElement.dataset["theme"] = localStorage.getItem(themeItem) ?? "";
+  }, []);
+  return denied === undefined ? <Admitted /> : <Login denied={denied} onDone={() => setDenied(undefined)} />;
+}
+
+function Admitted() {
+  const about = useCall("about", {});
+  const isAccepted = about.data !== undefined;
+  useEffect(() => {
+    const timer = about.error === undefined ? undefined : setTimeout(about.reload, retryMs);
+    return () => clearTimeout(timer);
+  }, [about.error]);
+  useEffect(() => (isAccepted ? rememberToken() : undefined), [isAccepted]);
+  if (about.data === undefined)
+    return (
+      <main class="alone">
+        <Shown of={about}>{() => null}</Shown>
+      </main>
+    );
+  return (
+    <AboutContext.Provider value={about.data}>
+      <Frame />
+    </AboutContext.Provider>
+  );
+}
+
+function Frame() {
+  const about = useAbout();
+  const { page, place } = useRoute();
+  const current = pages.find(({ name }) => name === page);
+  const [showsHelp, setShowsHelp] = useState(false);
+  const [copiedHash, setCopiedHash] = useState<string | undefined>(undefined);
+  const action = useAction();
+  useEffect(() => {
+    document.title = `${current?.title ?? "Not found"} · etcdlike console`;
+  }, [current]);
+  useEffect(() => {
+    const onKey = (event: KeyboardEvent) => {
+      const isTaken = (event.target as Element).closest("input, textarea, select, dialog") !== null;
+      if (isTaken || event.ctrlKey || event.metaKey || event.altKey) return;
+      const numbered = pages[Number(event.key) - 1];
+      if (numbered !== undefined) location.hash = linkTo(numbered.name);
+      else if (event.key === "t") toggleTheme();
+      else if (event.key === "?") setShowsHelp(true);
+      else if (event.key === "/") focusSearch();
+      else return;
+      event.preventDefault();
+    };
+    addEventListener("keydown", onKey);
+    return () => removeEventListener("keydown", onKey);
+  }, []);
+  const copyLink = async () => {
+    await navigator.clipboard.writeText(location.origin + location.pathname + location.hash);
+    setCopiedHash(location.hash);
+  };
+  return (
+    <div class="frame">
+      <nav aria-label="Pages">
+        <div class="brand">
+          <img src="icon.svg" alt="" width="26" height="26" />
+          etcdlike
+        </div>
+        {pages.map(({ name, title }) => (
+          <a key={name} href={linkTo(name)} aria-current={name === page ? "page" : undefined}>
+            <Icon name={name} />
+            {title}
+          </a>
+        ))}
+        <div class="tools">
+          <button type="button" onClick={toggleTheme}>
+            <Icon name="theme" />
+            Light or dark
+          </button>
+          <button type="button" onClick={() => setShowsHelp(true)}>
+            <Icon name="keyboard" />
+            Shortcuts
+          </button>
+        </div>
+      </nav>
+      <main>
+        <header>
+          <h1>{current?.title ?? "Not found"}</h1>
+          <span class="place" title={about.place}>
+            {about.place}
+          </span>
+          <Badge>{about.kind}</Badge>
+          {about.user !== "" && <Badge>user {about.user}</Badge>}
+          {about.allowsWrites ? <Badge tone="warning">writes allowed</Badge> : <Badge>read-only</Badge>}
+          <button
+            type="button"
+            title="The link does not contain your token"
+            onClick={() => action.run(copyLink)}
+          >
+            {copiedHash === location.hash ? "Link copied" : "Copy link"}
+          </button>
+          {about.hasLogin && (
+            <button type="button" onClick={() => action.run(() => logOut().then(() => location.reload()))}>
+              Log out
+            </button>
+          )}
+        </header>
+        {action.error && <Notice tone="critical">{action.error}</Notice>}
+        {current === undefined ? <Empty title="There is no such page" /> : <current.Page place={place} />}
+      </main>
+      {showsHelp && (
+        <Dialog title="Keyboard shortcuts" onClose={() => setShowsHelp(false)}>
+          <dl class="shortcuts">
+            {shortcuts.map(([keys, effect]) => (
+              <div key={keys}>
+                <dt>
+                  <kbd>{keys}</kbd>
+                </dt>
+                <dd>{effect}</dd>
+              </div>
+            ))}
+          </dl>
+        </Dialog>
+      )}
+    </div>
+  );
+}
+
+function focusSearch(): void {
+  const focus = () => document.getElementById("search")?.focus();
+  if (document.getElementById("search") !== null) focus();
+  else {
+    addEventListener("hashchange", () => requestAnimationFrame(focus), { once: true });
+    location.hash = linkTo("keys");
+  }
+}

@@ -1,0 +1,141 @@
+// Hooks that load data, keep it fresh, and run the user's actions.
+
+import { createContext } from "preact";
+import { useContext, useEffect, useRef, useState } from "preact/hooks";
+import type { About, CallName, RequestOf, ResultOf } from "../calls.ts";
+import { type CallOptions, call } from "./api.ts";
+
+const followRetryMs = 3_000;
+
+export const AboutContext = createContext<About | undefined>(undefined);
+export const useAbout = (): About => useContext(AboutContext) as About;
+
+export interface Loaded<T> {
+  /** The last result. It stays while the next one is loading. */
+  readonly data: T | undefined;
+  readonly error: string | undefined;
+  /** Undefined unless a load that the user asked for is in progress. */
+  readonly progress: string | undefined;
+  readonly reload: () => void;
+}
+
+/**
+ * Loads when `id` changes, and refreshes in the background when `tick` does. A refresh waits `restFactor` times as long as the
+ * last load took, so an open page is a small load on a large store.
+ */
+export function useLoad<T>(
+  id: string,
+  load: (options: Required<CallOptions<unknown>>) => Promise<T>,
+  tick = 0,
+  restFactor = 10,
+): Loaded<T> {
+  const [state, setState] = useState<Omit<Loaded<T>, "reload">>({
+    data: undefined,
+    error: undefined,
+    progress: "",
+  });
+  const [reloads, setReloads] = useState(0);
+  const latest = useRef({ load, tick, wake() {} });
+  latest.current = { ...latest.current, load, tick };
+  useEffect(() => {
+    const ended = new AbortController();
+    const stop = ended.signal;
+    const update = (change: Partial<Loaded<T>>) => stop.aborted || setState((old) => ({ ...old, ...change }));
+    void (async () => {
+      update({ error: undefined, progress: "" });
+      for (let isFirst = true; !stop.aborted; isFirst = false) {
+        const [{ load, tick }, began] = [latest.current, performance.now()];
+        const onProgress = (progress: string, data: unknown) =>
+          isFirst && update({ progress, ...(data === undefined ? {} : { data: data as T }) });
+        await load({ stop, onProgress }).then(
+          (data) => update({ data, error: undefined, progress: undefined }),
+          ({ message }: Error) =>
+            update({ error: message, progress: undefined, ...(isFirst ? { data: undefined } : {}) }),
+        );
+        await new Promise((resolve) =>
+          setTimeout(resolve, Math.min(60_000, restFactor * (performance.now() - began))),
+        );
+        if (!stop.aborted && latest.current.tick === tick)
+          await new Promise<void>((resolve) => Object.assign(latest.current, { wake: resolve }));
+      }
+    })();
+    return () => ended.abort();
+  }, [id, reloads]);
+  useEffect(() => latest.current.wake(), [tick]);
+  return { ...state, reload: () => setReloads((count) => count + 1) };
+}
+
+export function useCall<Name extends CallName>(
+  name: Name,
+  request: RequestOf<Name>,
+  tick = 0,
+): Loaded<ResultOf<Name>> {
+  return useLoad(JSON.stringify([name, request]), (options) => call(name, request, options), tick);
+}
+
+/** Repeats a cheap call every two seconds. It does not slow down when it has to wait for a failed member. */
+export function usePoll<Name extends "overview" | "top">(name: Name): Loaded<ResultOf<Name>> {
+  return useLoad(name, (options) => call(name, {}, options), useInterval(2_000), 0);
+}
+
+function useIsVisible(): boolean {
+  const [isVisible, setIsVisible] = useState(!document.hidden);
+  useEffect(() => {
+    const note = () => setIsVisible(!document.hidden);
+    document.addEventListener("visibilitychange", note);
+    return () => document.removeEventListener("visibilitychange", note);
+  }, []);
+  return isVisible;
+}
+
+/** Returns a number that rises at an interval while the page is visible. A snapshot does not change, so there it stays. */
+export function useInterval(everyMs: number): number {
+  const [tick, setTick] = useState(0);
+  const isOn = [useIsVisible(), useAbout().kind !== "snapshot"].every(Boolean);
+  useEffect(() => {
+    const timer = isOn ? setInterval(() => setTick((count) => count + 1), everyMs) : undefined;
+    return () => clearInterval(timer);
+  }, [isOn, everyMs]);
+  return tick;
+}
+
+/** Returns the latest revision at which the key or prefix changed. A hidden page gives up its connection, since a browser has few. */
+export function useFollow(key: string, isPrefix: boolean, isWanted = true): number {
+  const [revision, setRevision] = useState(0);
+  const isOn = [useIsVisible(), useAbout().kind !== "snapshot", isWanted].every(Boolean);
+  useEffect(() => {
+    const ended = new AbortController();
+    void (async () => {
+      while (isOn && !ended.signal.aborted) {
+        const onProgress = (_: string, now = 0) => setRevision(now);
+        // After a failure the page refreshes, and its own calls then report what is wrong.
+        await call("follow", { key, isPrefix }, { stop: ended.signal, onProgress }).catch(
+          () => ended.signal.aborted || setRevision(-performance.now()),
+        );
+        await new Promise((resolve) => setTimeout(resolve, followRetryMs));
+      }
+    })();
+    return () => ended.abort();
+  }, [key, isPrefix, isOn]);
+  return revision;
+}
+
+export interface Action {
+  readonly isBusy: boolean;
+  readonly error: string | undefined;
+  /** Does nothing while earlier work is in progress. */
+  readonly run: (work: () => Promise<unknown>) => void;
+}
+
+export function useAction(): Action {
+  const [state, setState] = useState<Omit<Action, "run">>({ isBusy: false, error: undefined });
+  const run: Action["run"] = (work) => {
+    if (state.isBusy) return;
+    setState({ isBusy: true, error: undefined });
+    work().then(
+      () => setState({ isBusy: false, error: undefined }),
+      ({ message }: Error) => setState({ isBusy: false, error: message }),
+    );
+  };
+  return { ...state, run };
+}

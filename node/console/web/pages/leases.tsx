@@ -1,0 +1,91 @@
+// Leases with their keys, and the holders and waiters of locks and elections.
+
+import type { Lease, Lock } from "../../calls.ts";
+import { countText, numberText, secondsText } from "../format.ts";
+import { useCall, useInterval } from "../hooks.ts";
+import { Badge, Bar, Card, Empty, KeyLink, Shown, Table } from "../parts/layout.tsx";
+import { linkTo, type Place } from "../route.ts";
+
+const waitersMax = 10;
+
+export function LeasesPage({ place: { start = "" } }: { readonly place: Place }) {
+  const leases = useCall("leases", { start }, useInterval(2_000));
+  return (
+    <Shown of={leases}>
+      {({ items, next, total, locks }) => (
+        <>
+          {locks.length > 0 && (
+            <Card title="Locks and elections">
+              <Table headings={["Name", "Holder's lease", "Waiters, in order"]} rows={locks.map(lockCells)} />
+            </Card>
+          )}
+          <Card
+            title="Leases"
+            aside={
+              <>
+                <small>{countText(total, "lease")}</small>
+                {start !== "" && (
+                  <a class="button" href={linkTo("leases")}>
+                    First page
+                  </a>
+                )}
+                {next !== "" && (
+                  <a class="button" href={linkTo("leases", { start: next })}>
+                    Next page
+                  </a>
+                )}
+              </>
+            }
+          >
+            {items.length === 0 ? (
+              <Empty title="No leases">Keys with a TTL, locks and elections appear here.</Empty>
+            ) : (
+              <Table headings={["ID", ">TTL", "Remaining", "Keys"]} rows={items.map(leaseCells)} />
+            )}
+          </Card>
+        </>
+      )}
+    </Shown>
+  );
+}
+
+function lockCells({ name, queue }: Lock) {
+  const [holder, ...waiters] = queue.map(({ key, lease }) => (
+    <a key={key} class="key" href={linkTo("keys", { key })}>
+      {lease}
+    </a>
+  ));
+  return [
+    <span key="name" class="key">
+      {name}
+    </span>,
+    <Badge key="holder" tone="good">
+      {holder}
+    </Badge>,
+    <div key="waiters" class="lines">
+      {waiters.length === 0 ? "none" : waiters.slice(0, waitersMax)}
+      {waiters.length > waitersMax && <small>and {numberText(waiters.length - waitersMax)} more</small>}
+    </div>,
+  ];
+}
+
+function leaseCells({ id, ttlSeconds, remainingSeconds, keyCount, keys }: Lease) {
+  return [
+    <span key="id" class="key whole">
+      {id}
+    </span>,
+    secondsText(ttlSeconds),
+    remainingSeconds === null ? (
+      "–"
+    ) : (
+      <span key="left" class="measured">
+        <Bar shares={[remainingSeconds / ttlSeconds, 0]} />
+        {secondsText(remainingSeconds)}
+      </span>
+    ),
+    <div key="keys" class="lines">
+      {keyCount === 0 ? "none" : keys.map((key) => <KeyLink key={key} name={key} />)}
+      {keyCount > keys.length && <small>and {numberText(keyCount - keys.length)} more</small>}
+    </div>,
+  ];
+}

@@ -1,0 +1,203 @@
+// What fills the store, and who loads it.
+
+import type { ComponentChildren } from "preact";
+import type { Footprint, Top, Traffic } from "../../calls.ts";
+import { bytesText, countText, numberText, secondsText } from "../format.ts";
+import { useAbout, useCall, usePoll } from "../hooks.ts";
+import { Bar, Card, Empty, KeyLink, Notice, Path, Shown, Table } from "../parts/layout.tsx";
+import { branching, sizeOf, Treemap } from "../parts/treemap.tsx";
+import { linkTo, type Place } from "../route.ts";
+
+const rowsMax = 10;
+
+export function UsagePage({ place: { prefix = "" } }: { readonly place: Place }) {
+  const { kind } = useAbout();
+  return (
+    <>
+      <div class="columns usage">
+        <Sizes key={prefix} prefix={prefix} />
+        {kind === "etcdlike" && <Load />}
+      </div>
+      {kind === "etcd" && (
+        <Notice>
+          This server is etcd, so the console has read all keys to measure them. The size of the history, the
+          busiest clients and prefixes, the most rewritten keys and slow watchers need an etcdlike server.
+        </Notice>
+      )}
+    </>
+  );
+}
+
+function Sizes({ prefix }: { readonly prefix: string }) {
+  const usage = useCall("usage", { prefix });
+  const { data } = usage;
+  return (
+    <>
+      <section class="card" aria-label="Treemap">
+        <div class="card-head">
+          <Path page="usage" path={prefix} root="All keys" />
+          {data && (
+            <div class="legend">
+              <b>{countText(data.root.keyCount, "key")}</b>
+              <span>
+                <i />
+                Live <b>{bytesText(data.root.liveBytes)}</b>
+              </span>
+              {data.hasHistory && (
+                <span>
+                  <i class="hatched" />
+                  History <b>{bytesText(data.root.historyBytes)}</b>
+                </span>
+              )}
+            </div>
+          )}
+          <button type="button" disabled={usage.progress !== undefined} onClick={usage.reload}>
+            Refresh
+          </button>
+        </div>
+        <Shown of={usage}>
+          {({ root }) =>
+            sizeOf(root) === 0 ? (
+              <Empty title="No keys">Nothing that you may read is stored here.</Empty>
+            ) : (
+              <Treemap root={root} />
+            )
+          }
+        </Shown>
+      </section>
+      {data && sizeOf(data.root) > 0 && (
+        <>
+          <Footprints
+            title="Largest prefixes"
+            items={branching(data.root).children.filter(({ isPrefix }) => isPrefix)}
+            hasHistory={data.hasHistory}
+          />
+          <Footprints title="Largest keys" items={data.largestKeys} hasHistory={data.hasHistory} />
+        </>
+      )}
+    </>
+  );
+}
+
+function Footprints({
+  title,
+  items,
+  hasHistory,
+}: {
+  readonly title: string;
+  readonly items: readonly Footprint[];
+  readonly hasHistory: boolean;
+}) {
+  const largest = Math.max(...items.map(sizeOf));
+  const rows = items.slice(0, rowsMax).map(({ key, isPrefix, keyCount, liveBytes, historyBytes }) => [
+    <a
+      key="name"
+      class="key"
+      href={isPrefix ? linkTo("usage", { prefix: key }) : linkTo(keyCount > 0 ? "keys" : "history", { key })}
+    >
+      {key.slice(0, 500)}
+    </a>,
+    <Bar key="bar" shares={[liveBytes / largest, historyBytes / largest]} />,
+    bytesText(liveBytes),
+    ...(hasHistory ? [bytesText(historyBytes)] : []),
+  ]);
+  return (
+    <List
+      title={title}
+      headings={["Name", "Size", ">Live", ...(hasHistory ? [">History"] : [])]}
+      rows={rows}
+      none="There are none here."
+    />
+  );
+}
+
+function Load() {
+  const top = usePoll("top");
+  return <Shown of={top}>{(data) => data && <TopLists top={data} />}</Shown>;
+}
+
+function TopLists({ top }: { readonly top: Top }) {
+  const aside = <small>last {secondsText(top.windowMs / 1000)}</small>;
+  const counts = [">Reads", ">Writes", ">Traffic"];
+  const cellsOf = ({ readCount, writeCount, bytes }: Traffic) => [
+    numberText(readCount),
+    numberText(writeCount),
+    bytesText(bytes),
+  ];
+  const none = "There were no requests.";
+  return (
+    <>
+      {top.missingEndpoints.length > 0 && (
+        <Notice tone="warning">
+          The traffic of {top.missingEndpoints.join(", ")} is missing, because there was no response.
+        </Notice>
+      )}
+
+      <List
+        title="Busiest clients"
+        aside={aside}
+        none={none}
+        headings={["Client", ...counts]}
+        rows={top.clients.map((one) => [
+          <span key="name" class="key">
+            {one.client}
+          </span>,
+          ...cellsOf(one),
+        ])}
+      />
+      <List
+        title="Busiest prefixes"
+        aside={aside}
+        none={none}
+        headings={["Prefix", ...counts]}
+        rows={top.prefixes.map((one) => [
+          <a key="name" class="key" href={linkTo("keys", { prefix: one.prefix })}>
+            {one.prefix || "(no prefix)"}
+          </a>,
+          ...cellsOf(one),
+        ])}
+      />
+      <List
+        title="Most rewritten keys"
+        aside={aside}
+        none="No key was written more than once."
+        headings={["Key", ">Writes", ">Largest value"]}
+        rows={top.rewrittenKeys.map((one) => [
+          <KeyLink key="name" name={one.key} />,
+          numberText(one.writeCount),
+          bytesText(one.bytes),
+        ])}
+      />
+      <List
+        title="Slow watchers"
+        aside={aside}
+        none="All watchers have kept up."
+        headings={["Client", "Key", ">Revisions behind"]}
+        rows={top.slowWatchers.map((one) => [
+          one.client,
+          <span key="name" class="key">
+            {one.key}
+          </span>,
+          numberText(one.lag),
+        ])}
+      />
+    </>
+  );
+}
+
+function List({
+  title,
+  aside,
+  none,
+  ...table
+}: Parameters<typeof Table>[0] & {
+  readonly title: string;
+  readonly aside?: ComponentChildren;
+  readonly none: string;
+}) {
+  return (
+    <Card title={title} aside={aside}>
+      {table.rows.length === 0 ? <Empty title={none} /> : <Table {...table} />}
+    </Card>
+  );
+}

@@ -1,0 +1,73 @@
+// Users with their roles, and roles with their key ranges.
+
+import type { Role } from "../../calls.ts";
+import { useCall } from "../hooks.ts";
+import { Badge, Card, Empty, Notice, Shown, Table } from "../parts/layout.tsx";
+
+export function UsersPage() {
+  return (
+    <Shown of={useCall("accounts", {})}>
+      {({ isEnabled, isOwnOnly, isTruncated, users, roles }) => (
+        <>
+          {!isEnabled && (
+            <Notice tone="warning">
+              Authentication is disabled, so every client may read and write all keys.
+            </Notice>
+          )}
+          {isOwnOnly && <Notice>You see only your own user and roles. The others need the root role.</Notice>}
+          {isTruncated && <Notice>Only the first users and roles are listed.</Notice>}
+          <div class="columns">
+            <Card title="Users">
+              {users.length === 0 ? (
+                <Empty title="No users">Add one with etcdctl user add.</Empty>
+              ) : (
+                <Table
+                  headings={["Name", "Roles"]}
+                  rows={users.map(({ name, roles }) => [
+                    <b key="name">{name}</b>,
+                    roles.length === 0 ? "none" : roles.map((role) => <Badge key={role}>{role}</Badge>),
+                  ])}
+                />
+              )}
+            </Card>
+            <Card title="Roles">
+              {roles.length === 0 ? (
+                <Empty title="No roles">Add one with etcdctl role add.</Empty>
+              ) : (
+                <Table
+                  headings={["Name", "Permissions"]}
+                  rows={roles.map((role) => [
+                    <b key="name">{role.name}</b>,
+                    <Permissions key="ranges" role={role} />,
+                  ])}
+                />
+              )}
+            </Card>
+          </div>
+        </>
+      )}
+    </Shown>
+  );
+}
+
+function Permissions({ role: { name, permissions } }: { readonly role: Role }) {
+  if (name === "root") return <>Everything</>;
+  return (
+    <div class="lines">
+      {permissions.length === 0 && "none"}
+      {permissions.map(({ access, scope, key, end }) => (
+        <span key={`${key} ${scope} ${end}`}>
+          <Badge tone={access === "read" ? "neutral" : "accent"}>{access}</Badge>
+          {scope === "from" && key === "" ? "all keys" : `${scope} `}
+          <span class="key">{key}</span>
+          {scope === "range" && (
+            <>
+              {" "}
+              up to <span class="key">{end}</span>
+            </>
+          )}
+        </span>
+      ))}
+    </div>
+  );
+}

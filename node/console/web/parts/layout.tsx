@@ -1,0 +1,184 @@
+// Small elements that all pages use: cards, tables, badges, and the loading, empty and error states.
+
+import type { ComponentChildren } from "preact";
+import { nameBelow, prefixesOf } from "../format.ts";
+import type { Loaded } from "../hooks.ts";
+import { linkTo, type PageName } from "../route.ts";
+
+type Tone = "neutral" | "good" | "warning" | "critical" | "accent";
+
+interface Parent {
+  readonly children?: ComponentChildren;
+}
+
+export function Card({
+  title,
+  aside,
+  children,
+}: Parent & { readonly title: string; readonly aside?: ComponentChildren }) {
+  return (
+    <section class="card" aria-label={title}>
+      <div class="card-head">
+        <h2>{title}</h2>
+        {aside}
+      </div>
+      {children}
+    </section>
+  );
+}
+
+export function Badge({ tone = "neutral", children }: Parent & { readonly tone?: Tone }) {
+  return <span class={`badge ${tone}`}>{children}</span>;
+}
+
+export function Notice({ tone = "neutral", children }: Parent & { readonly tone?: Tone }) {
+  return (
+    <div class={`notice ${tone}`} role={tone === "critical" ? "alert" : "note"}>
+      {children}
+    </div>
+  );
+}
+
+export function Empty({ title, children }: Parent & { readonly title: string }) {
+  return (
+    <div class="empty">
+      <strong>{title}</strong>
+      {children && <p>{children}</p>}
+    </div>
+  );
+}
+
+export function Progress({ text }: { readonly text: string }) {
+  return (
+    <div class="progress" role="status">
+      <span class="spinner" />
+      {text || "Loading"}
+    </div>
+  );
+}
+
+/** Shows the data once it is there, and otherwise the progress or the error. */
+export function Shown<T>({
+  of,
+  children,
+}: {
+  readonly of: Loaded<T>;
+  readonly children: (data: T) => ComponentChildren;
+}) {
+  const { data, error, progress, reload } = of;
+  return (
+    <>
+      {error !== undefined && (
+        <Notice tone="critical">
+          <span>{error}</span>
+          <button type="button" onClick={reload}>
+            Try again
+          </button>
+        </Notice>
+      )}
+      {data !== undefined && children(data)}
+      {progress !== undefined && (data === undefined || progress !== "") && <Progress text={progress} />}
+    </>
+  );
+}
+
+/** A heading that starts with ">" belongs to a column of numbers. */
+export function Table({
+  headings,
+  rows,
+}: {
+  readonly headings: readonly string[];
+  readonly rows: readonly (readonly ComponentChildren[])[];
+}) {
+  const classOf = (column: number) => (headings[column]?.startsWith(">") ? "number" : undefined);
+  return (
+    <div class="table">
+      <table>
+        <thead>
+          <tr>
+            {headings.map((heading, i) => (
+              <th key={heading} class={classOf(i)}>
+                {heading.replace(">", "")}
+              </th>
+            ))}
+          </tr>
+        </thead>
+        <tbody>
+          {rows.map((cells, row) => (
+            <tr key={row}>
+              {cells.map((cell, i) => (
+                <td key={headings[i]} class={classOf(i)}>
+                  {cell}
+                </td>
+              ))}
+            </tr>
+          ))}
+        </tbody>
+      </table>
+    </div>
+  );
+}
+
+/** `shares` are the fractions of the solid part and of the hatched part. */
+export function Bar({
+  shares,
+  tone = "accent",
+}: {
+  readonly shares: readonly [number, number];
+  readonly tone?: Tone;
+}) {
+  const [solid, hatched] = shares.map((share) => `${100 * Math.max(0, Math.min(1, share || 0))}%`);
+  return (
+    <span class={`bar ${tone}`}>
+      <span style={{ width: solid }} />
+      <span class="hatched" style={{ width: hatched }} />
+    </span>
+  );
+}
+
+export function KeyLink({ name }: { readonly name: string }) {
+  return (
+    <a class="key" href={linkTo("keys", { key: name })}>
+      {name}
+    </a>
+  );
+}
+
+/** Shows a key or prefix with a link for each of its prefixes. */
+export function Path({
+  page,
+  path,
+  root,
+}: {
+  readonly page: PageName;
+  readonly path: string;
+  readonly root?: string;
+}) {
+  const prefixes = prefixesOf(path);
+  return (
+    <div class="path">
+      {root !== undefined && (
+        <a class="root" href={linkTo(page)}>
+          {root}
+        </a>
+      )}
+      <span class="key">
+        {prefixes.map((prefix, i) => (
+          <a key={prefix} href={linkTo(page, { prefix })}>
+            {nameBelow(prefixes[i - 1] ?? "", prefix)}
+          </a>
+        ))}
+        {path.slice(prefixes.at(-1)?.length ?? 0)}
+      </span>
+    </div>
+  );
+}
+
+/** Returns a submit handler that passes the form's fields on. */
+export function submitted(use: (field: (name: string) => string) => void): (event: Event) => void {
+  return (event) => {
+    event.preventDefault();
+    const fields = new FormData(event.currentTarget as HTMLFormElement);
+    use((name) => String(fields.get(name) ?? ""));
+  };
+}

@@ -1,0 +1,35 @@
+// Shows one of the chart's runbooks. They use little Markdown: headings, lists, code, emphasis, and links to the manual.
+
+import { Dialog } from "./dialog.tsx";
+
+/** The bundler puts the runbooks here, by the names of their alerts. */
+declare const RUNBOOKS: Readonly<Record<string, string>>;
+
+export function Runbook({ name, onClose }: { readonly name: string; readonly onClose: () => void }) {
+  const text = RUNBOOKS[name] ?? "";
+  // The part before the first section describes the Prometheus alert.
+  const lines = text.slice(text.indexOf("\n## ")).split("\n").filter(Boolean);
+  return (
+    <Dialog title={`Runbook: ${name}`} onClose={onClose}>
+      <div class="runbook">
+        {lines.map((line) => {
+          const [, mark, rest = line] = /^(##|-|\d+\.) (.*)$/.exec(line) ?? [];
+          if (mark === "##") return <h3 key={line}>{rest}</h3>;
+          return (
+            <p key={line} data-mark={mark === "-" ? "•" : mark}>
+              {inline(rest)}
+            </p>
+          );
+        })}
+      </div>
+    </Dialog>
+  );
+}
+
+function inline(text: string) {
+  const unlinked = text.replace(/\[([^\]]*)\]\((?:\.\.\/)*([^)#]*)[^)]*\)/g, "$1 (see $2)");
+  return unlinked.split(/(`[^`]*`|\*\*[^*]*\*\*)/).map((part) => {
+    if (part.startsWith("`")) return <code key={part}>{part.slice(1, -1)}</code>;
+    return part.startsWith("**") ? <b key={part}>{part.slice(2, -2)}</b> : part;
+  });
+}

@@ -1,0 +1,115 @@
+// Draws prefixes as nested tiles whose areas are their sizes. The hatched part of a tile is history.
+
+import { type HierarchyRectangularNode, hierarchy, treemap } from "d3-hierarchy";
+import { useLayoutEffect, useRef, useState } from "preact/hooks";
+import type { UsageNode } from "../../calls.ts";
+import { bytesText, countText, nameBelow } from "../format.ts";
+import { linkTo } from "../route.ts";
+
+const height = 380;
+const titlePixels = 22;
+/** Smaller children are summed into one tile. */
+const tileShareMin = 0.002;
+const hues = [222, 168, 28, 280, 340, 196, 96, 48];
+
+interface Tile extends Omit<UsageNode, "children"> {
+  /** Stands for the children of `key` that have no tile. */
+  readonly isRest: boolean;
+  readonly children: readonly Tile[];
+}
+
+export const sizeOf = (node: Pick<UsageNode, "liveBytes" | "historyBytes">): number =>
+  node.liveBytes + node.historyBytes;
+
+/** Skips the prefixes that have a single child, such as "/" above "/registry/". */
+export function branching(node: UsageNode): UsageNode {
+  const [only] = node.children;
+  return only !== undefined && only.children.length > 0 && sizeOf(only) === sizeOf(node)
+    ? branching(only)
+    : node;
+}
+
+function tileOf(whole: UsageNode, bytesMin: number): Tile {
+  const node = branching(whole);
+  const children = node.children
+    .filter((child) => sizeOf(child) >= bytesMin)
+    .map((child) => tileOf(child, bytesMin));
+  const rest = (field: "keyCount" | "liveBytes" | "historyBytes") =>
+    Math.max(
+      0,
+      children.reduce((left, child) => left - child[field], node[field]),
+    );
+  const figures = {
+    keyCount: rest("keyCount"),
+    liveBytes: rest("liveBytes"),
+    historyBytes: rest("historyBytes"),
+  };
+  if (children.length > 0 && sizeOf(figures) > 0)
+    children.push({ ...node, ...figures, isRest: true, children: [] });
+  return { ...node, isRest: false, children };
+}
+
+export function Treemap({ root }: { readonly root: UsageNode }) {
+  const box = useRef<HTMLDivElement>(null);
+  const [width, setWidth] = useState(0);
+  useLayoutEffect(() => {
+    const element = box.current as HTMLDivElement;
+    const observer = new ResizeObserver(() => setWidth(element.clientWidth));
+    observer.observe(element);
+    return () => observer.disconnect();
+  }, []);
+  const tree = hierarchy(tileOf(root, tileShareMin * sizeOf(root))).sum((tile) =>
+    tile.children.length === 0 ? sizeOf(tile) : 0,
+  );
+  const laidOut = treemap<Tile>()
+    .size([width, height])
+    .paddingInner(3)
+    .paddingOuter(({ depth }) => (depth === 0 ? 0 : 3))
+    .paddingTop(({ depth }) => (depth === 0 ? 0 : titlePixels))
+    .round(true)(tree);
+  const tiles = (node: HierarchyRectangularNode<Tile>, hue: number): preact.JSX.Element[] => {
+    const { x0, x1, y0, y1, data, parent } = node;
+    const { key, isPrefix, isRest, keyCount, liveBytes, historyBytes } = data;
+    if (x1 - x0 < 2 || y1 - y0 < 2) return [];
+    const inner = x1 - x0 > 70 && y1 - y0 > 3 * titlePixels ? (node.children ?? []) : [];
+    const label = isRest ? "others" : nameBelow(parent?.data.key ?? "", key).slice(0, 200) || "All keys";
+    const figures = `${countText(keyCount, "key")}, ${bytesText(liveBytes)} live, ${bytesText(historyBytes)} of history`;
+    return [
+      <a
+        key={`${isRest} ${isPrefix} ${key}`}
+        class={inner.length > 0 ? "tile group" : isRest && node.depth === 1 ? "tile rest" : "tile"}
+        href={
+          isPrefix
+            ? linkTo(isRest ? "keys" : "usage", { prefix: key })
+            : linkTo(keyCount > 0 ? "keys" : "history", { key })
+        }
+        title={`${isRest ? "Others in " : ""}${key.slice(0, 500)}\n${figures}`}
+        style={{
+          left: `${x0}px`,
+          top: `${y0}px`,
+          width: `${x1 - x0}px`,
+          height: `${y1 - y0}px`,
+          "--hue": hue,
+        }}
+      >
+        {inner.length === 0 && (
+          <i class="hatched" style={{ height: `${(100 * historyBytes) / sizeOf(data)}%` }} />
+        )}
+        {x1 - x0 > 60 && y1 - y0 > 20 && (
+          <>
+            <span class="key">{label}</span>
+            {y1 - y0 > 40 && <small>{bytesText(sizeOf(data))}</small>}
+          </>
+        )}
+      </a>,
+      ...inner.flatMap((child) => tiles(child, hue)),
+    ];
+  };
+  return (
+    <div class="treemap" ref={box} style={{ height: `${height}px` }}>
+      {(laidOut.children ?? [laidOut]).flatMap((node, i) =>
+        tiles(node, hues[node.data.isPrefix ? i % hues.length : 0] as number),
+      )}
+    </div>
+  );
+}

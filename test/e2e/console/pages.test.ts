@@ -1,0 +1,293 @@
+// Every page of the console in Chromium: on three of our members, on three real etcd members, and on a snapshot of each.
+
+import assert from "node:assert/strict";
+import { readdir } from "node:fs/promises";
+import { join } from "node:path";
+import { type TestContext, test } from "node:test";
+import type { MemberClient } from "../../../node/client/member-client.ts";
+import { utf8 } from "../../../node/lib/bytes.ts";
+import { leaseId } from "../../../node/lib/ids.ts";
+import { codecs } from "../../../node/wire/codecs.ts";
+import { services } from "../../../node/wire/services.ts";
+import { Cluster } from "../../tools/cluster.ts";
+import type { Member } from "../../tools/member.ts";
+import { toolPath } from "../../tools/toolchain.ts";
+import { connect, put, valuesOf } from "../archive/support.ts";
+import { etcdctl } from "../snapshot/support.ts";
+import { Running } from "../support/command.ts";
+import {
+  button,
+  card,
+  goTo,
+  openPage,
+  scratchFolder,
+  screenshot,
+  shows,
+  startConsole,
+  treeItem,
+} from "./support.ts";
+
+const config = (replicas: number) =>
+  JSON.stringify({ name: "shop", replicas, regions: ["eu", "us"], id: 12 }).replace(
+    ":12",
+    ":9007199254740993",
+  );
+
+async function fill(t: TestContext, member: Member, client: MemberClient) {
+  for (let i = 0; i < 250; i++)
+    await put(client, `/app/sessions/${String(i).padStart(3, "0")}`, "s".repeat(200));
+  for (let i = 0; i < 6; i++) await put(client, "/app/cache/catalog", String(i).repeat(20_000));
+  await put(client, "/app/gone", "last words");
+  const before = await put(client, "/app/config", config(2));
+  await put(client, "/app/config", config(3));
+  await etcdctl(member, "del", "/app/gone");
+  await put(client, "/infra/dns.yaml", "zone: example.com\nttl: 300\n");
+  await put(client, "/infra/blob", "\0\x01\x02");
+  const { ID } = await client.call(services.lease.leaseGrant, { ID: leaseId(0xabcn), TTL: 3_600 });
+  await put(client, "/app/workers/one", "alive", { lease: ID });
+  await etcdctl(member, "user", "add", "ada:secret");
+  await etcdctl(member, "role", "add", "shop");
+  await etcdctl(member, "role", "grant-permission", "shop", "readwrite", "/app/", "--prefix");
+  await etcdctl(member, "user", "grant-role", "ada", "shop");
+  const contenders = [];
+  for (let i = 1; i <= 2; i++) {
+    const contender = new Running(
+      [await toolPath("etcdctl"), "--endpoints", member.endpoint, "lock", "/locks/deploy", "--ttl=600"],
+      { timeoutMs: 600_000 },
+    );
+    t.after(() => contender.child.kill("SIGKILL"));
+    const keys = async () => Object.keys(await valuesOf(client)).filter((key) => key.startsWith("/locks/"));
+    while ((await keys()).length < i) assert.equal(contender.child.exitCode, null, contender.stderr);
+    contenders.push(contender);
+  }
+  const [holder] = contenders as [Running];
+  await holder.printed("/locks/deploy/");
+  return { before, holder: holder.stdout.trim().split("/").at(-1) };
+}
+
+for (const kind of ["etcdlike", "etcd"] as const) {
+  test(`${kind}: the pages`, async (t) => {
+    const cluster = await Cluster.start({ kinds: [kind, kind, kind], isVerified: false });
+    t.after(() => cluster.stop());
+    const member = cluster.member(0).process as Member;
+    const client = connect(t, member.clientUrl);
+    const { before, holder } = await fill(t, member, client);
+    const snapshot = join(await scratchFolder(t), "backup.db");
+    await etcdctl(member, "snapshot", "save", snapshot);
+    const { url } = await startConsole(t, ["--cluster", "--allow-writes"], {
+      ETCDCTL_ENDPOINTS: member.endpoint,
+    });
+    const step = (name: string, work: (t: TestContext) => Promise<void>) => t.test(`${kind}: ${name}`, work);
+
+    await step("Overview has the members, the leader and live charts", async (t) => {
+      const page = await openPage(t, url);
+      await shows(page.locator("main"), /no problem was found[\s\S]*3 of 3/);
+      await shows(card(page, "Members"), /m0\s+(leader|follower)[\s\S]*m1[\s\S]*m2[\s\S]*2\.1 GB/);
+      assert.equal(await card(page, "Members").getByText("leader").count(), 1);
+      let isWriting = true;
+      const writing = (async () => {
+        while (isWriting) await put(client, "/infra/load", "x");
+      })();
+      await shows(card(page, "Throughput"), /Writes [1-9]/).finally(() => {
+        isWriting = false;
+      });
+      await writing;
+      await shows(card(page, "Latency"), /Linearizable read \d.*\s+WAL sync p99 \d/);
+    });
+
+    await step("Keys has a tree for the keyboard, formats, search and live updates", async (t) => {
+      const page = await openPage(t, url);
+      await shows(page.locator("h1"), "Overview");
+      await page.keyboard.press("2");
+      await treeItem(page, "app/").focus();
+      await page.keyboard.press("ArrowRight");
+      await treeItem(page, "config").waitFor();
+      for (const key of ["ArrowDown", "ArrowDown", "Enter"]) await page.keyboard.press(key);
+      const value = page.locator("pre.value");
+      await shows(value, /^\{\n {2}"name": "shop",\n {2}"replicas": 3,[\s\S]*9007199254740993/);
+      if (kind === "etcdlike") await shows(treeItem(page, "sessions/"), /250 keys/);
+      await screenshot(page, `${kind} keys`);
+      await button(page, "YAML").click();
+      await shows(value, "name: shop\nreplicas: 3\nregions:\n  - eu\n  - us\nid: 9007199254740993\n");
+      await button(page, "Hex").click();
+      await shows(value, /^00000000 {2}7b 22 6e/);
+      await button(page, "Text").click();
+      await shows(value, config(3));
+      await put(client, "/app/config", config(4));
+      await put(client, "/app/fresh", "new");
+      await shows(value, config(4));
+      await treeItem(page, "fresh").waitFor();
+      await treeItem(page, "sessions/").click();
+      await shows(card(page, "Prefix"), /250 keys/);
+      await page.getByText("Show more").click();
+      await treeItem(page, "249").waitFor();
+      await page.keyboard.press("/");
+      for (const [pattern, expected] of [
+        ["dns", "/infra/dns.yaml"],
+        ["/app/*/24?", /240\n[\s\S]*249$/],
+        ["nothing", ""],
+      ] as const) {
+        await page.getByLabel("Search keys").fill(pattern);
+        await page.keyboard.press("Enter");
+        await shows(page.locator(".results .key"), expected);
+      }
+      await shows(card(page, "Browse"), /No key matches/);
+    });
+
+    await step("a copied link has no token, and opens the same view; the theme is kept", async (t) => {
+      const page = await openPage(t, `${url}#/keys?key=/infra/dns.yaml`);
+      await button(page, "Copy link").click();
+      await button(page, "Link copied").waitFor();
+      const link = await page.evaluate<string>("navigator.clipboard.readText()");
+      assert.equal(link, new URL("/#/keys?key=/infra/dns.yaml", url).href);
+      const background = () => page.evaluate("getComputedStyle(document.body).backgroundColor");
+      const light = await background();
+      await page.keyboard.press("t");
+      await page.goto(link);
+      await shows(page.locator("pre.value"), "zone: example.com\nttl: 300\n");
+      assert.notEqual(await background(), light);
+    });
+
+    await step("an edit is a compare-and-swap, and a deletion shows its count", async (t) => {
+      const page = await openPage(t, `${url}#/keys`);
+      const dialog = page.getByRole("dialog");
+      await button(page, "New key").click();
+      await dialog.getByLabel("Key").fill("/edits/a");
+      await dialog.locator("textarea").fill("one\ntwo");
+      await button(page, "Save").click();
+      await shows(page.locator("pre.value"), "one\ntwo");
+      await button(page, "Edit").click();
+      await dialog.locator("textarea").fill("mine");
+      await put(client, "/edits/a", "theirs", { lease: leaseId(0xabcn) });
+      await shows(page.locator("pre.value"), "theirs");
+      assert.equal(await dialog.locator("textarea").inputValue(), "mine");
+      await button(page, "Save").click();
+      await shows(dialog.getByRole("alert"), /Nothing was written: the key has changed since revision \d+/);
+      assert.equal((await valuesOf(client))["/edits/a"], "theirs");
+      await page.keyboard.press("Escape");
+      await button(page, "Edit").click();
+      await dialog.locator("textarea").fill("mine");
+      await button(page, "Save").click();
+      await shows(page.locator("pre.value"), "mine");
+      const { kvs } = await client.call(
+        services.kv.range,
+        codecs.RangeRequest.create({ key: utf8("/edits/a") }),
+      );
+      assert.equal(kvs[0]?.lease, leaseId(0xabcn));
+
+      await goTo(page, "#/keys?prefix=/edits/");
+      await button(card(page, "Prefix"), "Delete").click();
+      await button(page, "Delete 1 key").waitFor();
+      await put(client, "/edits/b", "not counted");
+      await button(page, "Delete 1 key").click();
+      await shows(dialog.getByRole("alert"), /Nothing was deleted/);
+      await button(page, "Delete 2 keys").click();
+      await shows(card(page, "Prefix"), /0 keys/);
+    });
+
+    await step("History has differences, deleted keys, a past prefix and undo", async (t) => {
+      const page = await openPage(t, `${url}#/history?key=/app/config`);
+      await shows(page.locator(".diff .removed, .diff .added"), '-   "replicas": 3,\n+   "replicas": 4,');
+      await screenshot(page, `${kind} history`);
+      await page.getByText(`Revision ${before}`, { exact: true }).click();
+      await shows(card(page, `Created at revision ${before}`), /\+ {3}"replicas": 2,/);
+      await goTo(page, "#/history?key=/app/gone");
+      await shows(card(page, /^Deleted at revision/), /- last words/);
+
+      await page.getByText("A prefix").click();
+      await page.getByLabel("Revision").fill(String(before));
+      await button(page, "Show").click();
+      await treeItem(page, "gone").click();
+      await shows(page.locator("pre.value"), "last words");
+      assert.equal(await treeItem(page, "fresh").count(), 0);
+      await button(page, "Preview undo").click();
+      await shows(page.getByRole("dialog"), /1 to create, 1 to change, 2 to delete, 0 to skip/);
+      await screenshot(page, `${kind} undo`);
+      await put(client, "/app/fresh", "changed after the preview");
+      await button(page, "Put back 4 keys").click();
+      await shows(page.getByRole("dialog"), /Put back 3 keys\. Left 1 key alone/);
+      const values = await valuesOf(client);
+      assert.deepEqual(
+        ["config", "gone", "fresh", "workers/one"].map((name) => values[`/app/${name}`]),
+        [config(2), "last words", "changed after the preview", undefined],
+      );
+      await put(client, "/app/workers/one", "alive", { lease: leaseId(0xabcn) });
+    });
+
+    await step("Usage has the treemap, and says what needs our server", async (t) => {
+      const page = await openPage(t, `${url}#/usage`);
+      await shows(
+        card(page, "Largest keys").locator("tbody tr").first(),
+        kind === "etcd" ? /^\/app\/cache\/catalog\s+20 kB$/ : /^\/app\/cache\/catalog\s+20 kB\s+100 kB$/,
+      );
+      if (kind === "etcd") await shows(page.getByRole("note"), /need an etcdlike server/);
+      else {
+        await shows(card(page, "Busiest clients"), /127\.0\.0\.1/);
+        await shows(card(page, "Most rewritten keys"), /\/infra\/load/);
+      }
+      await page.locator('.tile[title^="/app/sessions/\\a "]').click({ position: { x: 10, y: 10 } });
+      await shows(card(page, "Treemap").locator(".card-head"), /\/app\/sessions\/\s+250 keys/);
+    });
+
+    await step("Leases has TTLs, keys and locks, and Users has roles with their ranges", async (t) => {
+      const page = await openPage(t, `${url}#/leases`);
+      await shows(card(page, "Leases"), /3 leases[\s\S]*0*abc\s+60 min\s+\d+ min\s+\/app\/workers\/one/);
+      await shows(
+        card(page, "Locks and elections"),
+        new RegExp(`/locks/deploy\\s+0*${holder}\\s+[0-9a-f]+\\s*$`),
+      );
+      await screenshot(page, `${kind} leases`);
+      await page.keyboard.press("6");
+      await shows(
+        page.locator("main"),
+        /Authentication is disabled[\s\S]*ada\s+shop[\s\S]*shop\s+read and write\s*prefix \/app\//,
+      );
+    });
+
+    await step("a compacted revision, a lost member and a lost quorum are explained", async (t) => {
+      await etcdctl(member, "compact", String(before + 1));
+      const page = await openPage(t, `${url}#/history?prefix=/app/&revision=${before}`);
+      await shows(page.getByRole("alert"), new RegExp(`Revision ${before} has been compacted`));
+      await goTo(page, "#/overview");
+      await cluster.kill(cluster.member(0));
+      await shows(page.locator(".notice.warning"), /m0 does not respond: .*ECONNREFUSED/);
+      await cluster.kill(cluster.member(1));
+      await shows(page.getByRole("alert"), /no leader, so it accepts no writes\. Not responding: m0, m1\./);
+      await screenshot(page, `${kind} quorum`);
+      await button(page, "Runbook").click();
+      await shows(page.getByRole("dialog"), /What it means\s+A majority of the voting members/);
+      await screenshot(page, `${kind} runbook`);
+      await goTo(page, "#/keys?key=/app/gone");
+      await shows(page.locator("pre.value"), "last words");
+    });
+
+    await step("its snapshot is shown read-only, and leaves no files", async (t) => {
+      const scratch = await scratchFolder(t);
+      const { url, running } = await startConsole(t, ["--snapshot", snapshot, "--scratch-dir", scratch]);
+      const page = await openPage(t, url);
+      await shows(
+        page.locator("main"),
+        /backup\.db\s+snapshot\s+read-only[\s\S]*m0[\s\S]*m2[\s\S]*revisions 1 to/,
+      );
+      await goTo(page, "#/keys?key=/app/config&search=conf");
+      await shows(page.locator("pre.value"), /"replicas": 3/);
+      await shows(page.locator(".results .key"), "/app/config");
+      assert.equal(await button(page, "Edit").count(), 0);
+      await page.getByText("Back to the tree").click();
+      await shows(treeItem(page, "sessions/"), /250 keys/);
+      await goTo(page, "#/history?key=/app/gone");
+      await shows(card(page, /^Deleted at revision/), /- last words/);
+      await goTo(page, "#/usage");
+      await shows(card(page, "Largest keys"), /\/app\/cache\/catalog\s+20 kB\s+100 kB/);
+      await goTo(page, "#/leases");
+      await shows(page.locator("main"), /\/locks\/deploy[\s\S]*abc\s+60 min\s+–\s+\/app\/workers\/one/);
+      await goTo(page, "#/users");
+      await shows(card(page, "Roles"), /shop\s+read and write/);
+      running.child.kill("SIGTERM");
+      await running.finished;
+      assert.deepEqual(await readdir(scratch), []);
+      await goTo(page, "#/usage");
+      await shows(page.getByRole("alert"), /server does not respond/);
+    });
+  });
+}
