@@ -1,5 +1,6 @@
 // The plugin's requests to the API server, within one namespace, and the explanations of their errors.
 
+import { group } from "../api/group.ts";
 import { ApiError, type ApiRequest, isStatus, patchTypes } from "../kube/client.ts";
 import { type KubeObject, kinds, type Resource, resourcePath } from "../kube/objects.ts";
 import type { Transport } from "../kube/transport.ts";
@@ -28,8 +29,17 @@ export class Api {
   }
 
   /** Rejects with ApiError when the API server does, and with an Error when it cannot be reached. */
-  request<T>(request: ApiRequest): Promise<T> {
-    return this.transport.request({ ...request, timeoutMs: this.timeoutMs }) as Promise<T>;
+  async request<T>(request: ApiRequest): Promise<T> {
+    try {
+      return (await this.transport.request({ ...request, timeoutMs: this.timeoutMs })) as T;
+    } catch (error) {
+      // The error for a missing object names it. A path that the API server does not serve gets a general one.
+      const isUnserved = isStatus(error, 404) && !/" not found/.test(error.message);
+      if (!isUnserved || !request.path.startsWith(`/apis/${group}/`)) throw error;
+      throw new Error(
+        `the ${group} CRDs are not installed in this Kubernetes cluster, or are outdated: install or upgrade the operator's chart`,
+      );
+    }
   }
 
   get<T>(resource: Resource, name: string): Promise<T> {
@@ -101,7 +111,7 @@ export class Api {
     try {
       return await this.get<Cluster>(kinds.cluster, name);
     } catch (error) {
-      if (!isStatus(error, 404) || error.reason !== "NotFound") throw error;
+      if (!isStatus(error, 404)) throw error;
       const others = await unlessForbidden(this.list<Cluster>(kinds.cluster));
       const hint = others === undefined ? "" : `; it has: ${namesOf(others)}`;
       throw new Error(`namespace ${this.namespace} has no EtcdLikeCluster "${name}"${hint}`);
@@ -129,17 +139,11 @@ export function explain(error: unknown): string {
       error.message,
     );
   if (error.status === 403 && denied !== null) {
-    const [, user, verb, resource, group, , namespace] = denied;
+    const [, user, verb, resource, apiGroup, , namespace] = denied;
     const where = namespace === undefined ? "cluster-wide" : `in namespace ${namespace}`;
-    return `user "${user}" lacks the RBAC permission to ${verb} ${resource}${group && ` (API group ${group})`} ${where}`;
+    return `user "${user}" lacks the RBAC permission to ${verb} ${resource}${apiGroup && ` (API group ${apiGroup})`} ${where}`;
   }
   if (error.status === 401)
     return "the API server rejected the credentials of the kubeconfig (401 Unauthorized)";
-  // The API server has a Status for a missing object. A path that it does not serve gets none, or one without a name.
-  if (
-    error.status === 404 &&
-    (error.reason !== "NotFound" || error.message.includes("could not find the requested"))
-  )
-    return "the etcdlike.io CRDs are not installed in this Kubernetes cluster, or are outdated: install or upgrade the operator's chart";
   return error.message;
 }

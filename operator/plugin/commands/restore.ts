@@ -90,6 +90,7 @@ To put back only some keys, without downtime, use "kubectl etcdlike undo".`,
       now: await api.get<Cluster>(kinds.cluster, name),
     });
     const { run } = await waitFor(patienceMs, read, ({ run, now }) => {
+      if (run.status?.phase === "Restoring") return `replacing the data: ${progressOfRun(run)}`;
       if (run.status?.phase !== "Succeeded") return progressOfRun(run);
       return isSettled(now)
         ? undefined
