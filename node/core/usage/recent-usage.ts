@@ -19,6 +19,8 @@ const periodMs = 1000;
 export const keptKeyBytes = 512;
 /** Messages from this size on are always counted, because a few of them can make up most of the bytes. */
 const largeMessageBytes = 32 * 1024;
+/** Values from this size on are always candidates for the largest. Looking up every key would cost 3 % of a small put. */
+const largeValueBytes = 4096;
 
 export interface KeyRow {
   writeCount: number;
@@ -45,7 +47,7 @@ class Window {
   readonly startMs: number;
   /** Samples of all writes, by key. */
   readonly writes = new Tally<KeyRow>((row) => row.writeCount);
-  /** All writes of values that are larger than the table's floor, by key. */
+  /** Samples and large writes whose values are above the table's floor, by key. */
   readonly largeWrites = new Tally<KeyRow>((row) => row.largestValueBytes);
   readonly prefixes = new Tally<PrefixRow>((row) => loadOf(row.traffic));
   readonly clients = new Tally<ClientRow>((row) => loadOf(row.traffic));
@@ -83,6 +85,7 @@ export class RecentUsage {
     const { writes, largeWrites } = this.#current;
     const weight = this.#writeSampler.next();
     if (weight > 0) addWrite(writes, key, valueBytes, weight);
+    else if (valueBytes < largeValueBytes) return;
     if (valueBytes > largeWrites.floor) addWrite(largeWrites, key, valueBytes, 1);
   }
 
