@@ -87,6 +87,11 @@ async function offlineCommand(
       const { runConsole } = await import("./commands/console-command.ts");
       return (argv) => runConsole(argv, { log: log(), environment, write: writeAll });
     }
+    case "usage":
+    case "top": {
+      const { runTop, runUsage } = await import("./commands/usage-command.ts");
+      return (argv) => (word === "top" ? runTop : runUsage)(argv, environment);
+    }
     case "check-peers": {
       const { runCheckPeers } = await import("./commands/check-peers-command.ts");
       return (argv) => runCheckPeers(argv, log());

@@ -5,6 +5,7 @@ import { flagGroups } from "../config/flags.ts";
 import { archiveFlags, undoFlags } from "./archive-flags.ts";
 import { consoleFlags } from "./console-flags.ts";
 import { hashFlags, restoreFlags, statusFlags } from "./snapshot-flags.ts";
+import { topFlags, usageFlags } from "./usage-flags.ts";
 
 export const shells = ["bash", "zsh", "fish", "powershell"] as const;
 export type Shell = (typeof shells)[number];
@@ -24,7 +25,9 @@ const followers: Readonly<Record<string, readonly string[]>> = {
       "hashkv",
       "inspect",
       "snapshot",
+      "top",
       "undo",
+      "usage",
       "version",
     ],
     ...flagGroups
@@ -49,7 +52,9 @@ const followers: Readonly<Record<string, readonly string[]>> = {
   snapshot: ["bootstrap", "delete", "fetch", "list", "restore", "salvage", "status", "upload", "verify"],
   "snapshot restore": named(restoreFlags),
   "snapshot status": named(statusFlags),
+  top: named(topFlags),
   undo: named(undoFlags),
+  usage: named(usageFlags),
   version: [],
 };
 

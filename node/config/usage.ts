@@ -9,7 +9,7 @@ const usageLines = [
   "  etcdlike [flags]        Start a member.",
   "  etcdlike --version      Print version information.",
   "  etcdlike --help         List all flags.",
-  "  etcdlike COMMAND        Run archive, check-peers, completion, console, defrag, export-datadir, hashkv, inspect, snapshot, undo or version. Each has --help.",
+  "  etcdlike COMMAND        Run archive, check-peers, completion, console, defrag, export-datadir, hashkv, inspect, snapshot, top, undo, usage or version. Each has --help.",
   "",
 ];
 

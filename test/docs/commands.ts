@@ -9,6 +9,7 @@ import { runDefrag, runExport, runInspect } from "../../node/commands/data-dir-c
 import { runSnapshotCommand } from "../../node/commands/snapshot-command.ts";
 import { runToolCommand } from "../../node/commands/tool-commands.ts";
 import { runUndo } from "../../node/commands/undo-command.ts";
+import { runTop, runUsage } from "../../node/commands/usage-command.ts";
 import { usage } from "../../node/config/usage.ts";
 import { silentLogger as log } from "../../node/lib/log.ts";
 import { codeBlock } from "./markdown.ts";
@@ -46,6 +47,8 @@ export async function helpTexts(): Promise<ReadonlyMap<string, string>> {
     archive: await runArchiveCommand(help, terminal),
     undo: await runUndo(help, terminal),
     console: await runConsole(help, terminal),
+    usage: await runUsage(help, {}),
+    top: await runTop(help, {}),
     "check-peers": await runCheckPeers(help, log),
     inspect: await runInspect(help),
     "export-datadir": await runExport(help, log),
