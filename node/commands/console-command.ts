@@ -1,5 +1,6 @@
 // The command `etcdlike console`: it opens a cluster or a snapshot, prints the console's URL, and serves it until a signal.
 
+import { X509Certificate } from "node:crypto";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { isIPv6 } from "node:net";
@@ -107,10 +108,20 @@ async function serve(sessions: Sessions, listener: Listener, { write }: Terminal
   const port = await start(listener.port);
   const stopped = Promise.race([once(process, "SIGINT"), once(process, "SIGTERM")]);
   const query = sessions instanceof TokenSession ? `?token=${sessions.token}` : "";
-  write(1, `${tls === undefined ? "http" : "https"}://${address}:${port}/${query}\n`);
+  write(
+    1,
+    `${tls === undefined ? `http://${address}` : `https://${certifiedName(tls.cert, address)}`}:${port}/${query}\n`,
+  );
   write(
     2,
     `The console is ${allowsWrites ? "allowed to write" : "read-only"}. Open the URL in a browser, and press Ctrl-C to stop.\n`,
   );
   await stopped;
+}
+
+/** A browser cannot open the address that stands for all interfaces, so the URL then has the certificate's first name. */
+function certifiedName(certificate: Buffer, address: string): string {
+  if (address !== "0.0.0.0" && address !== "[::]") return address;
+  const names = new X509Certificate(certificate).subjectAltName ?? "";
+  return /(?:^|, )(?:DNS|IP Address):([\w.-]+)(?:,|$)/.exec(names)?.[1] ?? "localhost";
 }

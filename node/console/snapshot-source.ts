@@ -58,6 +58,7 @@ export class SnapshotSource implements Source {
       status: undefined,
       error: "",
     }));
+    members.sort((a, b) => a.name.localeCompare(b.name));
     const alarms = new Alarms(backend).raised().map(({ memberID, alarm }) => ({
       member: members.find(({ id }) => id === hexId(memberID))?.name ?? hexId(memberID),
       alarm: alarm === AlarmType.NOSPACE ? "NOSPACE" : "CORRUPT",

@@ -156,6 +156,15 @@ test("threads and processes of their own, and the commands on files, are in the 
   member.child.kill("SIGTERM");
   await member.finished;
 
+  const web = startAsUser([command, "console", "--snapshot", "saved.db", "--listen", "127.0.0.1:0"], {
+    cwd: folder,
+  });
+  await web.printed("token=");
+  const script = await fetch(new URL("page.js", web.stdout));
+  assert.match(await script.text(), /EtcdlikeQuorumLost/);
+  web.child.kill("SIGTERM");
+  await web.finished;
+
   assert.match(await run("snapshot", "status", "saved.db"), /^[0-9a-f]+, 2, /);
   await run("snapshot", "restore", "saved.db", "--data-dir", "restored");
   await run("snapshot", "verify", join(folder, "uploaded.db"), "--scratch-dir", folder);

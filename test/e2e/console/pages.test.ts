@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { readdir } from "node:fs/promises";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import type { MemberClient } from "../../../node/client/member-client.ts";
 import { utf8 } from "../../../node/lib/bytes.ts";
 import { leaseId } from "../../../node/lib/ids.ts";
@@ -212,6 +213,28 @@ for (const kind of ["etcdlike", "etcd"] as const) {
         [config(2), "last words", "changed after the preview", undefined],
       );
       await put(client, "/app/workers/one", "alive", { lease: leaseId(0xabcn) });
+    });
+
+    await step("History pages through many versions, and finds a revision by time", async (t) => {
+      const page = await openPage(t, `${url}#/history?prefix=/counter`);
+      for (let i = 1; i <= 30; i++) await put(client, "/counter", `count ${i}`);
+      if (kind === "etcd") await shows(page.locator("main"), /by time needs an etcdlike server/);
+      else {
+        // The field has whole seconds.
+        await sleep(3_000);
+        const time = await page.evaluate<string>(
+          "new Date().toLocaleString('sv').replace(' ', 'T').replace(/:00$/, '')",
+        );
+        await sleep(2_000);
+        await put(client, "/counter-later", "");
+        await page.getByLabel("or time").fill(time);
+        await button(page, "Show").click();
+        await shows(page.getByRole("treeitem"), "/counter");
+      }
+      await goTo(page, "#/history?key=/counter");
+      await button(page, "Show older").click();
+      await shows(page.locator(".diff"), /^- count 4\n\+ count 5$/);
+      await shows(card(page, "Versions"), /version 1 [\s\S]*The key was created here/);
     });
 
     await step("Usage has the treemap, and says what needs our server", async (t) => {

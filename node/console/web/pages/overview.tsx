@@ -90,11 +90,19 @@ function Figures({
 }) {
   const statuses = members.flatMap(({ status }) => status ?? []);
   const [largest] = statuses.toSorted((a, b) => b.sizeBytes - a.sizeBytes);
+  const askedCount = statuses.length + members.filter(({ error }) => error !== "").length;
   const live = {
-    "Members responding": `${statuses.length} of ${members.length}`,
+    "Members responding": askedCount === 0 ? "–" : `${statuses.length} of ${askedCount}`,
     Leader: members.find(({ role }) => role === "leader")?.name ?? "–",
     Database:
-      largest === undefined ? "–" : `${bytesText(largest.sizeBytes)} of ${bytesText(largest.quotaBytes)}`,
+      largest === undefined ? (
+        "–"
+      ) : (
+        <>
+          {bytesText(largest.sizeBytes)}{" "}
+          {largest.quotaBytes > 0 && <small>of {bytesText(largest.quotaBytes)}</small>}
+        </>
+      ),
   };
   const figures = {
     ...(isLive ? live : {}),
@@ -127,7 +135,7 @@ function cellsOf({ id, name, url, role, status, error }: MemberRow) {
         {role}
       </Badge>
     ),
-    <span key="url" class="key">
+    <span key="url" class="key whole">
       {url}
     </span>,
   ];
