@@ -32,7 +32,8 @@ const largestKeysMax = 20;
 const keyBytesMax = 256 * 1024;
 /** A request takes a few tenths of a second for this many. */
 const searchEntriesMax = 250_000;
-const pageVersionsMax = 100_000;
+/** The records of a page are scattered over the store, so each can cost a page read. */
+const pageVersionsMax = 25_000;
 /** Matching the longest pattern with a key of a megabyte takes some tens of milliseconds. */
 const patternBytesMax = 256;
 /** A scan runs slices for this long before other work gets its turn. */

@@ -111,7 +111,7 @@ export const ChildrenRequestSchema: GenMessage<ChildrenRequest> = /*@__PURE__*/
  */
 export const ChildrenRequest_View = {
   /**
-   * A page of children in key order. It ends early with the child at which it covers 100,000 versions.
+   * A page of children in key order. It ends early with the child at which it covers 25,000 versions.
    *
    * @generated from enum value: BY_KEY = 0;
    */
