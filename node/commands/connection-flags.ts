@@ -1,8 +1,9 @@
 // etcdctl's connection flags and variables, for the commands that inspect a running cluster.
 
-import type { ClusterAccess } from "../client/member-client.ts";
+import { type ClusterAccess, firstResponding } from "../client/member-client.ts";
 import type { Environment } from "../config/sources.ts";
 import { parseBoolean, parseDurationMs } from "../config/values.ts";
+import { services } from "../wire/services.ts";
 import { clusterFlags, clusterOf } from "./archive-flags.ts";
 import { type OfflineArguments, type OfflineFlags, OfflineUsageError } from "./offline-flags.ts";
 
@@ -81,4 +82,23 @@ export function connectionOf(given: OfflineArguments, environment: Environment):
     dialTimeoutMs: durationMs("dial-timeout", "2s"),
     usesMemberList: isSet("cluster"),
   };
+}
+
+/** With --cluster, replaces the endpoints by one client URL of each member that has started. Rejects if no member responds. */
+export async function withMembers(connection: Connection): Promise<Connection> {
+  if (!connection.usesMemberList) return connection;
+  const { client, result } = await firstResponding(connection, (one) =>
+    one.call(services.cluster.memberList, { linearizable: false }, shortTimeoutMs(connection)),
+  );
+  client.close();
+  const scheme = client.endpoint.slice(0, client.endpoint.indexOf(":") + 1);
+  const endpoints = result.members.flatMap(
+    ({ clientURLs }) => clientURLs.find((url) => url.startsWith(scheme)) ?? clientURLs.slice(0, 1),
+  );
+  return endpoints.length === 0 ? connection : { ...connection, endpoints };
+}
+
+/** The first request to a member includes the time to connect. */
+export function shortTimeoutMs({ dialTimeoutMs, commandTimeoutMs }: Connection): number {
+  return dialTimeoutMs + commandTimeoutMs;
 }

@@ -6,16 +6,14 @@ import { readFileSync } from "node:fs";
 import { isIPv6 } from "node:net";
 import { tmpdir } from "node:os";
 import { withStoreOf } from "../backup/archive/replay.ts";
-import { firstResponding } from "../client/member-client.ts";
 import { ClusterSource } from "../console/cluster/cluster-source.ts";
 import { type ConsoleOptions, isLoopback, startConsole } from "../console/server.ts";
 import { LoginSessions, type Sessions, TokenSession } from "../console/sessions.ts";
 import { SnapshotSource } from "../console/snapshot-source.ts";
 import { secureContextOf } from "../lib/pem-files.ts";
 import { systemWords } from "../lib/text/system-errors.ts";
-import { services } from "../wire/services.ts";
 import { listenAddressOf } from "./archive-flags.ts";
-import { type Connection, connectionOf } from "./connection-flags.ts";
+import { type Connection, connectionOf, withMembers } from "./connection-flags.ts";
 import { consoleFlags, consoleUsage } from "./console-flags.ts";
 import { type OfflineArguments, OfflineUsageError, readOfflineArguments } from "./offline-flags.ts";
 import { identitiesOf } from "./packing-flags.ts";
@@ -64,24 +62,12 @@ function listenerOf(given: OfflineArguments): Listener {
 }
 
 async function sessionsOf(connection: Connection, { tls }: Listener): Promise<Sessions> {
-  if (tls === undefined) return new TokenSession(new ClusterSource(await withAllMembers(connection)));
+  if (tls === undefined) return new TokenSession(new ClusterSource(await withMembers(connection)));
   if (connection.access.login !== undefined)
     fail(
       "--user and --listen-cert exclude each other: each user of the console logs in with an account of their own",
     );
-  return new LoginSessions(connection, (options) => withAllMembers({ ...connection, ...options }));
-}
-
-async function withAllMembers(connection: Connection): Promise<Connection> {
-  if (!connection.usesMemberList) return connection;
-  const { client, result } = await firstResponding(connection, (one) =>
-    one.call(services.cluster.memberList, { linearizable: false }, connection.commandTimeoutMs),
-  );
-  client.close();
-  const endpoints = result.members.flatMap(
-    ({ clientURLs }) => clientURLs.find((url) => url.startsWith("http")) ?? [],
-  );
-  return endpoints.length === 0 ? connection : { ...connection, endpoints };
+  return new LoginSessions(connection, (options) => withMembers({ ...connection, ...options }));
 }
 
 function serveSnapshot(given: OfflineArguments, listener: Listener, terminal: Terminal): Promise<void> {

@@ -11,7 +11,7 @@ import { plainLine } from "../lib/text/plain-text.ts";
 import { ChildrenView } from "../wire/rpc.ts";
 import { services } from "../wire/services.ts";
 import { topLimits } from "../wire/top-lists.ts";
-import { type Connection, connectionOf } from "./connection-flags.ts";
+import { connectionOf, shortTimeoutMs, withMembers } from "./connection-flags.ts";
 import { type OfflineArguments, OfflineUsageError, readOfflineArguments } from "./offline-flags.ts";
 import type { CommandResult } from "./snapshot-command.ts";
 import { failureOf } from "./terminal.ts";
@@ -122,25 +122,6 @@ async function collect<Page extends { readonly nextKey: Uint8Array }, Row>(
     startKey = page.nextKey;
   } while (startKey.length > 0 && rows.length <= limit);
   return { rows: rows.slice(0, limit), more: rows.length > limit };
-}
-
-/** With --cluster, replaces the endpoints by one client URL of each member that has started. */
-async function withMembers(connection: Connection): Promise<Connection> {
-  if (!connection.usesMemberList) return connection;
-  const { client, result } = await firstResponding(connection, (one) =>
-    one.call(services.cluster.memberList, { linearizable: false }, shortTimeoutMs(connection)),
-  );
-  client.close();
-  const scheme = client.endpoint.slice(0, client.endpoint.indexOf(":") + 1);
-  const endpoints = result.members.flatMap(
-    ({ clientURLs }) => clientURLs.find((url) => url.startsWith(scheme)) ?? clientURLs.slice(0, 1),
-  );
-  return { ...connection, endpoints };
-}
-
-/** The first request to a member includes the time to connect. */
-function shortTimeoutMs({ dialTimeoutMs, commandTimeoutMs }: Connection): number {
-  return dialTimeoutMs + commandTimeoutMs;
 }
 
 function explained(error: Error): Error {
