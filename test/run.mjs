@@ -35,5 +35,7 @@ if (files.length === 0) {
 const run = spawnSync(process.execPath, ["--test", "--test-concurrency=2", ...files], {
   cwd: root,
   stdio: "inherit",
+  // Each test file is a process, and each store has a thread. Without the cache, all of them strip and compile their modules.
+  env: { NODE_COMPILE_CACHE: `${root}node_modules/.cache/etcdlike`, ...process.env },
 });
 process.exit(run.status ?? 1);

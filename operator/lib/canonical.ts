@@ -1,5 +1,6 @@
 /** JSON with sorted keys: the order in which an API server returns fields does not matter. Hot: every pass calls it. */
 export function canonical(value: unknown): string {
+  if (typeof value === "string") return quoted(value);
   if (typeof value !== "object" || value === null) return JSON.stringify(value) ?? "null";
   if (Array.isArray(value)) return `[${value.map(canonical).join(",")}]`;
   let text = "";
@@ -7,7 +8,12 @@ export function canonical(value: unknown): string {
   for (const key of Object.keys(object).sort()) {
     const part = object[key];
     if (part === undefined) continue;
-    text += `${text === "" ? "" : ","}${JSON.stringify(key)}:${canonical(part)}`;
+    text += `${text === "" ? "" : ","}${quoted(key)}:${canonical(part)}`;
   }
   return `{${text}}`;
+}
+
+/** Most strings need no escapes, and testing for that is cheaper than a call of JSON.stringify. */
+function quoted(text: string): string {
+  return /^[ !#-[\]-~]*$/.test(text) ? `"${text}"` : JSON.stringify(text);
 }

@@ -38,6 +38,8 @@ function wholeOf(quantity: string | number, parts: number): number {
   if (digits === undefined || factor === undefined) {
     throw new Error(`a quantity such as 8Gi was expected, got ${JSON.stringify(text)}`);
   }
+  const amount = Number(`${digits}${exponent ?? ""}`) * factor * parts;
+  if (Number.isInteger(amount) && amount > 0 && amount < 1e15) return amount;
   // Decimal suffixes and fractions are exact only up to a rounding, which must not add a whole.
-  return Math.ceil(Number((Number(`${digits}${exponent ?? ""}`) * factor * parts).toPrecision(15)));
+  return Math.ceil(Number(amount.toPrecision(15)));
 }

@@ -106,6 +106,7 @@ export interface AgentResult {
 /** From a container's termination message: the last line that is a JSON object. */
 export function agentResultOf(message: string): AgentResult | undefined {
   for (const line of message.trim().split("\n").reverse()) {
+    if (line === "") continue;
     try {
       const parsed: unknown = JSON.parse(line);
       if (typeof parsed === "object" && parsed !== null) return checkedResult(parsed as Fields);

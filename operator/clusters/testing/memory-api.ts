@@ -26,7 +26,9 @@ export class MemoryApi implements KubeClient {
   #uids = 0;
 
   all(plural: string): StoredObject[] {
-    return [...this.objects].filter(([key]) => key.startsWith(`${plural}/`)).map(([, object]) => object);
+    const [prefix, found] = [`${plural}/`, [] as StoredObject[]];
+    for (const [key, object] of this.objects) if (key.startsWith(prefix)) found.push(object);
+    return found;
   }
 
   get(plural: string, name: string): StoredObject | undefined {
@@ -55,9 +57,9 @@ export class MemoryApi implements KubeClient {
 
   async request(request: ApiRequest): Promise<unknown> {
     const at = placeOf(request.path);
-    if (request.method === "GET") return structuredClone(this.#read(at, request.query ?? {}));
+    if (request.method === "GET") return copyOf(this.#read(at, request.query ?? {}));
     this.beforeChange(request);
-    return structuredClone(this.#change(request, at));
+    return copyOf(this.#change(request, at));
   }
 
   watch(): Promise<void> {
@@ -190,4 +192,13 @@ function isObject(value: unknown): value is Record<string, unknown> {
 
 function refusal(status: number, reason: string, message = reason): ApiError {
   return new ApiError({ status, reason, message });
+}
+
+/** Copies JSON data. structuredClone takes several times as long. */
+function copyOf(value: unknown): unknown {
+  if (typeof value !== "object" || value === null) return value;
+  if (Array.isArray(value)) return value.map(copyOf);
+  const copy: Record<string, unknown> = { ...value };
+  for (const key of Object.keys(copy)) copy[key] = copyOf(copy[key]);
+  return copy;
 }
