@@ -1,5 +1,5 @@
 // CRC-32 and CRC-32C with the CPU's instructions, from an optional package. Node's zlib does not use them. A call has an
-// overhead of about 0.3 us, so it is no faster than zlib for 1 kB, and twice as fast for 3 kB.
+// overhead of about 0.3 us, so it is no faster than zlib for 300 bytes, and takes 0.6 of its time for 1 kB.
 
 import { createRequire } from "node:module";
 
@@ -12,7 +12,7 @@ interface NativeCrc {
 }
 
 /** Shorter inputs are not worth a call, so a member with small values never loads the package. */
-export const nativeBytesMin = 1536;
+export const nativeBytesMin = 512;
 
 let loaded: { readonly native: NativeCrc | undefined } | undefined;
 

@@ -7,7 +7,7 @@ import { faultOf, faultOfRecord, seal, seedOf, trailerBytes } from "./envelope.t
 test("a record of any length has zlib's checksum, and a changed bit is found", () => {
   const random = new SeededRandom(1);
   const seed = seedOf("key");
-  for (const length of [17, 128, 129, 1_535, 1_536, 1_553, 3_000, 70_000]) {
+  for (const length of [17, 128, 129, 511, 512, 529, 1_553, 3_000, 70_000]) {
     const bytes = Buffer.alloc(length + trailerBytes).map(() => random.below(256));
     seal(bytes, 0, length, seed);
     assert.equal(new DataView(bytes.buffer).getUint32(length, true), crc32(bytes.subarray(0, length), seed));
