@@ -1,7 +1,8 @@
 // The adapter that calls etcd's gRPC API with grpc-js. Connections are kept by address and credentials; when there are
 // too many, the least recently used are closed.
 import { createHash } from "node:crypto";
-import { createSecureContext } from "node:tls";
+import { isIP } from "node:net";
+import { checkServerIdentity, createSecureContext } from "node:tls";
 import {
   create,
   type DescMessage,
@@ -269,7 +270,7 @@ export class GrpcMembers implements Members {
     }
     const Generic = makeGenericClientConstructor({}, "member");
     const client = new Generic(at.address, credentialsOf(at), {
-      ...(at.tls === undefined ? {} : { "grpc.ssl_target_name_override": at.tls.serverName }),
+      ...(at.tls === undefined ? {} : { "grpc.ssl_target_name_override": sentNameOf(at.tls.serverName) }),
       "grpc.enable_retries": 0,
       "grpc.keepalive_time_ms": 30_000,
       // Calls fail at once between two attempts, so this is how late a member that has started is noticed.
@@ -325,7 +326,14 @@ function credentialsOf({ tls }: Endpoint): ChannelCredentials {
   const pair = tls.certPem === "" ? {} : { key: tls.keyPem, cert: tls.certPem };
   // As in Go, every certificate in ca.crt is a trust anchor, also an intermediate without its root.
   const context = createSecureContext({ ...pair, ca: tls.caPem, allowPartialTrustChain: true });
-  return credentials.createFromSecureContext(context);
+  return credentials.createFromSecureContext(context, {
+    checkServerIdentity: (_, certificate) => checkServerIdentity(tls.serverName, certificate),
+  });
+}
+
+/** The library always sends a TLS server name, and RFC 6066 does not allow an IP address there. */
+function sentNameOf(serverName: string): string {
+  return isIP(serverName) === 0 ? serverName : "address.invalid";
 }
 
 function keyOf({ address, tls, logins = [] }: Endpoint): string {
