@@ -109,7 +109,8 @@ export interface Traffic {
 
 export interface Top {
   readonly windowMs: number;
-  readonly missingEndpoints: readonly string[];
+  /** The members whose traffic is left out, because they did not respond or do not count it. */
+  readonly missing: readonly { readonly endpoint: string; readonly isSupported: boolean }[];
   readonly clients: readonly (Traffic & { readonly client: string })[];
   readonly prefixes: readonly (Traffic & { readonly prefix: string })[];
   readonly rewrittenKeys: readonly {

@@ -164,7 +164,10 @@ async function top({ source }: Work): Promise<Top | null> {
   });
   return {
     windowMs: found.windowMs,
-    missingEndpoints: found.failures.map(({ endpoint }) => endpoint),
+    missing: found.failures.map(({ endpoint, error }) => ({
+      endpoint,
+      isSupported: error.status !== "UNIMPLEMENTED",
+    })),
     clients: found.clients.map((one) => ({ client: clientOf(one), ...trafficOf(one) })),
     prefixes: found.prefixes.map((one) => ({ prefix: keyText(one.prefix), ...trafficOf(one) })),
     rewrittenKeys: found.rewrittenKeys.map((one) => ({

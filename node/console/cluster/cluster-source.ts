@@ -49,8 +49,10 @@ export class ClusterSource implements Source {
       const hint = error.details.includes("user name is empty") ? " Start the console with --user." : "";
       throw new Error(`The console cannot read from ${place}: ${reasonOf(error)}.${hint}`);
     });
+    const hasUsage =
+      response !== undefined || (await this.cluster.moveToAnyWith(services.usage.children, probe, stop));
     const { user } = await this.#identity.permissions();
-    return { kind: response === undefined ? "etcd" : "etcdlike", place, user: nameText(user) } as const;
+    return { kind: hasUsage ? "etcdlike" : "etcd", place, user: nameText(user) } as const;
   }
 
   overview() {

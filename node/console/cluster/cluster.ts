@@ -31,6 +31,21 @@ export class Cluster {
     if (!healthy.includes(this.#current)) this.#current = healthy[0] ?? this.#current;
   }
 
+  /** Moves to the first member that responds to this request without an error. Resolves with false if none does. */
+  async moveToAnyWith<Request, Response>(
+    method: MethodOf<Request, Response>,
+    request: Request,
+    stop: AbortSignal,
+  ): Promise<boolean> {
+    const asked = this.clients.map(async (client) => {
+      await client.call(method, request, this.options.dialTimeoutMs, stop);
+      return client;
+    });
+    const found = await Promise.any(asked).catch(() => undefined);
+    this.#current = found ?? this.#current;
+    return found !== undefined;
+  }
+
   /** Sends a request that is safe to repeat, to each member at most once. Rejects with the last RequestError. */
   async read<Request, Response>(
     method: MethodOf<Request, Response>,

@@ -127,11 +127,15 @@ function TopLists({ top }: { readonly top: Top }) {
   const none = "There were no requests.";
   return (
     <>
-      {top.missingEndpoints.length > 0 && (
-        <Notice tone="warning">
-          The traffic of {top.missingEndpoints.join(", ")} is missing, because there was no response.
+      {top.missing.map(({ endpoint, isSupported }) => (
+        <Notice key={endpoint} tone="warning">
+          The traffic of {endpoint} is missing, because{" "}
+          {isSupported
+            ? "it did not respond"
+            : "it is etcd or an older etcdlike, which does not count traffic"}
+          .
         </Notice>
-      )}
+      ))}
 
       <List
         title="Busiest clients"
