@@ -30,6 +30,8 @@ export interface KeyRange {
   readonly start: Uint8Array;
   readonly end?: Uint8Array;
   readonly reverse?: boolean;
+  /** The caller uses each record only until its next call of the cursor. A long scan is then faster, and leaves less garbage. */
+  readonly isTransient?: boolean;
 }
 
 /**
@@ -39,7 +41,7 @@ export interface KeyRange {
 export interface Cursor {
   /** Moves to the next record of the range, or returns false at its end. */
   next(): boolean;
-  /** The current record. The caller may keep both arrays but must not change them. */
+  /** The current record. The caller must not change the arrays, and may keep them unless the range is transient. */
   readonly key: Uint8Array;
   readonly value: Uint8Array;
   close(): void;

@@ -88,7 +88,7 @@ export class HashAllJob {
   #stepKeys({ recordsMax, bytesMax }: SliceLimits): boolean {
     const sum = this.#sumOf("key");
     const bytesEnd = sum.bytes + bytesMax;
-    const cursor = this.#backend.cursor("key", { start: this.#next, end: this.#end });
+    const cursor = this.#backend.cursor("key", { start: this.#next, end: this.#end, isTransient: true });
     let recordsLeft = recordsMax;
     while (recordsLeft > 0 && sum.bytes < bytesEnd && cursor.next()) {
       const { key } = cursor;

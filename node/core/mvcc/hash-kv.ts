@@ -101,7 +101,7 @@ export class HashKvJob {
 
   #stepHash({ recordsMax, bytesMax }: SliceLimits, add: (bytes: Uint8Array) => void): void {
     const end = recordKey(this.#span.revision + 1, 0, false);
-    const cursor = this.#reader.cursor("key", { start: this.#next, end });
+    const cursor = this.#reader.cursor("key", { start: this.#next, end, isTransient: true });
     let bytesLeft = bytesMax;
     let recordsLeft = recordsMax;
     while (bytesLeft > 0 && recordsLeft > 0) {

@@ -141,8 +141,7 @@ export class StoreReader implements BackendReader {
   cursor(bucket: Bucket, range: KeyRange): Cursor {
     if (range.end !== undefined && compareBytes(range.start, range.end) >= 0) return emptyCursor;
     const reverse = range.reverse ?? false;
-    const tree = this.#trees.get(bucket);
-    if (tree !== undefined && !reverse) return this.#treeCursor(bucket, tree, range);
+    if (this.#treeFile !== undefined && !reverse) return this.#treeCursor(this.#treeFile, bucket, range);
     const transaction = this.#open();
     // For a reversed range, the package starts at the upper end, and inclusive and exclusive bounds change places.
     const options: RangeOptions = reverse
@@ -167,7 +166,10 @@ export class StoreReader implements BackendReader {
     }
   }
 
-  #treeCursor(bucket: Bucket, tree: BucketTree, { start, end }: KeyRange): Cursor {
+  #treeCursor(file: TreeFile, bucket: Bucket, { start, end, isTransient }: KeyRange): Cursor {
+    const tree =
+      (isTransient === true ? undefined : this.#trees.get(bucket)) ??
+      new BucketTree(file, bucket, { isTransient: true });
     const checks: TreeChecks = {
       valueAt: (page, node) => this.#valueAt(bucket, page, node),
       fail: (error) => this.#fatalOfPages(error),

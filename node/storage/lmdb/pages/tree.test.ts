@@ -4,7 +4,13 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { crc32 } from "node:zlib";
-import { type BackendReader, type Bucket, buckets, type EngineOperation } from "../../../lib/backend.ts";
+import {
+  type BackendReader,
+  type Bucket,
+  buckets,
+  type EngineOperation,
+  type KeyRange,
+} from "../../../lib/backend.ts";
 import { emptyBytes, utf8 } from "../../../lib/bytes.ts";
 import { FatalError } from "../../../lib/fatal.ts";
 import { type Random, SeededRandom } from "../../../lib/random.ts";
@@ -91,11 +97,23 @@ function assertReadsAs(reader: BackendReader, model: ReadonlyMap<string, string>
   }
 }
 
+/** Reads other leaves between the cursor's move and the use of its record. */
+function transientRecordsOf(reader: BackendReader, range: KeyRange): unknown[] {
+  const records: unknown[] = [];
+  const cursor = reader.cursor("key", { ...range, isTransient: true });
+  while (cursor.next()) {
+    reader.cursor("key", { start: emptyBytes, isTransient: records.length % 2 === 0 }).next();
+    records.push([text(cursor.key), text(cursor.value)]);
+  }
+  return records;
+}
+
 function assertSameRanges(random: Random, shape: Shape, one: BackendReader, other: BackendReader): void {
   for (let i = 0; i < 30; i++) {
     const bound = (): Uint8Array => utf8(keyOf(random.below(shape.count + 1), shape));
     const range = { start: bound(), end: bound() };
     assert.deepEqual(recordsOf(one, "key", range), recordsOf(other, "key", range));
+    assert.deepEqual(transientRecordsOf(one, range), recordsOf(other, "key", range));
     const key = utf8(keyOf(random.below(shape.count), shape));
     assert.deepEqual(text(one.get("key", key)), text(other.get("key", key)));
   }

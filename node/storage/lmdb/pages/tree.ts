@@ -131,10 +131,12 @@ export class TreeFile {
     return page;
   }
 
-  /** Reads `count` pages, or fewer when the view ends before that. */
-  read(first: number, count: number): Uint8Array {
-    const room = pageBuffer(Math.max(1, Math.min(count, this.#view.meta.lastPage + 1 - first)));
-    return room.subarray(0, this.#readInto(first, room));
+  /** Reads `count` pages, or fewer when the view ends before that, into new memory or into `memory`. */
+  read(first: number, count: number, memory?: Uint8Array): Uint8Array {
+    const pages = Math.max(1, Math.min(count, this.#view.meta.lastPage + 1 - first));
+    const room = memory?.subarray(0, pages * pageBytes) ?? pageBuffer(pages);
+    const bytesRead = this.#readInto(first, room);
+    return bytesRead === room.length ? room : room.subarray(0, bytesRead);
   }
 
   /** Reads a page of any kind into `block`, which has the size of one page. */
@@ -219,6 +221,7 @@ function rootIn({ page, start }: DatabasePlace): Root | undefined {
 export class BucketTree {
   readonly #file: TreeFile;
   readonly #bucket: Bucket;
+  readonly #memory: Uint8Array | undefined;
   /** The view to which all pages that are kept here belong. */
   #view: object | undefined;
   /** The pages of the last read, and the first one's number. If the next read continues there, it reads more. */
@@ -234,9 +237,11 @@ export class BucketTree {
   #passes = 0;
   #passesBefore = 0;
 
-  constructor(file: TreeFile, bucket: Bucket) {
+  /** A transient tree reads all leaves into the same memory, so it serves one walk at a time, whose records must not be kept. */
+  constructor(file: TreeFile, bucket: Bucket, { isTransient = false } = {}) {
     this.#file = file;
     this.#bucket = bucket;
+    this.#memory = isTransient ? pageBuffer(leavesAtOnceMax) : undefined;
   }
 
   /**
@@ -303,7 +308,7 @@ export class BucketTree {
     if (this.#block === undefined || at < 0 || (at + 1) * pageBytes > this.#block.length) {
       const isNext = this.#block !== undefined && at * pageBytes === this.#block.length;
       this.#atOnce = isNext ? Math.min(this.#atOnce * 2, leavesAtOnceMax) : 1;
-      this.#block = this.#file.read(number, this.#atOnce);
+      this.#block = this.#file.read(number, this.#atOnce, this.#memory);
       this.#blockFirst = number;
     }
     return this.#file.page(number, this.#block, (number - this.#blockFirst) * pageBytes, "leaf");
