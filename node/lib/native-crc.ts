@@ -2,6 +2,7 @@
 // overhead of about 0.3 us, so it is no faster than zlib for 300 bytes, and takes 0.6 of its time for 1 kB.
 
 import { createRequire } from "node:module";
+import { crc32 } from "node:zlib";
 
 /** Continues the running checksum `crc`, and returns it unsigned. */
 type Update = (bytes: Uint8Array, crc: number) => number;
@@ -20,6 +21,12 @@ let loaded: { readonly native: NativeCrc | undefined } | undefined;
 export function nativeCrc(): NativeCrc | undefined {
   loaded ??= { native: load() };
   return loaded.native;
+}
+
+/** Returns the running CRC-32, unsigned, after `bytes`. For long inputs it is twice as fast as CRC-32C. */
+export function updateCrc32(crc: number, bytes: Uint8Array): number {
+  const native = bytes.length < nativeBytesMin ? undefined : nativeCrc();
+  return native === undefined ? crc32(bytes, crc) : native.crc32(bytes, crc);
 }
 
 function load(): NativeCrc | undefined {

@@ -56,7 +56,7 @@ export interface PeerSnapshotsOptions {
 
 /** A store that is arriving, in either format. */
 interface Arrival {
-  write(bytes: Uint8Array): Promise<void>;
+  write(chunks: readonly Uint8Array[]): Promise<void>;
   /** When it rejects, it has cleaned up. */
   finish(snapshot: Snapshot): Promise<Received>;
   abort(): Promise<void>;
@@ -176,7 +176,7 @@ export class PeerSnapshots implements SnapshotPort {
       throw error;
     });
     return {
-      write: (bytes) => arrival.write(bytes),
+      write: (chunks) => arrival.write(chunks),
       finish: async (last) => {
         try {
           const syncStartMs = realClock.nowMs();
@@ -207,7 +207,9 @@ export class PeerSnapshots implements SnapshotPort {
     const name = `received-${process.pid}-${this.#count++}.snap.tmp`;
     const file = await ReceivedFile.create(this.#options.snapPath, name, sizeBytes);
     return {
-      write: (bytes) => file.write(bytes),
+      async write(chunks) {
+        for (const chunk of chunks) await file.write(chunk);
+      },
       finish: async ({ metadata }) => {
         try {
           await file.finish();
@@ -229,7 +231,7 @@ export class PeerSnapshots implements SnapshotPort {
     const folder = await engine.beginGeneration();
     const pages = await this.#orDiscard(folder, () => ReceivedPages.create(folder, sizeBytes));
     return {
-      write: (bytes) => pages.write(bytes),
+      write: (chunks) => pages.write(chunks),
       finish: ({ metadata }) =>
         this.#orDiscard(folder, async () => {
           await pages.finish();

@@ -43,6 +43,11 @@ export function refusesMethod(
   return true;
 }
 
+interface BodyLimits {
+  readonly bytesMax: number;
+  readonly timeoutMs: number;
+}
+
 /**
  * Returns the body of a request, or undefined when it is longer than `bytesMax`. Reading has stopped then, and the
  * connection can only be used for an answer. A body that takes longer than `timeoutMs` is cut off, even if bytes still
@@ -50,13 +55,22 @@ export function refusesMethod(
  */
 export async function readBody(
   request: IncomingMessage,
-  { bytesMax, timeoutMs }: { readonly bytesMax: number; readonly timeoutMs: number },
+  limits: BodyLimits,
 ): Promise<Uint8Array | undefined> {
+  const chunks = await readChunks(request, limits);
+  return chunks === undefined ? undefined : concatBytes(chunks);
+}
+
+/** Does the same as `readBody` without a copy: the body is in the chunks in which it arrived. */
+export async function readChunks(
+  request: IncomingMessage,
+  { bytesMax, timeoutMs }: BodyLimits,
+): Promise<Uint8Array[] | undefined> {
   if (Number(request.headers["content-length"] ?? 0) > bytesMax) return undefined;
   const chunks: Uint8Array[] = [];
   let bytes = 0;
   const timer = setTimeout(() => request.destroy(), timeoutMs);
-  const read = new Promise<Uint8Array | undefined>((resolve, reject) => {
+  const read = new Promise<Uint8Array[] | undefined>((resolve, reject) => {
     request.on("data", (chunk: Uint8Array) => {
       bytes += chunk.length;
       if (bytes > bytesMax) {
@@ -64,7 +78,7 @@ export async function readBody(
         resolve(undefined);
       } else chunks.push(chunk);
     });
-    request.on("end", () => resolve(concatBytes(chunks)));
+    request.on("end", () => resolve(chunks));
     request.on("error", reject);
     request.on("close", () => reject(new Error("the request was cut off")));
   });

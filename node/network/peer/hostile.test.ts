@@ -34,8 +34,8 @@ class SmallDisk implements SnapshotPort {
     this.beganCount++;
     let room = 1024 * 1024;
     return {
-      write: async (bytes) => {
-        room -= bytes.length;
+      write: async (chunks) => {
+        for (const { length } of chunks) room -= length;
         if (room < 0) throw new Error("no space left");
       },
       finish: async () => void this.finishedCount++,

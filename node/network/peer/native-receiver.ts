@@ -3,9 +3,10 @@
 // snapshot.
 
 import type { IncomingMessage, ServerResponse } from "node:http";
+import { concatBytes } from "../../lib/bytes.ts";
 import type { Timer } from "../../lib/clock.ts";
-import { updateCrc32c } from "../../lib/crc32c.ts";
 import { hexId } from "../../lib/ids.ts";
+import { updateCrc32 } from "../../lib/native-crc.ts";
 import { WireError } from "../../wire/error.ts";
 import type { Message } from "../../wire/raft.ts";
 import {
@@ -13,7 +14,7 @@ import {
   answerError,
   answerNotFound,
   answerTooLarge,
-  readBody,
+  readChunks,
   refusesMethod,
 } from "./answers.ts";
 import { headerOf } from "./compatibility.ts";
@@ -52,20 +53,23 @@ export class NativeReceiver {
     const isLast = piece !== 0 && headerOf(request.headers, lastPieceHeader) !== undefined;
     // The body has a deadline of its own, and the answer waits for the disk.
     request.setTimeout(0);
-    const body = await readBody(request, {
+    const body = await readChunks(request, {
       bytesMax: piece === 0 || isLast ? limits.snapshotMessageBytesMax : limits.snapshotPieceBytesMax,
       timeoutMs: limits.snapshotPieceMs,
     });
     if (body === undefined) return answerTooLarge(response);
-    const [found, expected] = [String(updateCrc32c(0, body)), headerOf(request.headers, checksumHeader)];
+    const [found, expected] = [
+      String(body.reduce(updateCrc32, 0)),
+      headerOf(request.headers, checksumHeader),
+    ];
     if (found !== expected) {
-      const text = `piece ${piece} was damaged on its way: its CRC-32C is ${found}, the sender's ${expected ?? "missing"}`;
+      const text = `piece ${piece} was damaged on its way: its CRC-32 is ${found}, the sender's ${expected ?? "missing"}`;
       return answerError(response, { status: damagedStatus, text });
     }
-    if (piece === 0 && this.#transfer?.id !== id) this.#begin(id, body, { request, response });
+    if (piece === 0 && this.#transfer?.id !== id) this.#begin(id, concatBytes(body), { request, response });
     // Other requests may have been handled while the body arrived.
     if (response.headersSent || this.#refusesPiece(id, piece, response)) return;
-    const content = isLast ? this.#lastMessageOf(body, response) : body;
+    const content = isLast ? this.#lastMessageOf(concatBytes(body), response) : body;
     if (content === undefined) return;
     const failure = await this.#transfer?.take(piece, content);
     if (failure === undefined) response.writeHead(204).end();
@@ -185,13 +189,14 @@ class Transfer {
   }
 
   /** Takes a piece that it expects. Resolves with the error that has ended the transfer, if any. */
-  take(piece: number, content: Uint8Array | Message): Promise<Error | undefined> {
+  take(piece: number, content: Uint8Array[] | Message): Promise<Error | undefined> {
     if (this.#failure !== undefined) return Promise.resolve(this.#failure);
     if (piece === this.piece) return this.#outcome;
     this.piece = piece;
-    if (content instanceof Uint8Array) {
-      this.#bytes += content.length;
-      this.#settings.metrics.receivedBytes(hexId(this.message.from), content.length);
+    if (Array.isArray(content)) {
+      const bytes = content.reduce((sum, { length }) => sum + length, 0);
+      this.#bytes += bytes;
+      this.#settings.metrics.receivedBytes(hexId(this.message.from), bytes);
       this.#outcome = this.#process((incoming) => incoming.write(content));
     } else {
       this.message = content;

@@ -2,8 +2,8 @@
 
 import { randomUUID } from "node:crypto";
 import { textOf } from "../../lib/bytes.ts";
-import { updateCrc32c } from "../../lib/crc32c.ts";
 import { hexId } from "../../lib/ids.ts";
+import { updateCrc32 } from "../../lib/native-crc.ts";
 import { raftCodecs } from "../../wire/raft-codec.ts";
 import { type Answer, type Call, call } from "./call.ts";
 import { introduction } from "./compatibility.ts";
@@ -81,7 +81,7 @@ export class NativeSender {
       ...more,
       [transferHeader]: this.#id,
       [pieceHeader]: piece,
-      [checksumHeader]: updateCrc32c(0, body),
+      [checksumHeader]: updateCrc32(0, body),
     };
     let deadlineMs: number | undefined;
     for (let pauseMs = limits.retryMs; ; pauseMs = Math.min(2 * pauseMs, limits.retryMsMax)) {

@@ -3,8 +3,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { concatBytes, utf8 } from "../../lib/bytes.ts";
-import { updateCrc32c } from "../../lib/crc32c.ts";
 import { nodeId } from "../../lib/ids.ts";
+import { updateCrc32 } from "../../lib/native-crc.ts";
 import { SeededRandom } from "../../lib/random.ts";
 import { eventually } from "../../lib/testing/eventually.ts";
 import type { Message } from "../../wire/raft.ts";
@@ -49,7 +49,7 @@ async function post(
   const headers = headersOf(1, {
     [transferHeader]: id,
     [pieceHeader]: `${piece}`,
-    [checksumHeader]: `${updateCrc32c(0, body)}`,
+    [checksumHeader]: `${updateCrc32(0, body)}`,
     ...(content instanceof Uint8Array || piece === 0 ? {} : { [lastPieceHeader]: "true" }),
   });
   const { status, text } = await ask(receiver, nativePath, { method: "POST", headers, body });

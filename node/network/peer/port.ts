@@ -64,7 +64,7 @@ export interface OutgoingSnapshot {
 /** Takes a store that is being received. Exactly one of `finish` and `abort` is called. */
 export interface IncomingSnapshot {
   /** Takes the next bytes, which belong to the callee. One call at a time is pending. */
-  write(bytes: Uint8Array): Promise<void>;
+  write(chunks: readonly Uint8Array[]): Promise<void>;
   /**
    * Called when all bytes have arrived, with the message that describes them. If the sender gave a digest, the bytes match
    * it. Resolves when the store can be installed. When it rejects, the port has cleaned up.

@@ -153,7 +153,7 @@ async function receive(
       bytes += chunk.length;
       hash.update(chunk);
       metrics.receivedBytes(hexId(message.from), chunk.length);
-      await incoming.write(chunk);
+      await incoming.write([chunk]);
     };
     if (queue.length > 0) await store(queue.takeAll());
     for (let chunk = await body.next(); chunk !== undefined; chunk = await body.next()) await store(chunk);

@@ -12,7 +12,7 @@ import { type Bucket, buckets } from "../../lib/backend.ts";
 import { utf8 } from "../../lib/bytes.ts";
 import { roomBytes } from "../../lib/collections/arena.ts";
 import { crcTables, updateCrc } from "../../lib/crc-tables.ts";
-import { nativeBytesMin, nativeCrc } from "../../lib/native-crc.ts";
+import { updateCrc32 } from "../../lib/native-crc.ts";
 
 /** Changes that wait for a flush have this much room after each value. */
 export const trailerBytes = roomBytes;
@@ -54,7 +54,7 @@ export function faultOf(
   const end = length - trailerBytes;
   // `bytes.subarray` would fail here, because the package overrides `length` on its buffer.
   const value = new Uint8Array(bytes.buffer, bytes.byteOffset, end);
-  return faultOfChecksum(longChecksumOf(value, crc32(key, seed)), bytes, end);
+  return faultOfChecksum(updateCrc32(crc32(key, seed), value), bytes, end);
 }
 
 /** Does the same as `faultOf` for a record whose key and value are in `bytes`, as for all records of a range. */
@@ -71,12 +71,7 @@ export function faultOfRecord(
 
 function checksumOfRecord(bytes: Uint8Array, start: number, end: number, seed: number): number {
   if (end - start <= shortBytesMax) return checksumOf(bytes, start, end, seed);
-  return longChecksumOf(bytes.subarray(start, end), seed);
-}
-
-function longChecksumOf(bytes: Uint8Array, seed: number): number {
-  const native = bytes.length < nativeBytesMin ? undefined : nativeCrc();
-  return native === undefined ? crc32(bytes, seed) : native.crc32(bytes, seed);
+  return updateCrc32(seed, bytes.subarray(start, end));
 }
 
 export interface RecordPlace {

@@ -20,6 +20,14 @@ import { StoreFiles } from "./store-file.ts";
 
 const pieceBytes = 16 * pageBytes;
 
+/** Cuts bytes into chunks of any size from nothing to several pages. */
+function chunksOf(random: SeededRandom, bytes: Uint8Array): Uint8Array[] {
+  const chunks: Uint8Array[] = [];
+  for (let at = 0; at < bytes.length; at += chunks.at(-1)?.length ?? 0)
+    chunks.push(bytes.subarray(at, at + random.below(2 ** random.below(18))));
+  return chunks;
+}
+
 function startStore(t: TestContext): LmdbEngine {
   const memberPath = newMemberPath();
   const engine = new LmdbEngine({ memberPath, syncs: false, onFatal: (error) => assert.fail(error) });
@@ -92,7 +100,7 @@ test("the copy is the store as it was kept, whatever is written meanwhile, and L
     const pages = await ReceivedPages.create(folder, 0);
     for (let piece = await file.next(); piece !== undefined; piece = await file.next(true)) {
       const cut = random.below(piece.length);
-      for (const part of [piece.slice(0, cut), piece.slice(cut)]) await pages.write(part);
+      for (const part of [piece.slice(0, cut), piece.slice(cut)]) await pages.write(chunksOf(random, part));
       for (let i = random.below(3); i > 0; i--) await flushed(source, changes(random, 4));
     }
     file.close();
@@ -165,7 +173,7 @@ test("a copy that has its last view is completed, also when the store is defragm
   });
   const pages = await ReceivedPages.create(scratchFolder(t), 0);
   for (let piece = await file.next(); piece !== undefined; piece = await file.next())
-    await pages.write(piece);
+    await pages.write([piece]);
   file.close();
   await pages.finish();
   assert.deepEqual(readStoreFile(nodeDisk, pages.path, contentOf), expected);
@@ -196,7 +204,7 @@ test("pages that are not a whole store are rejected", async (t) => {
   const receive = async (bytes: Uint8Array): Promise<void> => {
     const pages = await ReceivedPages.create(scratchFolder(t), 0);
     try {
-      await pages.write(bytes);
+      await pages.write([bytes]);
       await pages.finish();
     } finally {
       await pages.close();

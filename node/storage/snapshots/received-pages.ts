@@ -3,13 +3,12 @@
 // pages of a large value, whose count is in the first one. A later version of a page replaces an earlier one.
 
 import { type FileHandle, open } from "node:fs/promises";
-import { concatBytes, emptyBytes } from "../../lib/bytes.ts";
 import { mebibyte } from "../../lib/memory-limit.ts";
 import { nodeDisk } from "../disk.ts";
 import { checkFreeSpace } from "../free-space.ts";
 import { dataFileName } from "../lmdb/environment.ts";
 import { readDataFile } from "../lmdb/pages/data-file.ts";
-import { placeOfPage } from "../lmdb/pages/page.ts";
+import { pageBuffer, placeOfPage } from "../lmdb/pages/page.ts";
 import { pageBytes } from "../lmdb/pages/page-size.ts";
 
 /** The file is synced after about every piece, so that a sync of the WAL never waits for much of it. */
@@ -23,7 +22,8 @@ export class ReceivedPages {
   readonly #folder: string;
   readonly #handle: FileHandle;
   /** The beginning of a page whose end has not arrived. */
-  #partial = emptyBytes;
+  #partial = pageBuffer(1);
+  #partialBytes = 0;
   /** The number of the next page of a large value, and how many of its pages are missing. */
   #next = 0;
   #missing = 0;
@@ -45,10 +45,10 @@ export class ReceivedPages {
   }
 
   /**
-   * Takes the next piece, and resolves when the piece before is written. Rejects for an impossible page, with the system's
+   * Takes the chunks of the next piece, and resolves when the piece before is written. Rejects for an impossible page, with the system's
    * error, and when only the reserve is left on the disk.
    */
-  async write(piece: Uint8Array): Promise<void> {
+  async write(piece: readonly Uint8Array[]): Promise<void> {
     const pages = this.#pagesOf(piece);
     await succeeded(this.#writing);
     this.#writing = errorOf(this.#writePages(pages));
@@ -59,7 +59,7 @@ export class ReceivedPages {
     try {
       await succeeded(this.#writing);
       await succeeded(this.#syncing);
-      if (this.#partial.length > 0 || this.#missing > 0) throw new Error("the store ends within a record");
+      if (this.#partialBytes > 0 || this.#missing > 0) throw new Error("the store ends within a record");
       const { lastPage } = readDataFile(nodeDisk, this.path).newest;
       if (lastPage >= pagesMax)
         throw new Error(`the store has ${lastPage} pages, expected below ${pagesMax}`);
@@ -78,12 +78,9 @@ export class ReceivedPages {
     await this.#handle.close();
   }
 
-  #pagesOf(piece: Uint8Array): Map<number, Uint8Array> {
-    const bytes = this.#partial.length === 0 ? piece : concatBytes([this.#partial, piece]);
+  #pagesOf(piece: readonly Uint8Array[]): Map<number, Uint8Array> {
     const pages = new Map<number, Uint8Array>();
-    let at = 0;
-    for (; at + pageBytes <= bytes.length; at += pageBytes) {
-      const page = bytes.subarray(at, at + pageBytes);
+    for (const page of this.#wholePages(piece)) {
       if (this.#missing === 0) {
         const { number, count } = placeOfPage(page);
         if (count === 0 || number + count > pagesMax)
@@ -96,8 +93,27 @@ export class ReceivedPages {
       pages.set(this.#next++, page);
       this.#missing--;
     }
-    this.#partial = bytes.slice(at);
     return pages;
+  }
+
+  /** Copies only the pages that span several chunks. */
+  *#wholePages(chunks: readonly Uint8Array[]): Generator<Uint8Array> {
+    for (const chunk of chunks) {
+      for (let at = 0; at < chunk.length; ) {
+        const part = chunk.subarray(at, at + pageBytes - this.#partialBytes);
+        at += part.length;
+        if (part.length === pageBytes) {
+          yield part;
+          continue;
+        }
+        this.#partial.set(part, this.#partialBytes);
+        this.#partialBytes += part.length;
+        if (this.#partialBytes < pageBytes) continue;
+        yield this.#partial;
+        this.#partial = pageBuffer(1);
+        this.#partialBytes = 0;
+      }
+    }
   }
 
   /** Writes adjacent pages together. */

@@ -271,7 +271,7 @@ export class PosingMember {
   async #beginStore(): Promise<IncomingSnapshot> {
     const chunks: Uint8Array[] = [];
     return {
-      write: async (bytes) => void chunks.push(bytes),
+      write: async (more) => void chunks.push(...more),
       finish: async () => void this.stores.push(concatBytes(chunks)),
       abort() {},
     };

@@ -81,7 +81,7 @@ export class Snapshots implements SnapshotPort {
     this.announced.push(sizeBytes);
     const chunks: Uint8Array[] = [];
     return {
-      write: async (bytes) => void chunks.push(bytes),
+      write: async (more) => void chunks.push(...more),
       finish: async () => {
         this.#isReceiving = false;
         if (this.failure !== undefined) throw this.failure;
