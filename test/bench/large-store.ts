@@ -138,7 +138,10 @@ class Run {
     const added = await ask(leader, "MemberAdd", { peerURLs: [place.peerUrl], isLearner: true });
     const { ID } = added["member"] as Message;
     await this.#step("add a member and promote it", () =>
-      underPuts(leader, () => Promise.all([cluster.run(place, "existing"), promote(leader, ID)])),
+      underPuts(leader, () => {
+        const started = cluster.run(place, "existing");
+        return Promise.all([started, promote(leader, ID, started)]);
+      }),
     );
     const revision = await revisionOf(leader);
     const joined = must(place.process, "the new member runs");

@@ -29,12 +29,17 @@ export async function ask({ endpoint }: Member, method: string, request: object)
   return outcome.response;
 }
 
-/** The leader rejects a promotion until the learner has caught up. */
-export async function promote(leader: Member, ID: unknown): Promise<void> {
+/** The leader rejects a promotion until the learner has caught up. Rejects when `started` does. */
+export async function promote(leader: Member, ID: unknown, started: Promise<Member>): Promise<void> {
   const client = new TestClient(leader.endpoint);
   const deadlineMs = performance.now() + patienceMs;
+  let hasFailed = false;
+  started.catch(() => {
+    hasFailed = true;
+  });
   try {
     while (!(await client.call("MemberPromote", { ID } as never)).ok) {
+      if (hasFailed) await started;
       if (performance.now() > deadlineMs) throw new Error("the learner did not catch up");
       await delay(20);
     }

@@ -88,7 +88,8 @@ and its members have no TLS.`,
   {
     title: "Backup, restore and a new member",
     text: `The cluster has one member with 300,000 keys of 1 kB. A new member joins as a learner, and its times count from the start of
-its process. In the last rows, four clients write to the leader, and the learner runs at the lowest CPU priority.`,
+its process. Under puts, four clients write to the leader, and the learner runs at the lowest CPU priority. The last rows show the
+limits of the machine: no member joins, and \`dd\` writes and syncs as many bytes as the store has, first alone and then under puts.`,
     rows: [
       row(`${recovery}: HashKV`, "HashKV", "took ms"),
       row(`${recovery}: snapshot save`, "`etcdctl snapshot save`", "took ms"),
@@ -101,6 +102,7 @@ its process. In the last rows, four clients write to the leader, and the learner
         "puts during / before",
         "put p99 ms",
       ),
+      row(`${recovery}: dd`, "`dd` writes the store's size instead", "took ms", "puts during / before"),
     ],
   },
   {

@@ -1,8 +1,11 @@
+import { execFile } from "node:child_process";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
+import { promisify } from "node:util";
 import { must } from "../../node/lib/assert.ts";
+import { mebibyte } from "../../node/lib/memory-limit.ts";
 import { TestClient } from "../conformance/client.ts";
 import type { Message } from "../conformance/messages.ts";
 import { Cluster } from "../tools/cluster.ts";
@@ -54,6 +57,7 @@ export async function measureRecovery(contender: Contender, keys: number): Promi
       ...figuresOf(`${name}: restore until it serves`, { "took ms": restoreMs }),
       ...figuresOf(`${name}: new member`, await addLearner(cluster, expectHash, false)),
       ...figuresOf(`${name}: new member under puts`, await addLearner(cluster, expectHash, true)),
+      ...figuresOf(`${name}: dd`, await writeAsMuch(leader, join(folder, "zeros"))),
     ];
   } finally {
     client.close();
@@ -81,8 +85,7 @@ async function addLearner(
     startedMs = performance.now();
     // An etcd learner in an idle cluster may not serve clients before the promotion, which is the next entry.
     started = cluster.run(place, "existing");
-    started.catch(() => {});
-    await promote(leader, ID);
+    await promote(leader, ID, started);
     tookMs = performance.now() - startedMs;
   };
   const during = isUnderPuts ? await putsPerSecond(leader, join) : await join();
@@ -98,6 +101,19 @@ async function addLearner(
     "puts during / before": during.rate / before.rate,
     "put p99 ms": during.p99Ms,
   };
+}
+
+/** Measures the least that a new member costs on this machine: `dd` writes and syncs as many bytes as the store has. */
+async function writeAsMuch(leader: Member, file: string): Promise<Record<string, number>> {
+  const count = Math.ceil(Number((await ask(leader, "Status", {}))["dbSizeInUse"]) / mebibyte);
+  const dd = async (output: string): Promise<void> => {
+    const words = ["dd", "if=/dev/zero", `of=${output}`, "bs=1M", `count=${count}`, "conv=fsync"];
+    await promisify(execFile)("nice", ["-n", "19", ...words]);
+  };
+  const [, tookMs] = await timed(() => dd(`${file}-idle`));
+  const before = await putsPerSecond(leader, () => delay(settleMs));
+  const during = await putsPerSecond(leader, () => dd(`${file}-busy`));
+  return { "took ms": tookMs, "puts during / before": during.rate / before.rate };
 }
 
 async function putsPerSecond(
