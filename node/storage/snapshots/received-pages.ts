@@ -11,8 +11,8 @@ import { readDataFile } from "../lmdb/pages/data-file.ts";
 import { pageBuffer, placeOfPage } from "../lmdb/pages/page.ts";
 import { pageBytes } from "../lmdb/pages/page-size.ts";
 
-/** The file is synced after about every piece, so that a sync of the WAL never waits for much of it. */
-const syncBytes = 3 * mebibyte;
+/** The file is synced after so many pages, so that no sync of a WAL on the same disk waits for more of them. */
+const syncPages = mebibyte / pageBytes;
 /** A file of so many pages has 8 TiB. */
 const pagesMax = 2 ** 30;
 const what = "a snapshot from another member";
@@ -27,7 +27,7 @@ export class ReceivedPages {
   /** The number of the next page of a large value, and how many of its pages are missing. */
   #next = 0;
   #missing = 0;
-  #unsyncedBytes = 0;
+  #unsyncedPages = 0;
   /** The write and the sync that run while the next piece arrives. Each resolves with its error, if any. */
   #writing: Promise<unknown> | undefined;
   #syncing: Promise<unknown> | undefined;
@@ -116,22 +116,29 @@ export class ReceivedPages {
     }
   }
 
-  /** Writes adjacent pages together. */
   async #writePages(pages: ReadonlyMap<number, Uint8Array>): Promise<void> {
+    const sorted = [...pages].sort(([one], [other]) => one - other);
+    while (sorted.length > 0) {
+      const some = sorted.splice(0, syncPages - this.#unsyncedPages);
+      await this.#writeSorted(some);
+      this.#unsyncedPages = (this.#unsyncedPages + some.length) % syncPages;
+      if (this.#unsyncedPages > 0) continue;
+      await succeeded(this.#syncing);
+      this.#syncing = errorOf(this.#handle.datasync());
+      await checkFreeSpace(this.#folder, { what, wantedBytes: 0 });
+    }
+  }
+
+  /** Writes adjacent pages together. */
+  async #writeSorted(pages: readonly (readonly [number, Uint8Array])[]): Promise<void> {
     const runs: { readonly first: number; readonly pages: Uint8Array[] }[] = [];
-    for (const [number, page] of [...pages].sort(([one], [other]) => one - other)) {
+    for (const [number, page] of pages) {
       const last = runs.at(-1);
       if (last !== undefined && last.first + last.pages.length === number) last.pages.push(page);
       else runs.push({ first: number, pages: [page] });
     }
     const failures = await Promise.all(runs.map((run) => errorOf(this.#writeRun(run.first, run.pages))));
     await succeeded(failures.find((failure) => failure !== undefined));
-    this.#unsyncedBytes += pages.size * pageBytes;
-    if (this.#unsyncedBytes < syncBytes) return;
-    this.#unsyncedBytes = 0;
-    await succeeded(this.#syncing);
-    this.#syncing = errorOf(this.#handle.datasync());
-    await checkFreeSpace(this.#folder, { what, wantedBytes: 0 });
   }
 
   async #writeRun(first: number, pages: Uint8Array[]): Promise<void> {
