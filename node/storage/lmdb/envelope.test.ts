@@ -2,7 +2,21 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { crc32 } from "node:zlib";
 import { SeededRandom } from "../../lib/random.ts";
-import { faultOf, faultOfRecord, seal, seedOf, trailerBytes } from "./envelope.ts";
+import { faultOf, faultOfNode, seal, seedOf, trailerBytes } from "./envelope.ts";
+import { headerBytes, leafFlag, nodeBytesMax, nodeHeadBytes, Page } from "./pages/page.ts";
+import { pageBytes } from "./pages/page-size.ts";
+
+const keyBytes = 17;
+
+/** Returns what is wrong with a record once it is a node of a leaf. */
+function faultInLeaf(record: Uint8Array, seed: number): string | undefined {
+  const bytes = Buffer.alloc(pageBytes);
+  bytes.writeUInt16LE(leafFlag, 18);
+  bytes.writeUInt32LE(record.length - keyBytes, headerBytes);
+  bytes.writeUInt16LE(keyBytes, headerBytes + 6);
+  bytes.set(record, headerBytes + nodeHeadBytes);
+  return faultOfNode(new Page(0, bytes, 0), headerBytes, seed);
+}
 
 test("a record of any length has zlib's checksum, and a changed bit is found", () => {
   const random = new SeededRandom(1);
@@ -11,13 +25,13 @@ test("a record of any length has zlib's checksum, and a changed bit is found", (
     const bytes = Buffer.alloc(length + trailerBytes).map(() => random.below(256));
     seal(bytes, 0, length, seed);
     assert.equal(new DataView(bytes.buffer).getUint32(length, true), crc32(bytes.subarray(0, length), seed));
-    const isIntact = (): boolean[] => [
-      faultOf(bytes.subarray(0, 17), bytes.subarray(17), bytes.length - 17, seed) === undefined,
-      faultOfRecord(bytes, { keyStart: 0, valueStart: 17, valueEnd: bytes.length }, seed) === undefined,
+    const faults = (): (string | undefined)[] => [
+      faultOf(bytes.subarray(0, keyBytes), bytes.subarray(keyBytes), bytes.length - keyBytes, seed),
+      ...(length < nodeBytesMax ? [faultInLeaf(bytes, seed)] : []),
     ];
-    assert.deepEqual(isIntact(), [true, true]);
+    for (const fault of faults()) assert.equal(fault, undefined);
     const at = random.below(length);
     bytes[at] = (bytes[at] as number) ^ (1 << random.below(8));
-    assert.deepEqual(isIntact(), [false, false]);
+    for (const fault of faults()) assert.match(fault ?? "", /^the checksum is/);
   }
 });

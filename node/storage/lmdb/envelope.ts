@@ -13,6 +13,7 @@ import { utf8 } from "../../lib/bytes.ts";
 import { roomBytes } from "../../lib/collections/arena.ts";
 import { crcTables, updateCrc } from "../../lib/crc-tables.ts";
 import { updateCrc32 } from "../../lib/native-crc.ts";
+import type { Page } from "./pages/page.ts";
 
 /** Changes that wait for a flush have this much room after each value. */
 export const trailerBytes = roomBytes;
@@ -33,7 +34,10 @@ export function seedOf(bucket: Bucket): number {
  * starts at `start`, and the value ends at `end`.
  */
 export function seal(bytes: Uint8Array, start: number, end: number, seed: number): void {
-  const checksum = checksumOfRecord(bytes, start, end, seed);
+  const checksum =
+    end - start <= shortBytesMax
+      ? checksumOf(bytes, start, end, seed)
+      : updateCrc32(seed, bytes.subarray(start, end));
   bytes[end] = checksum & 0xff;
   bytes[end + 1] = (checksum >>> 8) & 0xff;
   bytes[end + 2] = (checksum >>> 16) & 0xff;
@@ -57,28 +61,19 @@ export function faultOf(
   return faultOfChecksum(updateCrc32(crc32(key, seed), value), bytes, end);
 }
 
-/** Does the same as `faultOf` for a record whose key and value are in `bytes`, as for all records of a range. */
-export function faultOfRecord(
-  bytes: Uint8Array,
-  { keyStart, valueStart, valueEnd }: RecordPlace,
-  seed: number,
-): string | undefined {
-  const fault = faultOfTrailer(bytes, valueStart, valueEnd);
+/** Does the same as `faultOf` for a node whose value is in its page. This runs for every record of a range. */
+export function faultOfNode(page: Page, node: number, seed: number): string | undefined {
+  const { bytes } = page;
+  const start = page.keyStart(node);
+  const valueEnd = page.valueEnd(node);
+  const fault = faultOfTrailer(bytes, page.keyEnd(node), valueEnd);
   if (fault !== undefined) return fault;
   const end = valueEnd - trailerBytes;
-  return faultOfChecksum(checksumOfRecord(bytes, keyStart, end, seed), bytes, end);
-}
-
-function checksumOfRecord(bytes: Uint8Array, start: number, end: number, seed: number): number {
-  if (end - start <= shortBytesMax) return checksumOf(bytes, start, end, seed);
-  return updateCrc32(seed, bytes.subarray(start, end));
-}
-
-export interface RecordPlace {
-  readonly keyStart: number;
-  readonly valueStart: number;
-  /** The end of the trailer. */
-  readonly valueEnd: number;
+  const checksum =
+    end - start <= shortBytesMax
+      ? checksumOf(bytes, start, end, seed)
+      : updateCrc32(seed, page.view(start, end));
+  return faultOfChecksum(checksum, bytes, end);
 }
 
 function faultOfTrailer(bytes: Uint8Array, start: number, end: number): string | undefined {

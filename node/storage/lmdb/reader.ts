@@ -111,7 +111,7 @@ export class StoreReader implements BackendReader {
         const page = tree.leafFor(key);
         if (page !== undefined) {
           const { node } = tree;
-          return node === undefined ? undefined : this.#valueAt(bucket, page, node);
+          return node === undefined ? undefined : this.#valueAt(bucket, seedOf(bucket), page, node);
         }
       } catch (error) {
         throw this.#fatalOfPages(error);
@@ -170,8 +170,9 @@ export class StoreReader implements BackendReader {
     const tree =
       (isTransient === true ? undefined : this.#trees.get(bucket)) ??
       new BucketTree(file, bucket, { isTransient: true });
+    const seed = seedOf(bucket);
     const checks: TreeChecks = {
-      valueAt: (page, node) => this.#valueAt(bucket, page, node),
+      valueAt: (page, node) => this.#valueAt(bucket, seed, page, node),
       fail: (error) => this.#fatalOfPages(error),
     };
     try {
@@ -181,10 +182,10 @@ export class StoreReader implements BackendReader {
     }
   }
 
-  #valueAt(bucket: Bucket, page: Page, node: number): Uint8Array {
+  #valueAt(bucket: Bucket, seed: number, page: Page, node: number): Uint8Array {
     const value = valueOfNode(
       must(this.#treeFile, "the reader does not read pages itself"),
-      bucket,
+      seed,
       page,
       node,
     );

@@ -15,7 +15,7 @@ import { defaultPageBytes } from "../bbolt/format.ts";
 import { PageCounter } from "../bbolt/page-counter.ts";
 import { BoltWriter, firstPages } from "../bbolt/writer.ts";
 import { type DiskFile, nodeDisk } from "../disk.ts";
-import { trailerBytes } from "../lmdb/envelope.ts";
+import { seedOf, trailerBytes } from "../lmdb/envelope.ts";
 import { fatalOfPage, fatalOfStoreError } from "../lmdb/errors.ts";
 import type { Meta } from "../lmdb/pages/data-file.ts";
 import { valueOfNode } from "../lmdb/pages/node-value.ts";
@@ -83,6 +83,7 @@ class KeyWalk {
   readonly #file: TreeFile;
   readonly #tree: BucketTree;
   readonly #end: Uint8Array;
+  readonly #seed = seedOf("key");
   #start: Uint8Array = emptyBytes;
 
   constructor(file: TreeFile, end: Uint8Array) {
@@ -106,7 +107,7 @@ class KeyWalk {
   }
 
   valueOf({ page, node }: TreeWalk): Uint8Array {
-    const value = valueOfNode(this.#file, "key", page, node);
+    const value = valueOfNode(this.#file, this.#seed, page, node);
     if (typeof value !== "string") return value;
     throw new PageFault(page.number, `has a damaged record of the bucket key: ${value}`);
   }

@@ -9,7 +9,7 @@ import { compareBytes, emptyBytes, successor } from "../../../lib/bytes.ts";
 import type { Disk } from "../../disk.ts";
 import { BulkFile } from "../bulk/bulk-file.ts";
 import type { TreeWriter } from "../bulk/tree-writer.ts";
-import { faultOf, faultOfRecord, seedOf } from "../envelope.ts";
+import { faultOf, faultOfNode, seedOf } from "../envelope.ts";
 import { fatalOfPage, fatalOfRecord } from "../errors.ts";
 import { type Meta, readDataFile } from "../pages/data-file.ts";
 import { type Page, PageFault } from "../pages/page.ts";
@@ -111,13 +111,8 @@ function copyRecord({ old, source, bucket, seed, tree }: BucketCopy, page: Page,
   const first = page.bigValueOf(node);
   let fault: string | undefined;
   if (first === undefined) {
-    const place = {
-      keyStart: page.keyStart(node),
-      valueStart: page.keyEnd(node),
-      valueEnd: page.valueEnd(node),
-    };
-    fault = faultOfRecord(page.bytes, place, seed);
-    if (fault === undefined) tree.addNode(page.view(node, place.valueEnd));
+    fault = faultOfNode(page, node, seed);
+    if (fault === undefined) tree.addNode(page.view(node, page.valueEnd(node)));
   } else {
     const value = old.bigValue(first, page.valueBytes(node));
     fault = faultOf(page.key(node), value, value.length, seed);

@@ -11,6 +11,7 @@ import {
 } from "../../../lib/backend.ts";
 import { emptyBytes, successor } from "../../../lib/bytes.ts";
 import type { Disk } from "../../disk.ts";
+import { seedOf } from "../envelope.ts";
 import { valueOfNode } from "./node-value.ts";
 import { PageFault } from "./page.ts";
 import { BucketTree, TreeFile } from "./tree.ts";
@@ -40,7 +41,7 @@ function cursorOf(file: TreeFile, bucket: Bucket, { start, end, reverse }: KeyRa
       return walk.page.key(walk.node);
     },
     get value() {
-      const value = valueOfNode(file, bucket, walk.page, walk.node);
+      const value = valueOfNode(file, seedOf(bucket), walk.page, walk.node);
       if (typeof value !== "string") return value;
       throw new PageFault(walk.page.number, `has a damaged record of the bucket ${bucket}: ${value}`);
     },

@@ -11,7 +11,7 @@
 
 import { type Bucket, buckets } from "../../../lib/backend.ts";
 import { compareBytes, emptyBytes } from "../../../lib/bytes.ts";
-import { faultOf, faultOfRecord, seedOf } from "../envelope.ts";
+import { faultOf, faultOfNode, seedOf } from "../envelope.ts";
 import { metaPagesOf } from "./data-file.ts";
 import { depthMax, headerBytes, type Page, PageFault, pageBuffer } from "./page.ts";
 import { pageBytes } from "./page-size.ts";
@@ -140,12 +140,7 @@ function checkRecords(bucket: Bucket, page: Page): void {
   for (let i = 0; i < page.count; i++) {
     const node = page.node(i);
     if (page.bigValueOf(node) !== undefined) continue;
-    const place = {
-      keyStart: page.keyStart(node),
-      valueStart: page.keyEnd(node),
-      valueEnd: page.valueEnd(node),
-    };
-    const fault = faultOfRecord(page.bytes, place, seed);
+    const fault = faultOfNode(page, node, seed);
     if (fault !== undefined) throw damagedRecord(page.number, bucket, fault);
   }
 }
