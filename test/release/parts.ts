@@ -13,6 +13,7 @@ export const parts: readonly Part[] = [
   { name: "h2", script: ["test:h2"], limitMinutes: 20 },
   { name: "conformance", script: ["test:conformance", "--", "--ci"], limitMinutes: 45 },
   { name: "requests", script: ["test:requests"], limitMinutes: 90 },
+  { name: "sim", script: ["test:sim"], limitMinutes: 20 },
   { name: "fresh-seeds", script: ["test:sim", "--", "--fresh", "--seeds", "5000"], limitMinutes: 45 },
   { name: "e2e", script: ["test:e2e"], limitMinutes: 120 },
   { name: "cases", script: ["test:cases"], limitMinutes: 45 },
