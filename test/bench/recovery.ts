@@ -14,11 +14,12 @@ import type { Contender } from "./contenders.ts";
 import { benchmark } from "./load.ts";
 import { ask, etcdctl, promote, restore } from "./maintenance.ts";
 import { Puts } from "./puts.ts";
-import { type Figure, figuresOf } from "./table.ts";
+import { type Figure, figuresOf, median } from "./table.ts";
 import { revisionOf, roomyQuota } from "./workloads.ts";
 
 const patienceMs = 600_000;
 const settleMs = 2_000;
+const hashCount = 5;
 /** A new member has CPUs of its own in production. Here it gets the CPU time that the leader and its clients leave. */
 const lowPriority = { address: loopback, prefix: ["nice", "-n", "19"] };
 
@@ -40,7 +41,9 @@ export async function measureRecovery(contender: Contender, keys: number): Promi
       (await ask(member, "HashKV", { revision }))["hash"];
     // The first hash brings the file into the page cache.
     const hash = await hashOf(leader);
-    const [, hashMs] = await timed(() => hashOf(leader));
+    // A hash is short, so one measurement would mostly show what else the machine was doing.
+    const hashTimesMs: number[] = [];
+    for (let i = 0; i < hashCount; i++) hashTimesMs.push((await timed(() => hashOf(leader)))[1]);
     const expectHash = async (member: Member): Promise<void> => {
       if ((await hashOf(member)) !== hash) throw new Error("the new member has another hash");
     };
@@ -52,7 +55,7 @@ export async function measureRecovery(contender: Contender, keys: number): Promi
     await expectHash(restored).finally(() => restored.stop());
     const name = `${keys.toLocaleString("en")} keys of 1 kB`;
     return [
-      ...figuresOf(`${name}: HashKV`, { "took ms": hashMs }),
+      ...figuresOf(`${name}: HashKV`, { "took ms": median(hashTimesMs) }),
       ...figuresOf(`${name}: snapshot save`, { "took ms": saveMs }),
       ...figuresOf(`${name}: restore until it serves`, { "took ms": restoreMs }),
       ...figuresOf(`${name}: new member`, await addLearner(cluster, expectHash, false)),
