@@ -17,6 +17,7 @@ const idle = {
   /** The busy share of the main thread, by the second. */
   busy: (_second: number) => 0,
   arePagesUrgent: (_second: number) => false,
+  startsThread: false,
 };
 const fullLoad = { busy: () => 1 };
 
@@ -29,6 +30,7 @@ function run(changes: Partial<typeof idle>) {
     number[]
   >;
   const timers = new Set<{ readonly delayMs: number; readonly fn: () => void }>();
+  const threadListeners = new Set<() => void>();
   let [nowMs, busyMs, mostDropped] = [0, 0, 0];
   const note = (action: keyof typeof seen) => void seen[action].push(nowMs / 1000);
   const clock: Clock = {
@@ -56,8 +58,13 @@ function run(changes: Partial<typeof idle>) {
     boundYoung() {},
     returnFreed: () => note("trim"),
     returnLargeBuffersAtOnce() {},
+    onThreadStart(listener) {
+      threadListeners.add(listener);
+      return () => threadListeners.delete(listener);
+    },
     dropStorePages: () => note("pages") ?? load.arePagesUrgent(nowMs / 1000),
   });
+  if (load.startsThread) for (const listener of threadListeners) listener();
   for (const timer of timers) {
     timers.delete(timer);
     busyMs += timer.delayMs * load.busy(nowMs / 1000);
@@ -69,6 +76,7 @@ function run(changes: Partial<typeof idle>) {
     timer.fn();
     if (nowMs >= load.seconds * 1000) policy.stop();
   }
+  assert.equal(threadListeners.size, 0);
   return { ...seen, mostDropped };
 }
 
@@ -133,4 +141,11 @@ test("a heap with much in use stays, since collecting it takes long", () => {
 
 test("the heap shrinks at most every five minutes", () => {
   assert.deepEqual(shrinksOf({}), [20, 320, 620]);
+});
+
+test("under a tight limit, a small heap is shrunk when a thread starts", () => {
+  const thread = { ...fullLoad, startsThread: true, limit: 128 };
+  assert.deepEqual([run(thread).all, run(thread).trim], [[0], [0]]);
+  for (const other of [{ startsThread: false }, { limit: 256 }, { heap: 100 }])
+    assert.deepEqual(run({ ...thread, ...other }).all, []);
 });

@@ -9,6 +9,7 @@
 // | 20 ms to 1 s | drop mapped pages of the store from the resident set                        |
 // | 3 s          | return freed memory of the C library, unless busy                           |
 // | 10 s         | shrink the heap after a load has ended                                      |
+// | new thread   | under a tight limit, shrink the heap to make room for it                    |
 //
 // The policy acts through the port `ProcessMemory`, and is tested on a simulated heap. `npm run bench:limit` runs it under a
 // real cgroup limit.
@@ -20,6 +21,8 @@ import type { ProcessMemory } from "./process-memory.ts";
 
 /** Below this limit, V8's own collections may come too late. */
 const lowLimitBytes = 1024 * mebibyte;
+/** Below this limit, room for a thread is worth a pause of the main thread. */
+const tightLimitBytes = 256 * mebibyte;
 /** From this limit on, some tens of megabytes of dead objects are worth the full collections that they save. */
 const spacedLimitBytes = 512 * mebibyte;
 /** A main thread that is busy for more of the time has none to spare. */
@@ -63,6 +66,7 @@ export class MemoryPolicy {
   readonly #clock: Clock;
   readonly #memory: ProcessMemory;
   readonly #periods: Record<"check" | "growth" | "pages" | "trim" | "shrink", Period>;
+  readonly #stopListening: () => void;
   #timer: Timer;
   #lastBufferBytes = 0;
   #lastYoungBytes = 0;
@@ -81,11 +85,16 @@ export class MemoryPolicy {
     const period = (): Period => new Period(clock, memory);
     this.#periods = { check: period(), growth: period(), pages: period(), trim: period(), shrink: period() };
     if (this.#hasLowLimit) memory.returnLargeBuffersAtOnce();
+    // A snapshot or a defragmentation needs 10 to 15 MiB for its thread, which the garbage of the last load may occupy.
+    this.#stopListening = memory.onThreadStart(() => {
+      if (memory.limitBytes < tightLimitBytes) this.#shrink();
+    });
     this.#timer = this.#checkAfter(this.#hasLowLimit ? capped.checkMs.busy : early.checkMs.slow);
   }
 
   stop(): void {
     this.#timer.cancel();
+    this.#stopListening();
   }
 
   get #hasLowLimit(): boolean {
@@ -163,10 +172,15 @@ export class MemoryPolicy {
     const isLarge =
       memory.young().residentBytes > shrinking.youngBytesKept ||
       memory.bufferBytes() - this.#shrunk.bufferBytes > shrinking.newBufferBytesMax;
-    if (!isLarge || memory.heapBytes() > quickHeapBytesMax) return;
+    if (isLarge) this.#shrink();
+  }
+
+  #shrink(): void {
+    const memory = this.#memory;
+    if (memory.heapBytes() > quickHeapBytesMax) return;
     memory.collectAll();
     memory.returnFreed();
-    this.#shrunk = { atMs, bufferBytes: memory.bufferBytes() };
+    this.#shrunk = { atMs: this.#clock.nowMs(), bufferBytes: memory.bufferBytes() };
   }
 }
 

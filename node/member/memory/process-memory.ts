@@ -36,6 +36,11 @@ export function processMemory(storePath: () => string) {
     boundYoung: boundYoungGeneration,
     returnFreed: returnFreedMemory,
     returnLargeBuffersAtOnce,
+    /** Calls `listener` just after each further thread was created. Returns a function that ends this. */
+    onThreadStart(listener: () => void): () => void {
+      process.on("worker", listener);
+      return () => process.off("worker", listener);
+    },
     /** Returns true while pages are mapped so fast that the next call should follow soon. */
     dropStorePages: (load: "busy" | "idle") => pages.step(storePath(), load),
   };
