@@ -88,8 +88,9 @@ and its members have no TLS.`,
   {
     title: "Backup, restore and a new member",
     text: `The cluster has one member with 300,000 keys of 1 kB. HashKV is the median of five calls in each round. A new member joins as a
-learner, and its times count from the start of its process. Under puts, four clients write to the leader, and the learner runs at the lowest CPU priority. The last rows show the
-limits of the machine: no member joins, and \`dd\` writes and syncs as many bytes as the store has, first alone and then under puts.`,
+learner, and its times count from the start of its process. Under puts, four clients write to the leader, and the learner runs at
+the lowest CPU priority. The last rows show the limits of the machine: no member joins, and \`dd\` writes and syncs as many bytes as
+the store has, first alone and then under puts.`,
     rows: [
       row(`${recovery}: HashKV`, "HashKV", "took ms"),
       row(`${recovery}: snapshot save`, "`etcdctl snapshot save`", "took ms"),
