@@ -6,7 +6,7 @@ import type { TreeFile } from "./tree.ts";
 
 /**
  * Returns the value without its trailer, or a text that says what is wrong with it. The value is a view of the page,
- * which nobody changes, or of separate pages. This runs for every record of a range.
+ * or of separate pages. `seed` is that of the bucket. This runs for every record of a range.
  */
 export function valueOfNode(file: TreeFile, seed: number, page: Page, node: number): Uint8Array | string {
   const first = page.bigValueOf(node);
