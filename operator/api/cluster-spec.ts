@@ -25,7 +25,7 @@ import { tlsSpec } from "./tls-spec.ts";
 /**
  * The version of a cluster whose spec names none. It is stored with the object, so a later operator does not change it.
  */
-export const defaultVersion = "0.2.0";
+export const defaultVersion = "0.3.0";
 
 const replicasMax = 9;
 

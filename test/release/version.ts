@@ -9,6 +9,7 @@ export const checkout = join(import.meta.dirname, "..", "..");
 export const releases: readonly { readonly commit: string; readonly version: string }[] = [
   { commit: "82b1ff0", version: "0.1.0" },
   { commit: "2a818f9", version: "0.1.0" },
+  { commit: "1b8264f", version: "0.2.0" },
 ];
 
 /** Each pattern matches the version itself, wherever the file has it. The CRDs are generated from the operator's. */
