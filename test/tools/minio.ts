@@ -4,24 +4,65 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { CreateBucketCommand, GetObjectCommand, PutObjectCommand, S3Client } from "@aws-sdk/client-s3";
+import {
+  CreateBucketCommand,
+  DeleteObjectCommand,
+  GetObjectCommand,
+  ListObjectVersionsCommand,
+  PutBucketVersioningCommand,
+  PutObjectCommand,
+  PutObjectLockConfigurationCommand,
+  S3Client,
+} from "@aws-sdk/client-s3";
 import { freePort } from "../../node/lib/testing/scratch.ts";
 import { startInBackground } from "./background.ts";
 import { toolPath } from "./toolchain.ts";
 
-export interface Minio {
-  readonly endpoint: string;
+export interface ObjectVersion {
+  readonly key: string;
+  readonly versionId: string;
+  /** When the version was written, in Unix time. */
+  readonly modifiedMs: number;
+  readonly isLatest: boolean;
+  readonly isDeleteMarker: boolean;
+}
+
+export interface Bucket {
   readonly bucket: string;
+  get(key: string): Promise<Uint8Array>;
+  /** Replaces any object with that key. */
+  put(key: string, bytes: Uint8Array): Promise<void>;
+  /** Returns all versions and delete markers below the prefix. */
+  versions(prefix?: string): Promise<readonly ObjectVersion[]>;
+  /**
+   * Deletes the current objects that were written before the time, as the `Expiration` of a lifecycle rule does: a
+   * versioned bucket gets delete markers. Returns their keys.
+   */
+  expire(beforeMs: number, prefix?: string): Promise<readonly string[]>;
+}
+
+export interface BucketOptions {
+  readonly isVersioned?: boolean;
+  /** Enables Object Lock in compliance mode with this default retention, and with it versioning. */
+  readonly lockDays?: number;
+}
+
+/** The server, and its unversioned bucket "snapshots". */
+export interface Minio extends Bucket {
+  readonly endpoint: string;
   readonly accessKey: string;
   readonly secretKey: string;
-  get(key: string): Promise<Uint8Array>;
-  /** Whatever is there is replaced. */
-  put(key: string, bytes: Uint8Array): Promise<void>;
+  /** A client with the credentials of the administrator. */
+  readonly client: S3Client;
+  createBucket(name: string, options?: BucketOptions): Promise<Bucket>;
   /** Requests hang from now until `resume`. */
   pause(): void;
   resume(): void;
   stop(): Promise<void>;
 }
+
+/** The only key that the server has for server-side encryption. */
+export const minioKmsKeyId = "test-key";
 
 const readyTimeoutMs = 120_000;
 
@@ -35,7 +76,10 @@ export async function startMinio(host = "127.0.0.1"): Promise<Minio> {
     ["server", join(folder, "data"), "--address", address, "--quiet"],
     {
       logFile: join(folder, "log"),
-      env: { MINIO_ROOT_USER: accessKey, MINIO_ROOT_PASSWORD: secretKey, MINIO_BROWSER: "off", HOME: folder },
+      env: {
+        ...{ MINIO_ROOT_USER: accessKey, MINIO_ROOT_PASSWORD: secretKey, MINIO_BROWSER: "off", HOME: folder },
+        MINIO_KMS_SECRET_KEY: `${minioKmsKeyId}:${randomBytes(32).toString("base64")}`,
+      },
     },
   );
   const endpoint = `http://${address}`;
@@ -61,17 +105,74 @@ export async function startMinio(host = "127.0.0.1"): Promise<Minio> {
     throw error;
   }
   return {
-    ...{ endpoint, bucket, accessKey, secretKey, stop },
+    ...{ ...bucketOf(client, bucket), endpoint, accessKey, secretKey, client, stop },
+    createBucket: (name, options = {}) => createBucket(client, name, options),
     pause: () => void process.kill(server.pid, "SIGSTOP"),
     resume: () => void process.kill(server.pid, "SIGCONT"),
+  };
+}
+
+async function createBucket(
+  client: S3Client,
+  Bucket: string,
+  { isVersioned, lockDays }: BucketOptions,
+): Promise<Bucket> {
+  await client.send(new CreateBucketCommand({ Bucket, ObjectLockEnabledForBucket: lockDays !== undefined }));
+  if (lockDays !== undefined) {
+    const Rule = { DefaultRetention: { Mode: "COMPLIANCE", Days: lockDays } } as const;
+    const ObjectLockConfiguration = { ObjectLockEnabled: "Enabled", Rule } as const;
+    await client.send(new PutObjectLockConfigurationCommand({ Bucket, ObjectLockConfiguration }));
+  } else if (isVersioned === true) {
+    await client.send(
+      new PutBucketVersioningCommand({ Bucket, VersioningConfiguration: { Status: "Enabled" } }),
+    );
+  }
+  return bucketOf(client, Bucket);
+}
+
+function bucketOf(client: S3Client, Bucket: string): Bucket {
+  return {
+    bucket: Bucket,
     async get(Key) {
-      const { Body } = await client.send(new GetObjectCommand({ Bucket: bucket, Key }));
+      const { Body } = await client.send(new GetObjectCommand({ Bucket, Key }));
       return Body?.transformToByteArray() ?? new Uint8Array(0);
     },
     async put(Key, Body) {
-      await client.send(new PutObjectCommand({ Bucket: bucket, Key, Body }));
+      await client.send(new PutObjectCommand({ Bucket, Key, Body }));
+    },
+    versions: (prefix = "") => versionsIn(client, { Bucket, Prefix: prefix }),
+    async expire(beforeMs, prefix = "") {
+      const keys = (await versionsIn(client, { Bucket, Prefix: prefix }))
+        .filter(
+          ({ isLatest, isDeleteMarker, modifiedMs }) => isLatest && !isDeleteMarker && modifiedMs < beforeMs,
+        )
+        .map(({ key }) => key);
+      for (const Key of keys) await client.send(new DeleteObjectCommand({ Bucket, Key }));
+      return keys;
     },
   };
+}
+
+async function versionsIn(
+  client: S3Client,
+  below: { readonly Bucket: string; readonly Prefix: string },
+): Promise<readonly ObjectVersion[]> {
+  const found: ObjectVersion[] = [];
+  for (let markers = {}; ; ) {
+    const page = await client.send(new ListObjectVersionsCommand({ ...below, ...markers }));
+    const { Versions = [], DeleteMarkers = [] } = page;
+    for (const one of [...Versions, ...DeleteMarkers]) {
+      found.push({
+        key: one.Key ?? "",
+        versionId: one.VersionId ?? "null",
+        modifiedMs: one.LastModified?.getTime() ?? 0,
+        isLatest: one.IsLatest === true,
+        isDeleteMarker: DeleteMarkers.includes(one),
+      });
+    }
+    if (page.IsTruncated !== true) return found;
+    markers = { KeyMarker: page.NextKeyMarker, VersionIdMarker: page.NextVersionIdMarker };
+  }
 }
 
 async function untilReady(endpoint: string, check: () => void): Promise<void> {
