@@ -57,7 +57,7 @@ export async function readManifest(snapshot: ArtifactStore): Promise<Manifest | 
 
 export async function removeManifest(snapshot: ArtifactStore): Promise<void> {
   const store = snapshot.extendedBy(manifestSuffix);
-  if (await store.exists()) await store.remove();
+  if (await store.exists()) await store.remove({ isPermanent: true });
 }
 
 const isText = (value: unknown) => typeof value === "string";

@@ -15,13 +15,24 @@ import {
   ListMultipartUploadsCommand,
   ListObjectsV2Command,
   ListObjectVersionsCommand,
+  type ObjectVersion,
   PutObjectCommand,
   S3Client,
   UploadPartCommand,
 } from "@aws-sdk/client-s3";
 import { concatBytes } from "../lib/bytes.ts";
 import { type ArtifactLocation, type S3Server, uriOf } from "./location.ts";
-import { type ArtifactStore, MissingArtifact, type Pieces, type StoredFile } from "./store.ts";
+import {
+  ArchivedArtifact,
+  type ArtifactStore,
+  isUnexplainedRejection,
+  MissingArtifact,
+  type Pieces,
+  type Probe,
+  type StoredFile,
+  statusOf,
+  unfinishedMsMax,
+} from "./store.ts";
 
 /** S3 accepts 10,000 parts, which makes 160 GB at this size. One part at a time is in memory. */
 const partBytes = 16 << 20;
@@ -29,23 +40,29 @@ const attemptsMax = 5;
 /** Without these, a connection whose packets are dropped hangs for a quarter of an hour. */
 const timeoutsMs = { connectionTimeout: 20_000, socketTimeout: 120_000 };
 
+/** The state that a store shares with all stores that are derived from it. */
+interface Connection {
+  server: S3Server;
+  client: S3Client;
+  /** Whether a probe has seen the server honor If-None-Match on a PUT. */
+  hasConditionalPut: boolean;
+}
+
+interface Condition {
+  readonly IfNoneMatch?: "*";
+}
+
 export class S3Store implements ArtifactStore {
-  readonly #server: S3Server;
   readonly #at: { readonly Bucket: string; readonly Key: string };
   readonly #uri: string;
   readonly #stop: AbortSignal;
-  #region: string;
-  #client: S3Client;
+  readonly #connection: Connection;
 
-  /**
-   * After `stop` is aborted, nothing more is written, and an upload that was begun is aborted. `client` is one for the
-   * same server whose connections are shared.
-   */
-  constructor(location: ArtifactLocation & { readonly kind: "s3" }, stop: AbortSignal, client?: S3Client) {
-    this.#server = location.server;
-    this.#region = location.server.region;
-    this.#client = client ?? clientOf(this.#server, this.#region);
-    this.#at = { Bucket: location.bucket, Key: location.key };
+  /** After `stop` is aborted, nothing more is written, and an upload that was begun is aborted. */
+  constructor(location: ArtifactLocation & { readonly kind: "s3" }, stop: AbortSignal, shared?: Connection) {
+    const { server, bucket: Bucket, key: Key } = location;
+    this.#connection = shared ?? { server, client: clientOf(server), hasConditionalPut: false };
+    this.#at = { Bucket, Key };
     this.#uri = uriOf(location);
     this.#stop = stop;
   }
@@ -62,13 +79,12 @@ export class S3Store implements ArtifactStore {
   }
 
   async write(pieces: Pieces): Promise<boolean> {
-    // Some servers do not know conditional writes. This check keeps them from replacing an object that was there.
-    if (await this.exists()) return false;
     const parts = untilStopped(partsOf(pieces), this.#stop);
     try {
       return await this.#writeParts(parts);
     } catch (error) {
-      if (isTaken(error)) return false;
+      // A bucket lock rejects an overwrite with 403, even on a server that ignores the condition.
+      if (statusOf(error) === 412 || (statusOf(error) === 403 && (await this.exists()))) return false;
       throw this.#failed("writing", error);
     } finally {
       // An unfinished generator keeps its listener on the signal, and with it the last part in memory.
@@ -85,14 +101,40 @@ export class S3Store implements ArtifactStore {
     }
   }
 
-  async remove(): Promise<void> {
+  async remove({ isPermanent } = { isPermanent: false }): Promise<void> {
+    // Object storage has no folders.
+    if (this.#at.Key === "" || (this.#at.Key.endsWith("/") && !isPermanent)) return;
     try {
       await this.#ask((client) => client.send(new DeleteObjectCommand(this.#at)));
     } catch (error) {
       if (statusOf(error) !== 404) throw this.#failed("removing", error);
     }
+    if (!isPermanent) return;
     await this.#removeVersions();
-    await this.#removeUploads();
+    await this.#abortUploads((key) => key === this.#at.Key);
+  }
+
+  removeUnfinished(): Promise<void> {
+    // MinIO lists uploads only for a whole key, but it removes them by itself after a day.
+    return this.#abortUploads((key, ageMs) => key.startsWith(this.#at.Key) && ageMs > unfinishedMsMax);
+  }
+
+  async probe(): Promise<Probe> {
+    const body = Uint8Array.of(0);
+    await this.write([body]);
+    try {
+      const status = await this.#put(body, { IfNoneMatch: "*" }).then(
+        () => 200,
+        (error: unknown) => {
+          if ([403, 409, 412, 501].includes(statusOf(error) ?? 0)) return statusOf(error);
+          throw this.#failed("writing", error);
+        },
+      );
+      this.#connection.hasConditionalPut = status === 412;
+      return { isExclusive: status !== 200 && status !== 501, modifiedMs: await this.modifiedMs() };
+    } finally {
+      await this.#ifAllowed((client) => client.send(new DeleteObjectCommand(this.#at)));
+    }
   }
 
   async replace(Body: Uint8Array): Promise<void> {
@@ -122,8 +164,8 @@ export class S3Store implements ArtifactStore {
 
   extendedBy(suffix: string): S3Store {
     const { Bucket: bucket, Key } = this.#at;
-    const server = { ...this.#server, region: this.#region };
-    return new S3Store({ kind: "s3", bucket, key: Key + suffix, server }, this.#stop, this.#client);
+    const { server } = this.#connection;
+    return new S3Store({ kind: "s3", bucket, key: Key + suffix, server }, this.#stop, this.#connection);
   }
 
   /** Removes old versions of the object. In a versioned bucket the deletion has only hidden them. */
@@ -132,24 +174,36 @@ export class S3Store implements ArtifactStore {
     const found = await this.#ifAllowed((client) =>
       client.send(new ListObjectVersionsCommand({ Bucket, Prefix: Key })),
     );
-    const versions = [...(found?.Versions ?? []), ...(found?.DeleteMarkers ?? [])];
-    for (const { Key: key, VersionId } of versions) {
-      if (key !== Key || VersionId === undefined || VersionId === "null") continue;
-      // A locked version stays here. The bucket's own rules remove it later.
-      await this.#ifAllowed((client) => client.send(new DeleteObjectCommand({ ...this.#at, VersionId })));
-    }
+    const removeAll = async (versions: readonly ObjectVersion[] = []): Promise<boolean> => {
+      let areAllRemoved = true;
+      for (const { VersionId } of versions.filter((version) => version.Key === Key)) {
+        const command = new DeleteObjectCommand({ Bucket, Key, VersionId });
+        if (!VersionId || !(await this.#ifAllowed((client) => client.send(command)))) areAllRemoved = false;
+      }
+      return areAllRemoved;
+    };
+    // Object Lock does not protect a delete marker, and without the marker a locked version would be current again.
+    if ((await removeAll(found?.Versions)) && !found?.IsTruncated) await removeAll(found?.DeleteMarkers);
   }
 
-  /** Removes the parts that killed attempts have left. */
-  async #removeUploads(): Promise<void> {
-    const { Bucket, Key } = this.#at;
-    const found = await this.#ifAllowed((client) =>
-      client.send(new ListMultipartUploadsCommand({ Bucket, Prefix: Key })),
+  /** Aborts multipart uploads among the first 1,000 whose key begins with this location. Ages are by the server's clock. */
+  async #abortUploads(isAbandoned: (key: string, ageMs: number) => boolean): Promise<void> {
+    const { Bucket, Key: Prefix } = this.#at;
+    const listing = new ListMultipartUploadsCommand({ Bucket, Prefix });
+    let nowMs = Date.now();
+    listing.middlewareStack.add(
+      (next) => async (request) => {
+        const result = await next(request);
+        nowMs = Date.parse((result.response as HttpResponse).headers?.["date"] ?? "") || nowMs;
+        return result;
+      },
+      { step: "deserialize" },
     );
-    for (const { Key: key, UploadId } of found?.Uploads ?? []) {
-      if (key !== Key || UploadId === undefined) continue;
+    const found = await this.#ifAllowed((client) => client.send(listing));
+    for (const { Key = "", UploadId, Initiated } of found?.Uploads ?? []) {
+      if (UploadId === undefined || !isAbandoned(Key, nowMs - (Initiated?.getTime() ?? nowMs))) continue;
       await this.#ifAllowed((client) =>
-        client.send(new AbortMultipartUploadCommand({ ...this.#at, UploadId })),
+        client.send(new AbortMultipartUploadCommand({ Bucket, Key, UploadId })),
       );
     }
   }
@@ -159,7 +213,10 @@ export class S3Store implements ArtifactStore {
       const { Body } = await this.#ask((client) => client.send(new GetObjectCommand(this.#at)));
       return Body as Readable;
     } catch (error) {
-      if (statusOf(error) === 404) throw new MissingArtifact(this.#uri, { cause: error });
+      const { name } = error as Error;
+      if (name === "InvalidObjectState") throw new ArchivedArtifact(this.#uri, { cause: error });
+      if (statusOf(error) === 404 && name !== "NoSuchBucket")
+        throw new MissingArtifact(this.#uri, { cause: error });
       throw this.#failed("reading", error);
     }
   }
@@ -168,11 +225,11 @@ export class S3Store implements ArtifactStore {
     const first = await parts.next();
     const firstPart = first.done === true ? new Uint8Array(0) : first.value;
     const abortSignal = this.#stop;
-    if (firstPart.length < partBytes) {
-      const put = { ...this.#at, Body: firstPart, ContentMD5: md5Of(firstPart) };
-      await this.#ifNothingIsThere((condition) =>
-        this.#ask((client) => client.send(new PutObjectCommand({ ...put, ...condition }), { abortSignal })),
-      );
+    const isSmall = firstPart.length < partBytes;
+    // This check keeps a server that ignores the condition from replacing an object, and saves a large upload.
+    if (!(isSmall && this.#connection.hasConditionalPut) && (await this.exists())) return false;
+    if (isSmall) {
+      await this.#ifNothingIsThere((condition) => this.#put(firstPart, condition));
       return true;
     }
     const { UploadId } = await this.#ask((client) => client.send(new CreateMultipartUploadCommand(this.#at)));
@@ -182,7 +239,9 @@ export class S3Store implements ArtifactStore {
       for await (const part of parts) done.push(await this.#uploadPart(UploadId, done.length + 1, part));
       const upload = { ...this.#at, UploadId, MultipartUpload: { Parts: done } };
       await this.#ifNothingIsThere((condition) =>
-        this.#client.send(new CompleteMultipartUploadCommand({ ...upload, ...condition }), { abortSignal }),
+        this.#connection.client.send(new CompleteMultipartUploadCommand({ ...upload, ...condition }), {
+          abortSignal,
+        }),
       );
       return true;
     } catch (error) {
@@ -191,17 +250,22 @@ export class S3Store implements ArtifactStore {
     }
   }
 
+  #put(Body: Uint8Array, condition: Condition): Promise<unknown> {
+    const put = { ...this.#at, ...condition, Body, ContentMD5: md5Of(Body) };
+    return this.#ask((client) => client.send(new PutObjectCommand(put), { abortSignal: this.#stop }));
+  }
+
   async #uploadPart(UploadId: string, PartNumber: number, Body: Uint8Array) {
     const part = { ...this.#at, UploadId, PartNumber, Body, ContentMD5: md5Of(Body) };
     const abortSignal = this.#stop;
-    const { ETag } = await this.#client.send(new UploadPartCommand(part), { abortSignal });
+    const { ETag } = await this.#connection.client.send(new UploadPartCommand(part), { abortSignal });
     return { PartNumber, ETag };
   }
 
   /** Aborts an upload. Otherwise its parts would take space until the bucket's own rules remove them. */
   async #abort(UploadId: string, reason: unknown): Promise<void> {
     try {
-      await this.#client.send(new AbortMultipartUploadCommand({ ...this.#at, UploadId }));
+      await this.#connection.client.send(new AbortMultipartUploadCommand({ ...this.#at, UploadId }));
     } catch (cause) {
       const text = `${messageOf(reason)}; the parts already uploaded could not be removed: ${messageOf(cause)}`;
       throw new Error(text, { cause: reason });
@@ -217,14 +281,19 @@ export class S3Store implements ArtifactStore {
 
   /** Calls the server. When the bucket is in another region, this call and all later ones go there. */
   async #ask<T>(call: (client: S3Client) => Promise<T>): Promise<T> {
+    const connection = this.#connection;
+    const { server, client } = connection;
     try {
-      return await call(this.#client);
+      return await call(client);
     } catch (error) {
       const region = regionOf(error);
-      if (region === undefined || region === this.#region) throw error;
-      this.#region = region;
-      this.#client = clientOf(this.#server, region);
-      return call(this.#client);
+      if (region === undefined || region === server.region) throw error;
+      // A concurrent request may have switched to that region already.
+      if (region !== connection.server.region) {
+        connection.server = { ...server, region };
+        connection.client = clientOf(connection.server);
+      }
+      return call(connection.client);
     }
   }
 
@@ -232,7 +301,7 @@ export class S3Store implements ArtifactStore {
    * Makes a write fail when the object exists. A server that does not know the condition answers 501; the write is then
    * repeated without it, since `write` has already checked that there was no object.
    */
-  async #ifNothingIsThere<T>(call: (condition: { readonly IfNoneMatch?: "*" }) => Promise<T>): Promise<T> {
+  async #ifNothingIsThere<T>(call: (condition: Condition) => Promise<T>): Promise<T> {
     try {
       return await call({ IfNoneMatch: "*" });
     } catch (error) {
@@ -244,11 +313,11 @@ export class S3Store implements ArtifactStore {
   /** Returns undefined when the server does not know or does not allow the request. */
   async #ifAllowed<T>(call: (client: S3Client) => Promise<T>): Promise<T | undefined> {
     try {
-      return await call(this.#client);
+      return await this.#ask(call);
     } catch (error) {
       const status = statusOf(error) ?? 0;
       if (status >= 400 && (status < 500 || status === 501)) return undefined;
-      throw this.#failed("removing old versions and unfinished uploads of", error);
+      throw this.#failed("cleaning up", error);
     }
   }
 
@@ -257,7 +326,7 @@ export class S3Store implements ArtifactStore {
   }
 }
 
-function clientOf({ endpoint, isPathStyle }: S3Server, region: string): S3Client {
+function clientOf({ endpoint, region, isPathStyle }: S3Server): S3Client {
   return new S3Client({
     region,
     forcePathStyle: isPathStyle,
@@ -295,6 +364,8 @@ async function* untilStopped(
     }
   } finally {
     stop.removeEventListener("abort", onAbort);
+    // Closes the source. That is not awaited, because the source may be stuck in producing the next part.
+    parts.return(undefined).catch(() => {});
   }
 }
 
@@ -317,15 +388,14 @@ async function* partsOf(pieces: Pieces): AsyncGenerator<Uint8Array> {
   if (bytes > 0) yield concatBytes(held);
 }
 
-interface ServiceError {
-  readonly $metadata?: { readonly httpStatusCode?: number };
-  readonly $response?: { readonly headers?: Readonly<Record<string, string>> };
-  /** The bucket's region, from the body of the answer. */
-  readonly Region?: string;
+interface HttpResponse {
+  readonly headers?: Readonly<Record<string, string>>;
 }
 
-function statusOf(error: unknown): number | undefined {
-  return (error as ServiceError).$metadata?.httpStatusCode;
+interface ServiceError {
+  readonly $response?: HttpResponse;
+  /** The bucket's region, from the body of the answer. */
+  readonly Region?: string;
 }
 
 /** Returns the region of the bucket from the answer of a server in another region, or undefined. */
@@ -335,15 +405,12 @@ function regionOf(error: unknown): string | undefined {
   return isElsewhere ? ($response?.headers?.["x-amz-bucket-region"] ?? Region) : undefined;
 }
 
-/** Says whether the write failed because the object exists. */
-function isTaken(error: unknown): boolean {
-  return statusOf(error) === 412;
-}
-
 /** Returns a text for an error. Some errors of the SDK have only a name and no message. */
 function messageOf(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
   const { name, message } = error;
+  if (isUnexplainedRejection(error))
+    return `HTTP ${statusOf(error)} without a reason; the credentials may be wrong, or the session token may have expired`;
   const said = message === "" || message === "UnknownError" ? name : message;
   const status = statusOf(error);
   return status === undefined ? said : `${said} (HTTP ${status}${said === name ? "" : ` ${name}`})`;

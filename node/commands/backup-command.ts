@@ -149,7 +149,7 @@ async function run(word: string, given: Inputs, log: Logger): Promise<Result> {
     }
     case "delete": {
       const { store, artifact } = await choose(given);
-      await store.remove();
+      await store.remove({ isPermanent: true });
       await removeManifest(store);
       return { artifact };
     }
