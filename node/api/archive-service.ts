@@ -4,12 +4,13 @@
 import { EntryFeed } from "../core/replica/entry-feed.ts";
 import type { WalEntries, WalSpan } from "../core/replica/log-store.ts";
 import { emptyBytes } from "../lib/bytes.ts";
+import { hexId } from "../lib/ids.ts";
 import { codecs } from "../wire/codecs.ts";
 import { WireError } from "../wire/error.ts";
 import { packEntries } from "../wire/packed-entries.ts";
 import type { Entry } from "../wire/raft.ts";
 import { Reader } from "../wire/reader.ts";
-import type { BaseResponse, RevisionAtResponse, TimeMark } from "../wire/rpc.ts";
+import type { BaseResponse, EntriesResponse, Origin, RevisionAtResponse, TimeMark } from "../wire/rpc.ts";
 import { type Call, MessagePiece } from "./call.ts";
 import { ApiError, apiError } from "./errors.ts";
 import type { MemberApi } from "./member-api.ts";
@@ -28,12 +29,11 @@ export interface ArchiveServiceOptions {
   readonly api: MemberApi;
   readonly snapshot: SnapshotService;
   readonly readWal: (span: WalSpan) => WalEntries;
-  /** Unix time. */
-  readonly wallMs: () => number;
+  readonly readOrigin: () => Promise<Origin | undefined>;
 }
 
 /** Every entry that was committed before the time has an index up to this one. */
-type Confirmation = Pick<TimeMark, "timeMs" | "index">;
+type Confirmation = Pick<TimeMark, "timeMs" | "index"> & { readonly resetCount: number };
 
 export class ArchiveService {
   readonly #options: ArchiveServiceOptions;
@@ -49,6 +49,7 @@ export class ArchiveService {
     if (startIndex < 0) {
       throw new ApiError("InvalidArgument", `etcdlike: start_index is ${startIndex}, expected 0 or more`);
     }
+    const origin = await this.#options.readOrigin();
     const confirmed = await this.#confirm();
     if (startIndex > confirmed.index + 1) {
       const text = `etcdlike: start_index is ${startIndex}, but the Raft log ends at ${confirmed.index}`;
@@ -59,7 +60,7 @@ export class ArchiveService {
     const feed = new EntryFeed(() => replica.appliedLog, readWal, start);
     this.#streamCount++;
     try {
-      yield* this.#follow(feed, confirmed, call);
+      yield* this.#follow(feed, { confirmed, origin }, call);
     } finally {
       feed.close();
       this.#streamCount--;
@@ -67,10 +68,10 @@ export class ArchiveService {
   }
 
   async *base(call: Call): AsyncIterable<BaseResponse> {
-    const { api, snapshot, wallMs } = this.#options;
+    const { api, snapshot } = this.#options;
     let mark: TimeMark | undefined;
     const pieces = snapshot.snapshot({}, call, ({ state, revision }) => {
-      mark = { timeMs: wallMs(), index: state.index, revision };
+      mark = { timeMs: api.replica.timeMarks.nowMs(), index: state.index, revision };
     });
     const { minLeaseTtlSeconds } = api.replica;
     for await (const { blob } of pieces) {
@@ -78,24 +79,39 @@ export class ArchiveService {
     }
   }
 
-  async revisionAt({ timeMs }: { readonly timeMs: number }): Promise<RevisionAtResponse> {
+  async revisionAt({
+    timeMs,
+    revision: named,
+  }: {
+    readonly timeMs: number;
+    readonly revision: number;
+  }): Promise<RevisionAtResponse> {
     const { api } = this.#options;
+    const { timeMarks } = api.replica;
     await api.readBarrier();
-    const mark = api.replica.timeMarks.at(timeMs);
-    if (mark === undefined) {
+    const nowMs = timeMarks.nowMs();
+    const revision = named || timeMarks.at(timeMs)?.revision;
+    if (revision === undefined) {
       throw new ApiError(
         "OutOfRange",
         `etcdlike: this member does not remember its revision at ${timeMs} ms`,
       );
     }
-    return { header: api.header(api.currentRevision), revision: mark.revision };
+    const revisionMs = timeMarks.timeOf(revision) ?? 0;
+    return { header: api.header(api.currentRevision), revision, revisionMs, nowMs };
   }
 
-  async *#follow(feed: EntryFeed, first: Confirmation, call: Call): AsyncGenerator<MessagePiece> {
+  async *#follow(
+    feed: EntryFeed,
+    { confirmed: first, origin }: { readonly confirmed: Confirmation; readonly origin: Origin | undefined },
+    call: Call,
+  ): AsyncGenerator<MessagePiece> {
     const { api } = this.#options;
     const { clock } = api.options;
-    const { auth } = api.replica.applier;
+    const { applier, timeMarks, members } = api.replica;
+    const { auth } = applier;
     let unsent: Confirmation | undefined = first;
+    let isFirst = true;
     let confirmAtMs = clock.nowMs() + confirmEveryMs;
     let sentMs = clock.nowMs();
     let checkedAuth = "";
@@ -114,6 +130,9 @@ export class ArchiveService {
       const authState = `${auth.isEnabled} ${auth.revision}`;
       if (authState !== checkedAuth) api.callers.requireRoot(call);
       checkedAuth = authState;
+      const nowMs = timeMarks.nowMs();
+      if (timeMarks.resetCount !== first.resetCount)
+        throw new ApiError("Aborted", "etcdlike: the member's clock has jumped");
       const startIndex = feed.nextIndex;
       const step = feed.step();
       if (step.kind === "lost") {
@@ -128,7 +147,18 @@ export class ArchiveService {
       const isSearching = step.kind === "entries" && clock.nowMs() - sentMs >= confirmEveryMs;
       const isUpToDate = step.kind === "upToDate" || feed.nextIndex > api.replica.appliedIndex;
       if (entries.length > 0 || completeMs > 0 || isSearching) {
-        yield* this.#send({ startIndex, entries, completeMs }, call);
+        const greeting = isFirst
+          ? {
+              nowMs,
+              oldestMark: timeMarks.oldest,
+              members: members.list().map(({ id }) => hexId(id)),
+              origin,
+            }
+          : undefined;
+        isFirst = false;
+        const keyCount = feed.nextIndex > api.replica.appliedIndex ? api.replica.store.keyCount : undefined;
+        const totals = keyCount === undefined ? undefined : { keyCount };
+        yield* this.#send({ startIndex, completeMs, greeting, totals }, entries, call);
         sentMs = clock.nowMs();
       }
       await (isUpToDate ? api.delay(pollMs) : api.givingWay());
@@ -136,20 +166,20 @@ export class ArchiveService {
   }
 
   *#send(
-    batch: { readonly startIndex: number; readonly entries: readonly Entry[]; readonly completeMs: number },
+    fields: Pick<EntriesResponse, "startIndex" | "completeMs" | "greeting" | "totals">,
+    entries: readonly Entry[],
     call: Call,
   ): Generator<MessagePiece> {
     const { api } = this.#options;
-    const { startIndex, entries, completeMs } = batch;
+    const { startIndex } = fields;
     const timer = api.options.clock.after(stallSeconds * 1000, () =>
       call.abort(new ApiError("Aborted", `etcdlike: the client read no entries for ${stallSeconds}s`)),
     );
     const others = codecs.EntriesResponse.encode({
       header: api.header(api.currentRevision),
-      startIndex,
+      ...fields,
       entries: emptyBytes,
       marks: api.replica.timeMarks.within(startIndex, startIndex + entries.length),
-      completeMs,
     });
     // As a piece of their own, the entries are not copied again.
     const packed = packEntries(entries.map(withoutToken), entriesField);
@@ -163,10 +193,11 @@ export class ArchiveService {
   }
 
   async #confirm(): Promise<Confirmation> {
-    const { api, wallMs } = this.#options;
-    const timeMs = wallMs();
+    const { api } = this.#options;
+    const { timeMarks } = api.replica;
+    const [timeMs, resetCount] = [timeMarks.nowMs(), timeMarks.resetCount];
     await api.readBarrier();
-    return { timeMs, index: api.replica.appliedIndex };
+    return { timeMs, resetCount, index: api.replica.appliedIndex };
   }
 }
 

@@ -28,6 +28,8 @@ export interface SnapshotFile {
   readonly path: string;
   readonly digest: Digest;
   readonly hashCheck: RestoreOptions["hashCheck"];
+  /** These take the place of the restore's own options. */
+  readonly overrides?: Pick<RestoreOptions, "range" | "bumpRevision">;
 }
 
 export type Bootstrapped =
@@ -53,7 +55,7 @@ export async function formFirstMember(
   if ((await readdir(dataDir)).length > 0) return { restored: false, reason: "DataExists" };
   try {
     await mkdir(folder, { mode: 0o700 });
-    const { path, digest, hashCheck } = await obtain(folder);
+    const { path, digest, hashCheck, overrides } = await obtain(folder);
     await restoreSnapshot({
       path,
       name,
@@ -67,6 +69,7 @@ export async function formFirstMember(
       rootPassword,
       identities,
       log,
+      ...overrides,
     });
     return { restored: true, ...digest };
   } finally {

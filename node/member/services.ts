@@ -26,7 +26,9 @@ import { sha1 } from "../lib/sha1.ts";
 import type { MemberServices } from "../network/grpc/member-routes.ts";
 import type { PeerCalls } from "../network/peer/peer-calls.ts";
 import { realClock } from "../observe/real-clock.ts";
+import { dataDirPaths } from "../storage/data-dir.ts";
 import { nodeDisk } from "../storage/disk.ts";
+import { originReader } from "../storage/origin.ts";
 import { readCommitted } from "../storage/wal/committed.ts";
 import { responseBudgets, usageScanLimits } from "./memory/memory-budget.ts";
 
@@ -73,7 +75,7 @@ export function createServices({
       api,
       snapshot,
       readWal: (span) => readCommitted(nodeDisk, walPath, span),
-      wallMs: Date.now,
+      readOrigin: originReader(dataDirPaths(config.dataDir).member, log),
     }),
     usage: new UsageService(api, usageScanLimits()),
     cluster: new ClusterService({

@@ -25,6 +25,7 @@ import type { StoredSnapshot } from "../storage/bbolt/snapshot-file.ts";
 import { restoringPath } from "../storage/data-dir.ts";
 import { makeDirectory, nodeDisk } from "../storage/disk.ts";
 import { buildGeneration } from "../storage/lmdb/build-generation.ts";
+import { writeOrigin } from "../storage/origin.ts";
 import { createLog, saveSnapshot, walOptions } from "../storage/wal/open-log.ts";
 import { Wal } from "../storage/wal/wal.ts";
 import type { ConfState, Entry } from "../wire/raft.ts";
@@ -32,6 +33,7 @@ import { raftCodecs } from "../wire/raft-codec.ts";
 import { loadStore } from "./load/load-store.ts";
 import { refuseStale, withSnapshot } from "./open-snapshot.ts";
 import { hashRootPassword, setRootPassword } from "./root-password.ts";
+import { contentsOfBolt, summaryOf } from "./store-summary.ts";
 
 export interface RestoreOptions {
   readonly path: string;
@@ -48,6 +50,8 @@ export interface RestoreOptions {
   readonly bumpRevision: number;
   /** The new password of the user root. Without it, the one in the snapshot stays. */
   readonly rootPassword?: string | undefined;
+  /** The ID of the archive's range that the snapshot was replayed from. */
+  readonly range?: string | undefined;
   /** As in SnapshotPlace. */
   readonly identities?: readonly string[] | undefined;
   readonly log: Logger;
@@ -167,7 +171,9 @@ async function build(reader: BoltReader, cluster: NewCluster, options: RestoreOp
   const building = restoringPath(dataDir);
   makeDirectory(nodeDisk, building);
   try {
-    await buildStore(reader, building, cluster, options);
+    const revision = await buildStore(reader, building, cluster, options);
+    const { index, memberIds: members } = summaryOf(contentsOfBolt(reader));
+    await writeOrigin(building, { members, index, revision, range: options.range ?? "" });
     buildLog({ disk: nodeDisk, memberDir: building, walDir }, cluster);
     nodeDisk.rename(building, `${dataDir}/member`);
     nodeDisk.fsyncDir(dataDir);
@@ -178,12 +184,13 @@ async function build(reader: BoltReader, cluster: NewCluster, options: RestoreOp
   }
 }
 
+/** Returns the revision of the snapshot. */
 async function buildStore(
   reader: BoltReader,
   memberPath: string,
   cluster: NewCluster,
   options: RestoreOptions,
-): Promise<void> {
+): Promise<number> {
   const isCopied = (bucket: Bucket, name: string): boolean =>
     !replacedBuckets.includes(bucket) && !(bucket === "meta" && replacedMetaKeys.includes(name));
   const dataVersion = dataVersionOf(
@@ -192,10 +199,12 @@ async function buildStore(
   );
   const { rootPassword, log } = options;
   const rootHash = rootPassword === undefined ? undefined : await hashRootPassword(rootPassword);
+  let revision = 0;
   await buildGeneration(memberPath, (generation) =>
     loadStore(generation, reader, {
       isCopied,
       complete(backend, records) {
+        ({ revision } = records);
         if (options.bumpRevision > 0) bump(records, options);
         if (rootHash !== undefined) {
           if (setRootPassword(backend, rootHash)) log.info("set a new password for the user root");
@@ -209,6 +218,7 @@ async function buildStore(
       },
     }),
   );
+  return revision;
 }
 
 function bump(records: RecordImport, { bumpRevision, log }: RestoreOptions): void {

@@ -3,6 +3,7 @@
 //   member/       CURRENT and store-<n>/ (lmdb/store-folder.ts)
 //   member/wal/   log segments
 //   member/snap/  .snap files
+//   member/origin where the directory comes from (origin.ts)
 //   member/lock   locked for the life of the process
 //
 // LMDB does not keep a second process out, and Node has no flock. So SQLite opens an exclusive transaction on

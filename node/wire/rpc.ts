@@ -188,6 +188,9 @@ export type OutgoingEvent = Outgoing<kv.Event>;
 
 export type TimeMark = Plain<archive.TimeMark>;
 export type EntriesResponse = Plain<archive.EntriesResponse>;
+export type Greeting = Plain<archive.Greeting>;
+export type Origin = Plain<archive.Origin>;
+export type Backup = Plain<archive.Backup>;
 export type BaseResponse = Plain<archive.BaseResponse>;
 export type RevisionAtResponse = Plain<archive.RevisionAtResponse>;
 

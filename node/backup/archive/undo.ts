@@ -68,7 +68,9 @@ export async function revisionAt(
   const revisions = await Promise.all(
     endpoints.map(async (endpoint) => {
       const client = new MemberClient(endpoint, access);
-      const response = await client.call(services.archive.revisionAt, { timeMs }).catch(() => undefined);
+      const response = await client
+        .call(services.archive.revisionAt, { timeMs, revision: 0 })
+        .catch(() => undefined);
       client.close();
       return response?.revision ?? 0;
     }),

@@ -48,7 +48,7 @@ export class ReplicaParts {
   readonly inbox: Inbox;
   readonly background: Background;
   readonly defragmenter: Defragmenter;
-  readonly timeMarks = new TimeMarks();
+  readonly timeMarks: TimeMarks;
   readonly #options: ReplicaOptions;
   readonly #isRunning: () => boolean;
 
@@ -56,6 +56,8 @@ export class ReplicaParts {
   constructor(options: ReplicaOptions, replica: ReplicaView, isRunning: () => boolean) {
     this.#options = options;
     this.#isRunning = isRunning;
+    const monotonicMs = () => options.clock.nowMs();
+    this.timeMarks = new TimeMarks(options.wallMs ?? monotonicMs, monotonicMs);
     this.overlay = new Overlay(options.engine, options.postponing);
     const recovered = recover(options.contents, options.bootstrap, readDurableState(this.overlay));
     this.storage = recovered.storage;
@@ -115,7 +117,7 @@ export class ReplicaParts {
           this.loop.campaignIfAlone();
         },
         onSliceDone: (index) => {
-          if (wallMs !== undefined) this.timeMarks.note(wallMs(), index, this.machines.store.currentRevision);
+          if (wallMs !== undefined) this.timeMarks.note(index, this.machines.store.currentRevision);
           this.background.scrub();
           this.ownProposals.publish();
           this.loop.onApplied(index);

@@ -72,7 +72,12 @@ export class Replica {
   start(onReady: () => void): void {
     assert(this.#lifecycle === "created", "a replica starts once");
     this.#lifecycle = "running";
-    this.#parts.ownProposals.onPublished(onReady);
+    this.#parts.ownProposals.onPublished(() => {
+      // The entries so far were replayed or caught up with, long after they were committed.
+      this.#parts.timeMarks.note(this.appliedIndex, this.store.currentRevision);
+      this.#parts.timeMarks.reset();
+      onReady();
+    });
     const { network } = this.#options;
     for (const { id, peerUrls } of this.members.list()) if (id !== this.nodeId) network.addPeer(id, peerUrls);
     if (this.members.isRemoved(this.nodeId)) this.#parts.onRemoved();
@@ -149,7 +154,7 @@ export class Replica {
     };
   }
 
-  get timeMarks(): Pick<TimeMarks, "at" | "within"> {
+  get timeMarks(): Omit<TimeMarks, "note" | "reset"> {
     return this.#parts.timeMarks;
   }
 

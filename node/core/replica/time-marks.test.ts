@@ -3,13 +3,26 @@ import { test } from "node:test";
 import { SeededRandom } from "../../lib/random.ts";
 import { TimeMarks } from "./time-marks.ts";
 
+function marksWithClock() {
+  const clock = { monotonicMs: 0, offsetMs: 0 };
+  const marks = new TimeMarks(
+    () => clock.monotonicMs + clock.offsetMs,
+    () => clock.monotonicMs,
+  );
+  const note = (monotonicMs: number, index: number, revision = index) => {
+    clock.monotonicMs = monotonicMs;
+    marks.note(index, revision);
+  };
+  return { clock, marks, note };
+}
+
 test("the state at a whole second is exact for hours, and memory is bounded", () => {
   const random = new SeededRandom(1);
-  const marks = new TimeMarks();
+  const { marks, note } = marksWithClock();
   const all: { timeMs: number; index: number; revision: number }[] = [];
   for (let timeMs = 0, index = 1; timeMs < 5 * 3_600_000; timeMs += random.below(300), index++) {
     all.push({ timeMs, index, revision: index >> 1 });
-    marks.note(timeMs, index, index >> 1);
+    note(timeMs, index, index >> 1);
   }
   for (let i = 0; i < 200; i++) {
     const recentMs = 5 * 3_600_000 - 100 * random.below(6_000);
@@ -30,18 +43,35 @@ test("the state at a whole second is exact for hours, and memory is bounded", ()
   );
 });
 
-test("an entry keeps the time at which it was applied, and a clock that is set back shows no later write", () => {
-  const marks = new TimeMarks();
-  for (const [timeMs, index] of [
-    [1_000, 1],
-    [5_000, 1],
-    [9_000, 2],
-    [3_000, 3],
-  ] as const)
-    marks.note(timeMs, index, index);
+test("an entry keeps the time at which it was applied", () => {
+  const { marks, note } = marksWithClock();
+  note(1_010, 1);
+  note(1_020, 2);
+  note(5_000, 2);
+  note(9_000, 3);
   assert.deepEqual(
-    marks.within(1, 3).map(({ timeMs }) => timeMs),
-    [1_000, 9_000],
+    marks.within(1, 4).map(({ timeMs }) => timeMs),
+    [1_010, 1_020, 9_000],
   );
-  assert.equal(marks.at(4_000)?.index, 1);
+  assert.deepEqual(
+    [1, 2, 3, 4].map((revision) => marks.timeOf(revision)),
+    [undefined, 1_020, 9_000, undefined],
+  );
 });
+
+for (const offsetMs of [-86_400_000, -3_000, 3_000, 86_400_000]) {
+  test(`after the clock was off by ${offsetMs} ms for a moment, no earlier time has a revision`, () => {
+    const { clock, marks, note } = marksWithClock();
+    note(100_000, 1);
+    note(110_000, 2);
+    clock.offsetMs = offsetMs;
+    note(120_000, 3);
+    clock.offsetMs = 0;
+    note(130_000, 4);
+    assert.deepEqual(
+      [115_000, 125_000, 135_000].map((timeMs) => marks.at(timeMs)?.revision),
+      [undefined, undefined, 4],
+    );
+    assert.deepEqual([marks.oldest?.index, marks.resetCount], [3, 2]);
+  });
+}

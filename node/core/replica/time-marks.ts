@@ -9,19 +9,61 @@ import type { TimeMark } from "../../wire/rpc.ts";
 const fine = { intervalMs: 100, countMax: 6_000 };
 const coarse = { intervalMs: 1_000, countMax: 14_400 };
 
+/** A clock has jumped if it has moved this much more or less than the monotonic clock. */
+export const jumpMsMin = 1_000;
+
 export class TimeMarks {
-  readonly #fine = new Series(fine);
-  readonly #coarse = new Series(coarse);
+  #fine = new Series(fine);
+  #coarse = new Series(coarse);
+  readonly #clocks: { readonly wallMs: () => number; readonly monotonicMs: () => number };
+  #offsetMs = Number.NaN;
+  #index = 0;
+  #revision = 0;
+  #resetCount = 0;
+
+  constructor(wallMs: () => number, monotonicMs: () => number) {
+    this.#clocks = { wallMs, monotonicMs };
+  }
+
+  /** Times are comparable only as long as this number stays the same. */
+  get resetCount(): number {
+    return this.#resetCount;
+  }
+
+  /** It is not known when the entries up to this mark's index were applied. */
+  get oldest(): TimeMark | undefined {
+    const [one, other] = [this.#fine.first, this.#coarse.first];
+    return (one?.index ?? 0) <= (other?.index ?? 0) ? one : other;
+  }
+
+  /** Returns Unix time. If the clock has jumped, forgets all marks, because either side of the jump may be the wrong one. */
+  nowMs(): number {
+    const timeMs = this.#clocks.wallMs();
+    const offsetMs = timeMs - this.#clocks.monotonicMs();
+    if (Math.abs(offsetMs - this.#offsetMs) >= jumpMsMin) this.reset(timeMs);
+    this.#offsetMs = offsetMs;
+    return timeMs;
+  }
+
+  /** Keeps only the current state. */
+  reset(timeMs = this.nowMs()): void {
+    this.#fine = new Series(fine);
+    this.#coarse = new Series(coarse);
+    this.#resetCount++;
+    this.#add(timeMs);
+  }
 
   /** The index must not be below that of the call before. */
-  note(timeMs: number, index: number, revision: number): void {
-    this.#fine.note(timeMs, index, revision);
-    this.#coarse.note(timeMs, index, revision);
+  note(index: number, revision: number): void {
+    const timeMs = this.nowMs();
+    this.#index = index;
+    this.#revision = revision;
+    this.#add(timeMs);
   }
 
   /** Returns the marks of the indexes in `[start, end)`, in ascending order. */
   within(start: number, end: number): readonly TimeMark[] {
-    const older = this.#coarse.within(start, Math.min(end, this.#fine.firstIndex));
+    const older = this.#coarse.within(start, Math.min(end, this.#fine.first?.index ?? 0));
     return [...older, ...this.#fine.within(start, end)];
   }
 
@@ -29,12 +71,22 @@ export class TimeMarks {
   at(timeMs: number): TimeMark | undefined {
     return this.#fine.at(timeMs) ?? this.#coarse.at(timeMs);
   }
+
+  /** Returns the time of the first mark that includes a revision, or undefined if the oldest mark does. */
+  timeOf(revision: number): number | undefined {
+    return this.#fine.timeOf(revision) ?? this.#coarse.timeOf(revision);
+  }
+
+  #add(timeMs: number): void {
+    this.#fine.note(timeMs, this.#index, this.#revision);
+    this.#coarse.note(timeMs, this.#index, this.#revision);
+  }
 }
 
 class Series {
   readonly #intervalMs: number;
   readonly #countMax: number;
-  // One element for each mark. Invariant: the indexes ascend. The times need not, because a clock can be set back.
+  // One element for each mark. Invariant: the indexes ascend. The times need not, because a clock can step back slightly.
   readonly #timesMs: number[] = [];
   readonly #indexes: number[] = [];
   readonly #revisions: number[] = [];
@@ -45,8 +97,8 @@ class Series {
     this.#countMax = countMax;
   }
 
-  get firstIndex(): number {
-    return this.#indexes[0] ?? 0;
+  get first(): TimeMark | undefined {
+    return this.#indexes.length === 0 ? undefined : this.#markAt(0);
   }
 
   /** This runs after every batch of applied entries, so it creates no object. */
@@ -54,7 +106,8 @@ class Series {
     const count = this.#indexes.length;
     if (count > 0 && this.#indexes[count - 1] === index) return;
     const interval = Math.ceil(timeMs / this.#intervalMs);
-    const position = interval === this.#lastInterval ? count - 1 : count;
+    // The first mark is never replaced, so that the entries after it have known times.
+    const position = interval === this.#lastInterval && count > 1 ? count - 1 : count;
     this.#lastInterval = interval;
     this.#timesMs[position] = timeMs;
     this.#indexes[position] = index;
@@ -76,6 +129,11 @@ class Series {
     const later = this.#timesMs.findIndex((one) => one > timeMs);
     const position = (later < 0 ? this.#timesMs.length : later) - 1;
     return position < 0 ? undefined : this.#markAt(position);
+  }
+
+  timeOf(revision: number): number | undefined {
+    const position = this.#revisions.findIndex((one) => one >= revision);
+    return position > 0 ? this.#timesMs[position] : undefined;
   }
 
   #markAt(position: number): TimeMark {

@@ -12,7 +12,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file etcdlikepb/archive.proto.
  */
 export const file_etcdlikepb_archive: GenFile = /*@__PURE__*/
-  fileDesc("ChhldGNkbGlrZXBiL2FyY2hpdmUucHJvdG8SCmV0Y2RsaWtlcGIiPAoIVGltZU1hcmsSDwoHdGltZV9tcxgBIAEoAxINCgVpbmRleBgCIAEoAxIQCghyZXZpc2lvbhgDIAEoAyIlCg5FbnRyaWVzUmVxdWVzdBITCgtzdGFydF9pbmRleBgBIAEoAyKfAQoPRW50cmllc1Jlc3BvbnNlEiwKBmhlYWRlchgBIAEoCzIcLmV0Y2RzZXJ2ZXJwYi5SZXNwb25zZUhlYWRlchITCgtzdGFydF9pbmRleBgCIAEoAxIPCgdlbnRyaWVzGAMgASgMEiMKBW1hcmtzGAQgAygLMhQuZXRjZGxpa2VwYi5UaW1lTWFyaxITCgtjb21wbGV0ZV9tcxgFIAEoAyINCgtCYXNlUmVxdWVzdCKNAQoMQmFzZVJlc3BvbnNlEiwKBmhlYWRlchgBIAEoCzIcLmV0Y2RzZXJ2ZXJwYi5SZXNwb25zZUhlYWRlchIiCgRtYXJrGAIgASgLMhQuZXRjZGxpa2VwYi5UaW1lTWFyaxIdChVtaW5fbGVhc2VfdHRsX3NlY29uZHMYAyABKAMSDAoEYmxvYhgEIAEoDCIkChFSZXZpc2lvbkF0UmVxdWVzdBIPCgd0aW1lX21zGAEgASgDIlQKElJldmlzaW9uQXRSZXNwb25zZRIsCgZoZWFkZXIYASABKAsyHC5ldGNkc2VydmVycGIuUmVzcG9uc2VIZWFkZXISEAoIcmV2aXNpb24YAiABKAMy3wEKB0FyY2hpdmUSRgoHRW50cmllcxIaLmV0Y2RsaWtlcGIuRW50cmllc1JlcXVlc3QaGy5ldGNkbGlrZXBiLkVudHJpZXNSZXNwb25zZSIAMAESPQoEQmFzZRIXLmV0Y2RsaWtlcGIuQmFzZVJlcXVlc3QaGC5ldGNkbGlrZXBiLkJhc2VSZXNwb25zZSIAMAESTQoKUmV2aXNpb25BdBIdLmV0Y2RsaWtlcGIuUmV2aXNpb25BdFJlcXVlc3QaHi5ldGNkbGlrZXBiLlJldmlzaW9uQXRSZXNwb25zZSIAYgZwcm90bzM", [file_etcdserverpb_rpc]);
+  fileDesc("ChhldGNkbGlrZXBiL2FyY2hpdmUucHJvdG8SCmV0Y2RsaWtlcGIiPAoIVGltZU1hcmsSDwoHdGltZV9tcxgBIAEoAxINCgVpbmRleBgCIAEoAxIQCghyZXZpc2lvbhgDIAEoAyIlCg5FbnRyaWVzUmVxdWVzdBITCgtzdGFydF9pbmRleBgBIAEoAyLrAQoPRW50cmllc1Jlc3BvbnNlEiwKBmhlYWRlchgBIAEoCzIcLmV0Y2RzZXJ2ZXJwYi5SZXNwb25zZUhlYWRlchITCgtzdGFydF9pbmRleBgCIAEoAxIPCgdlbnRyaWVzGAMgASgMEiMKBW1hcmtzGAQgAygLMhQuZXRjZGxpa2VwYi5UaW1lTWFyaxITCgtjb21wbGV0ZV9tcxgFIAEoAxImCghncmVldGluZxgGIAEoCzIULmV0Y2RsaWtlcGIuR3JlZXRpbmcSIgoGdG90YWxzGAcgASgLMhIuZXRjZGxpa2VwYi5Ub3RhbHMiegoIR3JlZXRpbmcSDgoGbm93X21zGAEgASgDEikKC29sZGVzdF9tYXJrGAIgASgLMhQuZXRjZGxpa2VwYi5UaW1lTWFyaxIPCgdtZW1iZXJzGAMgAygJEiIKBm9yaWdpbhgEIAEoCzISLmV0Y2RsaWtlcGIuT3JpZ2luIkYKBk9yaWdpbhIRCglkaXJlY3RvcnkYASABKAkSKQoNcmVzdG9yZWRfZnJvbRgCIAEoCzISLmV0Y2RsaWtlcGIuQmFja3VwIkkKBkJhY2t1cBIPCgdtZW1iZXJzGAEgAygJEg0KBWluZGV4GAIgASgDEhAKCHJldmlzaW9uGAMgASgDEg0KBXJhbmdlGAQgASgJIhsKBlRvdGFscxIRCglrZXlfY291bnQYASABKAMiDQoLQmFzZVJlcXVlc3QijQEKDEJhc2VSZXNwb25zZRIsCgZoZWFkZXIYASABKAsyHC5ldGNkc2VydmVycGIuUmVzcG9uc2VIZWFkZXISIgoEbWFyaxgCIAEoCzIULmV0Y2RsaWtlcGIuVGltZU1hcmsSHQoVbWluX2xlYXNlX3R0bF9zZWNvbmRzGAMgASgDEgwKBGJsb2IYBCABKAwiNgoRUmV2aXNpb25BdFJlcXVlc3QSDwoHdGltZV9tcxgBIAEoAxIQCghyZXZpc2lvbhgCIAEoAyJ5ChJSZXZpc2lvbkF0UmVzcG9uc2USLAoGaGVhZGVyGAEgASgLMhwuZXRjZHNlcnZlcnBiLlJlc3BvbnNlSGVhZGVyEhAKCHJldmlzaW9uGAIgASgDEhMKC3JldmlzaW9uX21zGAMgASgDEg4KBm5vd19tcxgEIAEoAzLfAQoHQXJjaGl2ZRJGCgdFbnRyaWVzEhouZXRjZGxpa2VwYi5FbnRyaWVzUmVxdWVzdBobLmV0Y2RsaWtlcGIuRW50cmllc1Jlc3BvbnNlIgAwARI9CgRCYXNlEhcuZXRjZGxpa2VwYi5CYXNlUmVxdWVzdBoYLmV0Y2RsaWtlcGIuQmFzZVJlc3BvbnNlIgAwARJNCgpSZXZpc2lvbkF0Eh0uZXRjZGxpa2VwYi5SZXZpc2lvbkF0UmVxdWVzdBoeLmV0Y2RsaWtlcGIuUmV2aXNpb25BdFJlc3BvbnNlIgBiBnByb3RvMw", [file_etcdserverpb_rpc]);
 
 /**
  * At time_ms (Unix time on the member's clock), the member had applied the entries up to index, and was at revision.
@@ -98,6 +98,20 @@ export type EntriesResponse = Message<"etcdlikepb.EntriesResponse"> & {
    * @generated from field: int64 complete_ms = 5;
    */
   completeMs: bigint;
+
+  /**
+   * Only in the first response of a stream, from 0.3.0 on.
+   *
+   * @generated from field: etcdlikepb.Greeting greeting = 6;
+   */
+  greeting?: Greeting | undefined;
+
+  /**
+   * Only if the response ends with the last applied entry: the state after that entry.
+   *
+   * @generated from field: etcdlikepb.Totals totals = 7;
+   */
+  totals?: Totals | undefined;
 };
 
 /**
@@ -106,6 +120,129 @@ export type EntriesResponse = Message<"etcdlikepb.EntriesResponse"> & {
  */
 export const EntriesResponseSchema: GenMessage<EntriesResponse> = /*@__PURE__*/
   messageDesc(file_etcdlikepb_archive, 2);
+
+/**
+ * @generated from message etcdlikepb.Greeting
+ */
+export type Greeting = Message<"etcdlikepb.Greeting"> & {
+  /**
+   * The member's clock, in Unix time.
+   *
+   * @generated from field: int64 now_ms = 1;
+   */
+  nowMs: bigint;
+
+  /**
+   * The member does not know when the entries up to this mark's index were committed.
+   *
+   * @generated from field: etcdlikepb.TimeMark oldest_mark = 2;
+   */
+  oldestMark?: TimeMark | undefined;
+
+  /**
+   * The IDs of the cluster's members, in hexadecimal.
+   *
+   * @generated from field: repeated string members = 3;
+   */
+  members: string[];
+
+  /**
+   * Absent if the member cannot read or write the file that holds it.
+   *
+   * @generated from field: etcdlikepb.Origin origin = 4;
+   */
+  origin?: Origin | undefined;
+};
+
+/**
+ * Describes the message etcdlikepb.Greeting.
+ * Use `create(GreetingSchema)` to create a new message.
+ */
+export const GreetingSchema: GenMessage<Greeting> = /*@__PURE__*/
+  messageDesc(file_etcdlikepb_archive, 3);
+
+/**
+ * Where a data directory comes from. Clusters that were created with the same flags have the same cluster and member IDs.
+ *
+ * @generated from message etcdlikepb.Origin
+ */
+export type Origin = Message<"etcdlikepb.Origin"> & {
+  /**
+   * A random ID of the data directory, in hexadecimal.
+   *
+   * @generated from field: string directory = 1;
+   */
+  directory: string;
+
+  /**
+   * Present if a restore has created the directory.
+   *
+   * @generated from field: etcdlikepb.Backup restored_from = 2;
+   */
+  restoredFrom?: Backup | undefined;
+};
+
+/**
+ * Describes the message etcdlikepb.Origin.
+ * Use `create(OriginSchema)` to create a new message.
+ */
+export const OriginSchema: GenMessage<Origin> = /*@__PURE__*/
+  messageDesc(file_etcdlikepb_archive, 4);
+
+/**
+ * The state in a snapshot.
+ *
+ * @generated from message etcdlikepb.Backup
+ */
+export type Backup = Message<"etcdlikepb.Backup"> & {
+  /**
+   * The IDs of the members of its cluster, in hexadecimal.
+   *
+   * @generated from field: repeated string members = 1;
+   */
+  members: string[];
+
+  /**
+   * @generated from field: int64 index = 2;
+   */
+  index: bigint;
+
+  /**
+   * @generated from field: int64 revision = 3;
+   */
+  revision: bigint;
+
+  /**
+   * The ID of the archive's range that it was replayed from, or empty.
+   *
+   * @generated from field: string range = 4;
+   */
+  range: string;
+};
+
+/**
+ * Describes the message etcdlikepb.Backup.
+ * Use `create(BackupSchema)` to create a new message.
+ */
+export const BackupSchema: GenMessage<Backup> = /*@__PURE__*/
+  messageDesc(file_etcdlikepb_archive, 5);
+
+/**
+ * @generated from message etcdlikepb.Totals
+ */
+export type Totals = Message<"etcdlikepb.Totals"> & {
+  /**
+   * @generated from field: int64 key_count = 1;
+   */
+  keyCount: bigint;
+};
+
+/**
+ * Describes the message etcdlikepb.Totals.
+ * Use `create(TotalsSchema)` to create a new message.
+ */
+export const TotalsSchema: GenMessage<Totals> = /*@__PURE__*/
+  messageDesc(file_etcdlikepb_archive, 6);
 
 /**
  * @generated from message etcdlikepb.BaseRequest
@@ -118,7 +255,7 @@ export type BaseRequest = Message<"etcdlikepb.BaseRequest"> & {
  * Use `create(BaseRequestSchema)` to create a new message.
  */
 export const BaseRequestSchema: GenMessage<BaseRequest> = /*@__PURE__*/
-  messageDesc(file_etcdlikepb_archive, 3);
+  messageDesc(file_etcdlikepb_archive, 7);
 
 /**
  * @generated from message etcdlikepb.BaseResponse
@@ -154,7 +291,7 @@ export type BaseResponse = Message<"etcdlikepb.BaseResponse"> & {
  * Use `create(BaseResponseSchema)` to create a new message.
  */
 export const BaseResponseSchema: GenMessage<BaseResponse> = /*@__PURE__*/
-  messageDesc(file_etcdlikepb_archive, 4);
+  messageDesc(file_etcdlikepb_archive, 8);
 
 /**
  * @generated from message etcdlikepb.RevisionAtRequest
@@ -164,6 +301,13 @@ export type RevisionAtRequest = Message<"etcdlikepb.RevisionAtRequest"> & {
    * @generated from field: int64 time_ms = 1;
    */
   timeMs: bigint;
+
+  /**
+   * If not 0, time_ms is ignored, and the response is about this revision.
+   *
+   * @generated from field: int64 revision = 2;
+   */
+  revision: bigint;
 };
 
 /**
@@ -171,7 +315,7 @@ export type RevisionAtRequest = Message<"etcdlikepb.RevisionAtRequest"> & {
  * Use `create(RevisionAtRequestSchema)` to create a new message.
  */
 export const RevisionAtRequestSchema: GenMessage<RevisionAtRequest> = /*@__PURE__*/
-  messageDesc(file_etcdlikepb_archive, 5);
+  messageDesc(file_etcdlikepb_archive, 9);
 
 /**
  * @generated from message etcdlikepb.RevisionAtResponse
@@ -186,6 +330,20 @@ export type RevisionAtResponse = Message<"etcdlikepb.RevisionAtResponse"> & {
    * @generated from field: int64 revision = 2;
    */
   revision: bigint;
+
+  /**
+   * The member applied the revision up to a second before this time; 0 if it does not remember.
+   *
+   * @generated from field: int64 revision_ms = 3;
+   */
+  revisionMs: bigint;
+
+  /**
+   * The member's clock; 0 before 0.3.0.
+   *
+   * @generated from field: int64 now_ms = 4;
+   */
+  nowMs: bigint;
 };
 
 /**
@@ -193,7 +351,7 @@ export type RevisionAtResponse = Message<"etcdlikepb.RevisionAtResponse"> & {
  * Use `create(RevisionAtResponseSchema)` to create a new message.
  */
 export const RevisionAtResponseSchema: GenMessage<RevisionAtResponse> = /*@__PURE__*/
-  messageDesc(file_etcdlikepb_archive, 6);
+  messageDesc(file_etcdlikepb_archive, 10);
 
 /**
  * What a continuous archive needs from a member. etcd does not have this service.
@@ -204,7 +362,7 @@ export const Archive: GenService<{
   /**
    * Streams the committed Raft entries from an index on, and never ends by itself. Requires the root role.
    * Fails with OUT_OF_RANGE if the member no longer has the entry, and with FAILED_PRECONDITION if the cluster has not
-   * committed the entry before it.
+   * committed the entry before it. Fails with ABORTED when the member's clock jumps, so all times of a stream are comparable.
    *
    * @generated from rpc etcdlikepb.Archive.Entries
    */
@@ -224,7 +382,8 @@ export const Archive: GenService<{
     output: typeof BaseResponseSchema;
   },
   /**
-   * Returns the revision that the member had at a time. Fails with OUT_OF_RANGE if it does not remember that time.
+   * Returns the revision that the member had at a time. Fails with OUT_OF_RANGE if it does not remember that time. A member
+   * remembers nothing from before its start, or from before a jump of its clock.
    *
    * @generated from rpc etcdlikepb.Archive.RevisionAt
    */

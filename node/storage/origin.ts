@@ -1,0 +1,35 @@
+// The file member/origin, by which a continuous archive tells a restore of its cluster from an unrelated cluster with the same
+// IDs. A restore writes it; any other member creates it when an archiver first connects. The member itself needs nothing in it.
+
+import { randomBytes } from "node:crypto";
+import { readFile, writeFile } from "node:fs/promises";
+import type { Logger } from "../lib/log.ts";
+import { codecs } from "../wire/codecs.ts";
+import type { Backup, Origin } from "../wire/rpc.ts";
+
+/** The file holds an etcdlikepb.Origin message. Rejects with the disk's error. */
+export async function writeOrigin(memberDir: string, restoredFrom?: Backup): Promise<Origin> {
+  const origin = { directory: randomBytes(16).toString("hex"), restoredFrom };
+  await writeFile(`${memberDir}/origin`, codecs.Origin.encode(origin), { mode: 0o600, flush: true });
+  return origin;
+}
+
+/** Returns a function that never rejects. It resolves with undefined while the file cannot be read or created. */
+export function originReader(memberDir: string, log: Logger): () => Promise<Origin | undefined> {
+  const read = async (): Promise<Origin> => {
+    const bytes = await readFile(`${memberDir}/origin`).catch((error: NodeJS.ErrnoException) => {
+      if (error.code !== "ENOENT") throw error;
+    });
+    // A crash or a full disk can leave an empty file.
+    return bytes?.length ? codecs.Origin.decode(bytes) : writeOrigin(memberDir);
+  };
+  let origin: Promise<Origin | undefined> | undefined;
+  return () => {
+    origin ??= read().catch((error: Error) => {
+      log.warn("cannot read or create member/origin", { error: error.message });
+      origin = undefined;
+      return undefined;
+    });
+    return origin;
+  };
+}
