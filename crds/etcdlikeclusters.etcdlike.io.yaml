@@ -6,7 +6,7 @@ metadata:
   labels:
     servicebinding.io/provisioned-service: "true"
   annotations:
-    etcdlike.io/schema-revision: "16"
+    etcdlike.io/schema-revision: "17"
 spec:
   group: etcdlike.io
   scope: Namespaced
@@ -1571,7 +1571,7 @@ spec:
                         bumpRevision:
                           type: integer
                           format: int64
-                          description: Number of revisions to add to the restored revision. All earlier revisions are marked as compacted, so that watchers do not mistake the restored history for the old one. 0 keeps the revision. Defaults to 1000000000.
+                          description: Number of revisions to skip. An in-place restore counts them from the cluster's status.revisionCeiling, and a new cluster from the highest revision in its snapshot or archive. All earlier revisions are marked as compacted, so that watchers do not mistake the restored history for the old one. 0 keeps the revision of the backup. Defaults to 1000000000.
                           default: 1000000000
                           minimum: 0
                           maximum: 1000000000000
@@ -1766,6 +1766,11 @@ spec:
                         type: integer
                         format: int64
                         description: Raft commit index of the member. It is approximate while the cluster has quorum, and exact otherwise.
+                        minimum: 0
+                      revision:
+                        type: integer
+                        format: int64
+                        description: A revision that the member has reached. It is only updated after large changes.
                         minimum: 0
                       lastLogTerm:
                         type: integer
@@ -2117,6 +2122,11 @@ spec:
                     type: string
                     description: Hash of the name and source of an EtcdLikeRestore.
                     maxLength: 16
+                revisionCeiling:
+                  type: integer
+                  format: int64
+                  description: A revision above all that the cluster is known to have had, on any timeline. It never decreases, and an in-place restore counts its bumpRevision from it.
+                  minimum: 0
                 restoredFrom:
                   type: string
                   description: The snapshot file that spec.bootstrap.restoreFrom.latest selected.

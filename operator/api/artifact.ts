@@ -296,18 +296,21 @@ export const artifactSource = object(
 
 export type ArtifactSource = Infer<typeof artifactSource>;
 
+export const defaultBumpRevision = 1_000_000_000;
+
 /**
  * A restored cluster skips this many revisions, because a client that watched before must not take the new history for
  * the old one.
  */
 export const bumpRevision = integer({
   description:
-    "Number of revisions to add to the restored revision. All earlier revisions are marked as " +
-    "compacted, so that watchers do not mistake the restored history for the old one. 0 keeps the " +
-    "revision. Defaults to 1000000000.",
+    "Number of revisions to skip. An in-place restore counts them from the cluster's status.revisionCeiling, " +
+    "and a new cluster from the highest revision in its snapshot or archive. All earlier revisions are marked " +
+    "as compacted, so that watchers do not mistake the restored history for the old one. 0 keeps the " +
+    "revision of the backup. Defaults to 1000000000.",
   minimum: 0,
   maximum: 1_000_000_000_000,
-  default: 1_000_000_000,
+  default: defaultBumpRevision,
   format: "int64",
 });
 

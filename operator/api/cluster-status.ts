@@ -43,6 +43,9 @@ const memberStatus = object(
         "Raft commit index of the member. It is approximate while the cluster has quorum, and exact otherwise.",
       ),
     ),
+    revision: optional(
+      large("A revision that the member has reached. It is only updated after large changes."),
+    ),
     lastLogTerm: optional(
       large("Term of the last entry in the member's Raft log. Reported while the cluster has no quorum."),
     ),
@@ -240,6 +243,12 @@ export const clusterStatus = object(
         description: "Restores that have been performed. The operator never runs one of them again.",
         maxItems: restoredMax,
       }),
+    ),
+    revisionCeiling: optional(
+      large(
+        "A revision above all that the cluster is known to have had, on any timeline. It never decreases, " +
+          "and an in-place restore counts its bumpRevision from it.",
+      ),
     ),
     restoredFrom: optional(
       string({

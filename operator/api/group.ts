@@ -5,7 +5,7 @@ export const version = "v1alpha1";
 export const apiVersion = `${group}/${version}`;
 
 /** This number goes up with every change of a schema. */
-export const schemaRevision = 16;
+export const schemaRevision = 17;
 /**
  * The revision of the first release. The operator refuses to act while the API server has definitions of a lower one.
  * They would prune fields that the operator depends on, such as its record of the operation in flight. It goes on

@@ -101,6 +101,13 @@ export const restoreStatus = object(
       }),
     ),
     revision: optional(integer({ description: "Revision that is restored.", minimum: 0, format: "int64" })),
+    highestRevision: optional(
+      integer({
+        description: "The highest revision on any timeline of the archive that is restored.",
+        minimum: 0,
+        format: "int64",
+      }),
+    ),
     chosen: optional(
       object(
         {

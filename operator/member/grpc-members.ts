@@ -122,6 +122,7 @@ export class GrpcMembers implements Members {
         isLearner: status.isLearner,
         isParticipating: roster !== undefined,
         raftIndex: Number(status.raftIndex),
+        revision: Number(status.header?.revision ?? 0n),
         ...(isAskable ? await askLastLog(at.metricsAddress) : {}),
         version: status.version,
         ...(release === undefined ? {} : { release }),

@@ -237,6 +237,7 @@ export type Probe =
       readonly isParticipating: boolean;
       /** Up to where it knows entries as committed. */
       readonly raftIndex: number;
+      readonly revision?: number;
       /** Asked for while no quorum stands behind it; undefined where its release does not tell it. */
       readonly lastLog?: LogPosition;
       /** It was asked for, and no answer came: `raftIndex` may be far behind it. */

@@ -99,6 +99,8 @@ export interface AgentResult {
         readonly sha256?: string;
         /** RANGE:INDEX in an archive. */
         readonly position?: string;
+        /** On any timeline of an archive. */
+        readonly highestRevision?: number;
       }
     | { readonly isSound: false; readonly reason: string; readonly message: string };
 }
@@ -143,9 +145,12 @@ function checkedResult(given: Fields): AgentResult {
   };
 }
 
+function isCount(value: unknown): value is number {
+  return Number.isSafeInteger(value) && Number(value) >= 0;
+}
+
 function checkedLog(given: unknown): AgentResult["log"] {
   const { lastTerm, lastIndex, commit } = (given ?? {}) as Fields;
-  const isCount = (one: unknown): one is number => Number.isSafeInteger(one) && Number(one) >= 0;
   return isCount(lastTerm) && isCount(lastIndex) && isCount(commit)
     ? { lastTerm, lastIndex, commit }
     : undefined;
@@ -167,10 +172,12 @@ function checkedVerdict(given: unknown): AgentResult["verification"] {
   if (isSound !== true || !numbers.every((one) => Number.isSafeInteger(one))) return undefined;
   const [checkedRevision = 0, checkedHash = 0, checkedKeys = 0] = numbers as number[];
   const sha256 = checkedDigest(given)?.sha256;
+  const { highestRevision } = given as Fields;
   return {
     isSound,
     ...(sha256 === undefined ? {} : { sha256 }),
     ...(typeof position === "string" && /^\d{1,6}:\d{1,16}$/.test(position) ? { position } : {}),
+    ...(isCount(highestRevision) ? { highestRevision } : {}),
     revision: checkedRevision,
     hash: checkedHash,
     totalKeys: checkedKeys,

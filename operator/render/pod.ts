@@ -20,6 +20,7 @@ import {
 } from "../model/names.ts";
 import type { Member } from "../model/objects.ts";
 import type { Observation } from "../model/observation.ts";
+import { raisedBumpOf } from "../model/revisions.ts";
 import { secondsForStore, storeBytesOf } from "../model/time-limits.ts";
 import { agentResourcesOf } from "./agent-resources.ts";
 import { type Access, accessTo, identityEnvOf, latestArgsOf, pointArgsOf } from "./artifact.ts";
@@ -114,12 +115,17 @@ function withNamedKeys(spec: JsonObject): JsonObject {
 /** Before a first member that begins with a snapshot. It is not part of the hash: no update takes it away. */
 function withRestore(
   spec: JsonObject,
-  { cluster, settings, passwords }: Observation,
+  observation: Observation,
   { metadata, spec: { restoreFrom, clusterToken } }: Member,
   initialClusterState: "new" | "existing",
 ): JsonObject {
   if (restoreFrom === undefined || initialClusterState === "existing") return spec;
+  const { cluster, settings, passwords } = observation;
   const { name } = metadata;
+  const { bumpRevision, archive } = restoreFrom;
+  const isInPlace = cluster.status?.operation?.type === "Restore";
+  // A new cluster has no revision ceiling, but its archive has the earlier timelines.
+  const bumpsFromArchive = !isInPlace && archive !== undefined && bumpRevision > 0;
   const access = accessToOrigin(restoreFrom);
   const container = {
     name: restoreContainer,
@@ -131,12 +137,13 @@ function withRestore(
       `--initial-cluster-token=${clusterToken}`,
       // Read at each start: once the cluster is formed, an empty disk is a lost one.
       "--initial-cluster-state=$(ETCD_INITIAL_CLUSTER_STATE)",
-      `--bump-revision=${restoreFrom.bumpRevision}`,
+      `--bump-revision=${isInPlace ? raisedBumpOf(observation, bumpRevision) : bumpRevision}`,
     ],
     env: [
       fromAnnotation("ETCD_INITIAL_CLUSTER_STATE", annotations.initialClusterState),
       { name: "AWS_EC2_METADATA_DISABLED", value: "true" },
       ...access.env,
+      ...(bumpsFromArchive ? [{ name: "ETCDLIKE_BUMP_FROM_HIGHEST", value: "true" }] : []),
       ...(restoreFrom.survivor === undefined ? [] : loginEnvOf(cluster, passwords)),
       ...rootPasswordEnvOf(cluster, passwords),
     ],

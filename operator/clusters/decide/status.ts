@@ -8,6 +8,7 @@ import { isWithin, secondTime } from "../../lib/time.ts";
 import { isJoined, joinedPhases } from "../../model/migration.ts";
 import { clusterTokenOf } from "../../model/names.ts";
 import { creationOf } from "../../model/restore-order.ts";
+import { revisionCeilingOf } from "../../model/revisions.ts";
 import { hasTls } from "../../model/tls-names.ts";
 import { accountsPlanOf } from "./accounts.ts";
 import { backupStatusOf } from "./backups.ts";
@@ -107,6 +108,7 @@ function recordOf(view: View, step: Step): Partial<ClusterStatus> {
     ...(isHealing(view, step) ? [secondTime(nowMs)] : []),
   ].slice(-20);
   const lastRestore = lastRestoreOf(view, step);
+  const revisionCeiling = revisionCeilingOf(view.observation);
   const retryAfter =
     step.kind === "Finish" && step.retryAfterMs !== undefined
       ? secondTime(nowMs + step.retryAfterMs)
@@ -119,6 +121,7 @@ function recordOf(view: View, step: Step): Partial<ClusterStatus> {
     ...(defragmentedAt === undefined ? {} : { defragmentedAt }),
     ...(lastRestore === undefined ? {} : { lastRestore }),
     ...(before.restored === undefined ? {} : { restored: before.restored }),
+    ...(revisionCeiling === undefined ? {} : { revisionCeiling }),
     ...(retryAfter === undefined || Date.parse(retryAfter) <= nowMs ? {} : { retryAfter }),
   };
 }
@@ -190,6 +193,8 @@ function memberStatusOf(view: View, one: MemberView): MemberStatus {
     .map((each) => each.alarm)
     .toSorted();
   const release = releaseOf(view, one);
+  // It stays while the member is down, for a restore from its volume.
+  const revision = probe?.revision === undefined ? before?.revision : near(before?.revision, probe.revision);
   return {
     name: one.name,
     ...(id === undefined ? {} : { id }),
@@ -199,6 +204,7 @@ function memberStatusOf(view: View, one: MemberView): MemberStatus {
     ...(one.reason === "" ? {} : { reason: plainLine(one.reason).slice(0, 256) }),
     since: secondTime(one.sinceMs),
     ...(release === undefined ? {} : { release }),
+    ...(revision === undefined ? {} : { revision }),
     ...(probe === undefined
       ? {}
       : {
@@ -222,8 +228,6 @@ function seenOf(
   MemberStatus,
   "dbSizeBytes" | "dbInUseBytes" | "raftIndex" | "lastLogTerm" | "lastLogIndex" | "seenAt"
 > {
-  const near = (old: number | undefined, now: number) =>
-    old !== undefined && Math.abs(now - old) <= Math.max(1_000, old * 0.1) ? old : now;
   const seen = {
     dbSizeBytes: near(before?.dbSizeBytes, probe.dbSizeBytes),
     dbInUseBytes: near(before?.dbInUseBytes, probe.dbInUseBytes),
@@ -240,6 +244,10 @@ function seenOf(
     before.lastLogTerm === seen.lastLogTerm &&
     before.lastLogIndex === seen.lastLogIndex;
   return { ...seen, seenAt: isSame ? before.seenAt : secondTime(observation.nowMs) };
+}
+
+function near(old: number | undefined, now: number): number {
+  return old !== undefined && Math.abs(now - old) <= Math.max(1_000, old * 0.1) ? old : now;
 }
 
 function lastKnownQuorum(before: ClusterStatus, view: View): Partial<ClusterStatus> {

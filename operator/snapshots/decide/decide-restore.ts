@@ -193,14 +193,15 @@ function decideProof(observation: RestoreObservation): RestoreDecision {
       damaged,
     );
   }
-  const { revision, sha256, position } = verdict;
+  const { revision, sha256, position, highestRevision } = verdict;
   if (found.archive !== undefined) {
     if (position === undefined)
       return failed(observation, "JobFailed", "the agent did not report which point it restored");
     const message = `the trial restore from the archive succeeded, at revision ${revision}`;
     const proven: Verdict = { type: "Verified", status: "True", reason: "Restored", message };
+    const point = { source: found.source, position };
     return {
-      ...still(observation, { revision, point: { source: found.source, position } }, proven),
+      ...still(observation, { revision, point, ...(highestRevision && { highestRevision }) }, proven),
       requeueAfterMs: waitMs,
     };
   }

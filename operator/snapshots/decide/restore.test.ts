@@ -7,7 +7,13 @@ import type { SnapshotStatus } from "../../api/snapshot.ts";
 import { decide } from "../../clusters/decide/decide.ts";
 import { observationOf, type Situation } from "../../clusters/decide/testing/situation.ts";
 import { restoreIdOf, restoreOriginToWrite } from "../../model/origin.ts";
-import type { AgentResult, JobFact, Restore, Snapshot } from "../../model/snapshot-objects.ts";
+import {
+  type AgentResult,
+  agentResultOf,
+  type JobFact,
+  type Restore,
+  type Snapshot,
+} from "../../model/snapshot-objects.ts";
 import { inspectJobNameOf } from "../../render/inspect-job.ts";
 import { podOf, templateHashOf } from "../../render/pod.ts";
 import { originOfRestore } from "../../render/restore-source.ts";
@@ -347,8 +353,10 @@ test("a restore to a time is proven in the archive, and exactly the proven entry
     identitySecretRef,
   });
   assert.equal(told(decided({ spec, cluster, jobs: [{ result: proof }] })), "False JobFailed");
-  const result = { verification: { ...proof.verification, position: "2:90" } } as AgentResult;
+  const verification = { ...proof.verification, position: "2:90", highestRevision: 800 };
+  const result = agentResultOf(JSON.stringify({ verification }));
   const { status } = decided({ spec, cluster, jobs: [{ result }] });
+  assert.equal(status.highestRevision, 800);
   assert.deepEqual(originOfRestore(restoreOf({ spec, status }), observationOf(cluster)), {
     ok: true,
     origin: { source: folder, archive: { position: "2:90" }, identitySecretRef, bumpRevision: 1_000 },

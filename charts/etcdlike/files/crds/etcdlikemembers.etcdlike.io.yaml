@@ -4,7 +4,7 @@ kind: CustomResourceDefinition
 metadata:
   name: etcdlikemembers.etcdlike.io
   annotations:
-    etcdlike.io/schema-revision: "16"
+    etcdlike.io/schema-revision: "17"
 spec:
   group: etcdlike.io
   scope: Namespaced
@@ -233,7 +233,7 @@ spec:
                     bumpRevision:
                       type: integer
                       format: int64
-                      description: Number of revisions to add to the restored revision. All earlier revisions are marked as compacted, so that watchers do not mistake the restored history for the old one. 0 keeps the revision. Defaults to 1000000000.
+                      description: Number of revisions to skip. An in-place restore counts them from the cluster's status.revisionCeiling, and a new cluster from the highest revision in its snapshot or archive. All earlier revisions are marked as compacted, so that watchers do not mistake the restored history for the old one. 0 keeps the revision of the backup. Defaults to 1000000000.
                       default: 1000000000
                       minimum: 0
                       maximum: 1000000000000

@@ -1,0 +1,49 @@
+// A restored cluster must not use a revision twice, because a resumed watch would silently miss writes. The status keeps a
+// ceiling above all revisions so far, and a restore counts its bump from there.
+import { defaultBumpRevision } from "../api/artifact.ts";
+import type { Observation } from "./observation.ts";
+
+/**
+ * The ceiling is one to two steps above the highest known revision. It therefore changes rarely, and covers the writes between
+ * two probes.
+ */
+const ceilingStep = 1_000_000;
+
+/** Returns status.revisionCeiling, which never decreases. It is undefined until a revision is known. */
+export function revisionCeilingOf({ cluster, probes, restores }: Observation): number | undefined {
+  const { spec, status = {} } = cluster;
+  // Operators before 0.3.0 kept no ceiling. Each of their restores may have added the default bump.
+  const isUnrecorded = status.revisionCeiling === undefined && status.clusterId !== undefined;
+  const restoreCount = (status.restored?.length ?? 0) + (spec.bootstrap?.restoreFrom === undefined ? 0 : 1);
+  const known = [
+    ...Object.values(probes).map((probe) => (probe.isAnswered ? probe.revision : 0)),
+    ...restores.flatMap(
+      ({ spec: { bumpRevision }, status: { phase, revision = 0, highestRevision } = {} }) => [
+        highestRevision,
+        phase === "Succeeded" ? revision + bumpRevision : 0,
+      ],
+    ),
+    status.archive?.lastRecoverableRevision,
+    status.lastBackup?.revision,
+    status.compaction?.revision,
+    isUnrecorded ? restoreCount * defaultBumpRevision : 0,
+  ];
+  const highest = Math.max(...known.map((revision) => revision ?? 0));
+  if (highest === 0) return status.revisionCeiling;
+  return Math.max(status.revisionCeiling ?? 0, (Math.floor(highest / ceilingStep) + 2) * ceilingStep);
+}
+
+/**
+ * Returns the --bump-revision of the in-place restore in progress. Agents of all releases add it to the revision of the data.
+ * It is computed after the old members have stopped, so it covers the writes that they took while the restore waited.
+ */
+export function raisedBumpOf(observation: Observation, bumpRevision: number): number {
+  if (bumpRevision === 0) return 0;
+  const { operation, members } = observation.cluster.status ?? {};
+  // A lower bound is enough here: an error only makes the bump larger.
+  const restored =
+    observation.restores.find(({ metadata }) => metadata.uid === operation?.runUid)?.status?.revision ??
+    members?.find(({ name }) => name === operation?.survivor)?.revision ??
+    0;
+  return bumpRevision + Math.max(0, (revisionCeilingOf(observation) ?? 0) - restored);
+}
