@@ -56,6 +56,9 @@ export function archiveMetricValues(
     firstRecoverableTime,
     lastRecoverableTime,
     lastGapAt,
+    lastDamageAt,
+    isRestorable,
+    keyProblem,
     rehearsal,
   } = status.archive;
   return {
@@ -65,6 +68,8 @@ export function archiveMetricValues(
     firstSeconds: secondsOf(firstRecoverableTime) || undefined,
     lastSeconds: secondsOf(lastRecoverableTime) || undefined,
     lastGapSeconds: secondsOf(lastGapAt) || undefined,
+    lastDamageSeconds: secondsOf(lastDamageAt) || undefined,
+    isRestorable: keyProblem === undefined ? isRestorable : false,
     isRehearsalFailed: rehearsal && rehearsal.result === "Failed",
   };
 }

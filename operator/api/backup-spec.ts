@@ -1,6 +1,6 @@
 // spec.backup of EtcdLikeCluster, and what its status says about the continuous archive.
 import { destination, packing } from "./artifact.ts";
-import { dateTime, type Infer, integer, object, oneOf, optional, string } from "./schema.ts";
+import { boolean, dateTime, type Infer, integer, list, object, oneOf, optional, string } from "./schema.ts";
 import { cronFields } from "./snapshot-schedule.ts";
 
 const duration = (description: string, fallback: string) =>
@@ -48,6 +48,26 @@ export const backupSpec = object(
 const revision = (description: string) => integer({ description, minimum: 0, format: "int64" });
 const message = (description: string) => string({ description, maxLength: 1024 });
 
+const clusterId = (description: string) => string({ description, maxLength: 16, pattern: "^[0-9a-f]+$" });
+const moment = (description: string) =>
+  object({ time: dateTime("Its time."), revision: revision("Its revision.") }, { description });
+
+export const rangesMax = 32;
+export const damageMax = 8;
+
+const range = object(
+  {
+    timeline: revision("The timeline that the range belongs to."),
+    clusterId: clusterId("ID of the cluster that was archived, in hexadecimal."),
+    parentTimeline: optional(revision("The timeline that this one was restored from.")),
+    first: moment("The earliest state that can be restored."),
+    last: moment("The latest state that can be restored."),
+  },
+  { description: "A part of a timeline without gaps." },
+);
+
+export type ArchiveRange = Infer<typeof range>;
+
 export const archiveStatus = object(
   {
     uri: string({ description: "URI of the archive.", maxLength: 2048 }),
@@ -59,6 +79,39 @@ export const archiveStatus = object(
     lastRecoverableRevision: optional(revision("The latest revision that can be restored.")),
     archivedUntil: optional(dateTime("Every write that was committed before this time is in the archive.")),
     lastGapAt: optional(dateTime("Time when the archiver last found that entries were missing.")),
+    isRestorable: optional(
+      boolean({
+        description:
+          "Whether the latest archived state can be restored. Unset while no archiver of 0.3.0 or newer reports.",
+      }),
+    ),
+    damage: optional(
+      list(message("A file."), {
+        description: "Some of the files inside the window that are missing or damaged.",
+        maxItems: damageMax,
+      }),
+    ),
+    lastDamageAt: optional(dateTime("Time when the archiver last found a missing or damaged file.")),
+    keyProblem: optional(message("Why the key in encryption.identitySecretRef cannot decrypt the archive.")),
+    ranges: optional(
+      list(range, {
+        description: "The newest ranges, oldest first. Two ranges of one timeline have a gap between them.",
+        maxItems: rangesMax,
+      }),
+    ),
+    clusterId: optional(clusterId("The cluster's ID when it last wrote to this URI, in hexadecimal.")),
+    otherCluster: optional(
+      object(
+        {
+          lastWriteAt: optional(dateTime("Time when the other cluster last wrote to the location.")),
+          isLive: boolean({
+            description: "True once the operator has seen it write. The location is then never taken over.",
+          }),
+          unchangedSince: optional(dateTime("Time since which the operator has seen no write.")),
+        },
+        { description: "Set while the location belongs to another cluster." },
+      ),
+    ),
     message: optional(message("Why the archiver is not running, or the failure that it is retrying.")),
     rehearsal: optional(
       object(

@@ -34,6 +34,6 @@ export type Condition = Infer<typeof condition>;
 
 export const conditions = list(condition, {
   description: "Current conditions of the resource, at most one of each type.",
-  maxItems: 16,
+  maxItems: 32,
   keys: ["type"],
 });

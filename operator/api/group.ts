@@ -5,7 +5,7 @@ export const version = "v1alpha1";
 export const apiVersion = `${group}/${version}`;
 
 /** This number goes up with every change of a schema. */
-export const schemaRevision = 17;
+export const schemaRevision = 18;
 /**
  * The revision of the first release. The operator refuses to act while the API server has definitions of a lower one.
  * They would prune fields that the operator depends on, such as its record of the operation in flight. It goes on
@@ -14,6 +14,8 @@ export const schemaRevision = 17;
 export const schemaRevisionMin = 4;
 /** From this revision on the definitions keep the record of users and roles, which nothing is changed without. */
 export const accountsRevision = 7;
+/** Older CRDs allow only 16 conditions, and would reject a status that also has ArchiveReady. */
+export const archiveConditionRevision = 18;
 export const schemaRevisionAnnotation = `${group}/schema-revision`;
 
 /** Kind, plural and short name of every custom resource. */
@@ -46,8 +48,10 @@ export const labels = {
   quarantined: `${group}/quarantined`,
   /** On Pods: `false` if the chart's PodMonitor should ignore them. */
   scrape: `${group}/scrape`,
-  /** On Jobs and their Pods: the snapshot or restore that they work for, or CLUSTER.archive. */
+  /** On agent Pods and their controllers: the snapshot or restore that they work for, or CLUSTER.archive. */
   snapshot: `${group}/snapshot`,
+  /** On the Pods of an archive and their controllers: `archive` or `rehearse`. The Jobs of 0.2.0 lack it. */
+  task: `${group}/task`,
   /** On snapshots: the schedule that created them. */
   schedule: `${group}/schedule`,
 } as const;

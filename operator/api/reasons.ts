@@ -75,6 +75,7 @@ export const clusterReasons = {
   ObjectsReady: ["InPlace", "Missing", "Changed", "NameTaken", "Refused"],
   BindingsReady: ["Current", "Pending", "NotWritten", "UserNotFound"],
   HistoryCompacted: ["Automatic", "Small", "Compacted", "NotCompacted"],
+  ArchiveReady: ["Restorable", "Healed", "NotRestorable", "Lagging", "LocationInUse", "KeyUnfit", "NoReport"],
   Paused: ["Paused", "Active"],
 } as const;
 
@@ -87,7 +88,8 @@ export type ClusterVerdict =
 
 interface VerdictOf<T extends string, R extends string> {
   readonly type: T;
-  readonly holds: boolean;
+  /** Undefined stands for the status Unknown. */
+  readonly holds: T extends "ArchiveReady" ? boolean | undefined : boolean;
   readonly reason: R;
   readonly message: string;
 }

@@ -62,6 +62,7 @@ export const kinds = {
   disruptionBudget: { apiVersion: "policy/v1", kind: "PodDisruptionBudget", plural: "poddisruptionbudgets" },
   networkPolicy: { apiVersion: "networking.k8s.io/v1", kind: "NetworkPolicy", plural: "networkpolicies" },
   endpointSlice: { apiVersion: "discovery.k8s.io/v1", kind: "EndpointSlice", plural: "endpointslices" },
+  deployment: { apiVersion: "apps/v1", kind: "Deployment", plural: "deployments" },
   statefulSet: { apiVersion: "apps/v1", kind: "StatefulSet", plural: "statefulsets" },
   lease: { apiVersion: "coordination.k8s.io/v1", kind: "Lease", plural: "leases" },
   cluster: { apiVersion: "etcdlike.io/v1alpha1", kind: "EtcdLikeCluster", plural: "etcdlikeclusters" },

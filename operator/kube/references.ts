@@ -75,7 +75,11 @@ export async function findBrokenReference(
 
 type Secret = KubeObject & { readonly data?: Readonly<Record<string, string>> };
 
-async function readSecret(client: KubeClient, namespace: string, name: string): Promise<Secret | undefined> {
+export async function readSecret(
+  client: KubeClient,
+  namespace: string,
+  name: string,
+): Promise<Secret | undefined> {
   try {
     return (await client.request({
       method: "GET",

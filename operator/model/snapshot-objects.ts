@@ -54,12 +54,36 @@ export interface JobFact {
   readonly isRunning: boolean;
   /** The reason why its Pod does not run, or is not created. */
   readonly problem?: Problem;
-  /** The IP address of a Pod that is running. */
-  readonly address?: string;
-  /** The error with which the container last exited, in a Pod that restarts it. */
-  readonly lastError?: string;
   /** The termination message of its last Pod; undefined when no Pod with one is left. */
   readonly result: AgentResult | undefined;
+}
+
+/** The Deployment of an archiver. */
+export interface ArchiverFact {
+  readonly name: string;
+  readonly uid: string;
+  readonly resourceVersion: string;
+  readonly hash: string | undefined;
+  readonly hasOneReplica: boolean;
+  /** The ID of the cluster that the archiver may adopt. */
+  readonly consent: string | undefined;
+  /** Why the API server rejects its Pod. */
+  readonly problem: string | undefined;
+}
+
+/** A Pod of an archiver, or of a Job of 0.2.0, that has not ended. Only one of them is scheduled at a time. */
+export interface ArchiverPod {
+  readonly name: string;
+  readonly uid: string;
+  readonly ownerUid: string | undefined;
+  /** Undefined for a Job's Pod. */
+  readonly hash: string | undefined;
+  readonly args: readonly string[];
+  readonly address: string | undefined;
+  /** Set while the Pod is being deleted. */
+  readonly graceEndsAt: string | undefined;
+  /** Why its container last exited, or does not start. */
+  readonly problem: string | undefined;
 }
 
 /**

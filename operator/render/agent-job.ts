@@ -85,16 +85,32 @@ export function agentJobOf(job: AgentJob): JsonObject {
   return jobAround(job, podSpecOf(job));
 }
 
-/** A Job with the name of its owner as its label, unless `label` is set. Without a deadline, it runs until it is deleted. */
+/** `labels` replace or add to the usual ones, in which etcdlike.io/snapshot is the owner's name. */
+type Controlled = Pick<AgentJob, "name" | "owner" | "cluster"> & {
+  readonly labels?: Readonly<Record<string, string>>;
+};
+
 export function jobAround(
-  job: Pick<AgentJob, "name" | "owner" | "cluster"> & {
-    readonly activeDeadlineSeconds?: number;
-    readonly retries?: number;
-    readonly label?: string;
-  },
+  job: Controlled & { readonly activeDeadlineSeconds: number; readonly retries?: number },
   podSpec: JsonObject,
 ): JsonObject {
-  const { owner, activeDeadlineSeconds } = job;
+  const { metadata, podMetadata } = agentMetadataOf(job, { isSafeToEvict: false });
+  return {
+    apiVersion: "batch/v1",
+    kind: "Job",
+    metadata,
+    spec: {
+      backoffLimit: job.retries ?? retriesMax,
+      activeDeadlineSeconds: job.activeDeadlineSeconds,
+      ttlSecondsAfterFinished: keptSeconds,
+      template: { metadata: podMetadata, spec: podSpec },
+    },
+  };
+}
+
+/** Returns the metadata of a Job or Deployment and of its Pods. The autoscaler waits for a Pod that is not safe to evict. */
+export function agentMetadataOf(job: Controlled, { isSafeToEvict }: { readonly isSafeToEvict: boolean }) {
+  const { owner } = job;
   const { name, namespace, uid } = owner.metadata;
   // Not those of members: Services of the user's may select Pods by them.
   const { agentLabels = {}, agentAnnotations = {} } = job.cluster?.spec.template ?? {};
@@ -103,33 +119,14 @@ export function jobAround(
     "app.kubernetes.io/name": "etcdlike",
     "app.kubernetes.io/component": "snapshot",
     "app.kubernetes.io/managed-by": "etcdlike-operator",
-    [labels.snapshot]: job.label ?? name,
+    [labels.snapshot]: name,
+    ...job.labels,
   };
+  const ownerReferences = [{ apiVersion, kind: owner.kind, name, uid, controller: true }];
+  const eviction = { "cluster-autoscaler.kubernetes.io/safe-to-evict": String(isSafeToEvict) };
   return {
-    apiVersion: "batch/v1",
-    kind: "Job",
-    metadata: {
-      name: job.name,
-      namespace,
-      labels: own,
-      ownerReferences: [{ apiVersion, kind: owner.kind, name, uid, controller: true }],
-    },
-    spec: {
-      backoffLimit: job.retries ?? retriesMax,
-      ...(activeDeadlineSeconds === undefined ? {} : { activeDeadlineSeconds }),
-      ttlSecondsAfterFinished: keptSeconds,
-      template: {
-        metadata: {
-          labels: own,
-          // The autoscaler waits for a Job that ends, and may move one that does not.
-          annotations: {
-            ...agentAnnotations,
-            "cluster-autoscaler.kubernetes.io/safe-to-evict": String(activeDeadlineSeconds === undefined),
-          },
-        },
-        spec: podSpec,
-      },
-    },
+    metadata: { name: job.name, namespace, labels: own, ownerReferences },
+    podMetadata: { labels: own, annotations: { ...agentAnnotations, ...eviction } },
   };
 }
 

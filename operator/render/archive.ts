@@ -1,7 +1,8 @@
-// The Jobs of a continuous archive: the archiver, which runs until it is deleted, and the rehearsals.
+// The workloads of a continuous archive: the archiver's Deployment and the Jobs of the rehearsals.
 
 import type { ArtifactSource, Destination } from "../api/artifact.ts";
 import type { ContinuousSpec } from "../api/backup-spec.ts";
+import { annotations, labels } from "../api/group.ts";
 import type { Json } from "../api/schema.ts";
 import { canonical } from "../lib/canonical.ts";
 import { fnv1a } from "../lib/fnv1a.ts";
@@ -10,7 +11,7 @@ import type { Cluster } from "../model/objects.ts";
 import type { Settings } from "../model/observation.ts";
 import { secondsForStore, storeBytesOf } from "../model/time-limits.ts";
 import { clientSecretNameOf, hasTls } from "../model/tls-names.ts";
-import { agentPodOf, jobAround, scratchArg } from "./agent-job.ts";
+import { agentMetadataOf, agentPodOf, jobAround, scratchArg } from "./agent-job.ts";
 import { accessTo, packingArgsOf, sourceIn } from "./artifact.ts";
 import { withShortPatience } from "./tolerations.ts";
 
@@ -27,6 +28,9 @@ export interface Archived {
   readonly settings: Settings;
 }
 
+/** This is a variable and not a flag, so that the agent of 0.2.0 ignores it. */
+export const consentVariable = "ETCDLIKE_ADOPT_CLUSTER";
+
 const labelSuffix = ".archive";
 const rehearsalSeconds = 2 * 3_600;
 
@@ -38,7 +42,7 @@ export function archiveIn(
   return sourceIn(destination, `${namespace}.${name}.archive`);
 }
 
-/** The value of the label etcdlike.io/snapshot on the Jobs of a cluster's archive. */
+/** The value of the label etcdlike.io/snapshot on the workloads of a cluster's archive. */
 export function archiveLabelOf(cluster: string): string {
   return cluster + labelSuffix;
 }
@@ -47,17 +51,52 @@ export function clusterOfArchiveLabel(label: string): string | undefined {
   return label.endsWith(labelSuffix) ? label.slice(0, -labelSuffix.length) : undefined;
 }
 
-/** The name changes with the Pod's spec, because a Job cannot be updated. */
-export function archiverJobOf(archived: Archived): ArchiveJob {
+export function archiverNameOf({ metadata }: Cluster): string {
+  return `${metadata.name}-archiver`;
+}
+
+/** Returns the Deployment. `consent` is the ID of a cluster that the archiver may adopt, and is not part of the hash. */
+export function archiverOf(archived: Archived, consent?: string) {
+  const hash = fnv1a(canonical(deploymentOf(archived, "", []))).toString(36);
+  const body = deploymentOf(archived, hash, consent ? [{ name: consentVariable, value: consent }] : []);
+  return { name: archiverNameOf(archived.cluster), hash, body };
+}
+
+/** Returns the agent's argument that names the archive. */
+export function locationArgOf({ cluster, spec }: Archived): string | undefined {
+  return accessTo(archiveIn(spec.destination, cluster.metadata), { isReadOnly: false }).args[0];
+}
+
+function deploymentOf(archived: Archived, hash: string, env: readonly JsonObject[]) {
   const { cluster, spec } = archived;
   const args = [`--window=${spec.window}`, `--base-interval=${spec.baseInterval}`, ...packingArgsOf(spec)];
-  const pod = podOf(archived, "run", [...args, `--listen=:${metricsPort}`]);
+  const pod = podOf(archived, "run", [...args, `--listen=:${metricsPort}`], env);
   const tolerations = withShortPatience((pod["tolerations"] ?? []) as readonly JsonObject[]);
-  // A restart gives the container the current content of its Secrets.
-  const podSpec = { ...pod, restartPolicy: "OnFailure", tolerations };
-  const job = (name: string) => jobAround({ ...ownerOf(cluster), name, retries: 2 ** 31 - 1 }, podSpec);
-  const name = `${cluster.metadata.name}-archive-${fnv1a(canonical(job(""))).toString(36)}`;
-  return { name, body: job(name) };
+  const owned = { ...ownerOf(cluster, "archive"), name: archiverNameOf(cluster) };
+  const { metadata, podMetadata } = agentMetadataOf(owned, { isSafeToEvict: true });
+  const hashed = { [annotations.templateHash]: hash };
+  // Recreate covers only updates: a deleted or evicted Pod is replaced while it still runs. All nodes have the same OS, so
+  // this rule keeps the new Pod pending until the old one is gone. It also separates it from the Job of 0.2.0.
+  const labelSelector = {
+    matchLabels: { [labels.snapshot]: archiveLabelOf(cluster.metadata.name) },
+    matchExpressions: [{ key: labels.task, operator: "NotIn", values: ["rehearse"] }],
+  };
+  const alone = [{ labelSelector, topologyKey: "kubernetes.io/os" }];
+  const affinity = { podAntiAffinity: { requiredDuringSchedulingIgnoredDuringExecution: alone } };
+  return {
+    apiVersion: "apps/v1",
+    kind: "Deployment",
+    metadata: { ...metadata, annotations: hashed },
+    spec: {
+      ...{ replicas: 1, revisionHistoryLimit: 0, strategy: { type: "Recreate" } },
+      selector: { matchLabels: owned.labels },
+      template: {
+        metadata: { ...podMetadata, annotations: { ...podMetadata.annotations, ...hashed } },
+        // A restart gives the container the current content of its Secrets.
+        spec: { ...pod, restartPolicy: "Always", tolerations, affinity },
+      },
+    },
+  };
 }
 
 export function rehearsalJobOf(archived: Archived, dueMs: number): ArchiveJob {
@@ -65,10 +104,10 @@ export function rehearsalJobOf(archived: Archived, dueMs: number): ArchiveJob {
   const name = `${rehearsalPrefixOf(cluster)}${Math.floor(dueMs / 60_000)}`;
   const activeDeadlineSeconds = secondsForStore(rehearsalSeconds, storeBytesOf(cluster));
   const pod = podOf(archived, "rehearse", [scratchArg]);
-  return { name, body: jobAround({ ...ownerOf(cluster), name, activeDeadlineSeconds }, pod) };
+  return { name, body: jobAround({ ...ownerOf(cluster, "rehearse"), name, activeDeadlineSeconds }, pod) };
 }
 
-/** Returns when the rehearsal of a Job was due, in Unix time; undefined for an archiver. */
+/** Returns when the rehearsal of a Job was due, in Unix time; undefined for the archiver's Job of 0.2.0. */
 export function dueMsOfJob(cluster: Cluster, name: string): number | undefined {
   const prefix = rehearsalPrefixOf(cluster);
   return name.startsWith(prefix) ? Number(name.slice(prefix.length)) * 60_000 : undefined;
@@ -78,9 +117,10 @@ function rehearsalPrefixOf({ metadata }: Cluster): string {
   return `${metadata.name}-rehearse-`;
 }
 
-function ownerOf(cluster: Cluster) {
+function ownerOf(cluster: Cluster, task: "archive" | "rehearse") {
   const { metadata } = cluster;
-  return { owner: { kind: "EtcdLikeCluster", metadata }, label: archiveLabelOf(metadata.name), cluster };
+  const own = { [labels.snapshot]: archiveLabelOf(metadata.name), [labels.task]: task };
+  return { owner: { kind: "EtcdLikeCluster", metadata }, labels: own, cluster };
 }
 
 /** The Pods connect through the client Service, so that they need no change when members come and go. */
@@ -88,12 +128,13 @@ function podOf(
   { cluster, spec, settings }: Archived,
   command: "run" | "rehearse",
   args: readonly string[],
+  env: readonly JsonObject[] = [],
 ): JsonObject {
   const isRehearsal = command === "rehearse";
   const access = accessTo(archiveIn(spec.destination, cluster.metadata), { isReadOnly: isRehearsal });
   const host = `${clientServiceName(cluster)}.${cluster.metadata.namespace}.svc`;
   return agentPodOf({
-    ...{ cluster, settings, access },
+    ...{ cluster, settings, access, env },
     args: ["archive", command, ...access.args, ...args],
     // The archiver gets only the public keys.
     identitySecretRef: isRehearsal ? spec.encryption?.identitySecretRef : undefined,

@@ -19,7 +19,7 @@ export interface Access {
   readonly identity: JsonObject;
 }
 
-const identityKey = "identity";
+export const identityKey = "identity";
 const volumeFolder = "/artifacts";
 const caFolder = "/etc/etcdlike/s3-ca";
 

@@ -9,6 +9,8 @@ export interface ArchiveMetricValues {
   readonly firstSeconds: number | undefined;
   readonly lastSeconds: number | undefined;
   readonly lastGapSeconds: number | undefined;
+  readonly lastDamageSeconds: number | undefined;
+  readonly isRestorable: boolean | undefined;
   readonly isRehearsalFailed: boolean | undefined;
 }
 
@@ -51,6 +53,16 @@ export function registerArchiveMetrics(registry: Registry, read: () => readonly 
     "last_gap_timestamp_seconds",
     "Time when the archiver last found a gap, as a Unix timestamp.",
     (one) => one.lastGapSeconds,
+  );
+  gauge(
+    "last_damage_timestamp_seconds",
+    "Time when the archiver last found a missing or damaged file, as a Unix timestamp.",
+    (one) => one.lastDamageSeconds,
+  );
+  gauge(
+    "restorable",
+    "1 if the latest archived state can be restored. 0 if a file is missing, the key does not fit, or the location belongs to another cluster. Absent while that is unknown.",
+    (one) => one.isRestorable,
   );
   gauge(
     "rehearsal_failed",

@@ -2,17 +2,23 @@
 // in memory for that one to copy. After a restart, the cluster's status is the starting point.
 
 import type { ArchiveStatus } from "../api/backup-spec.ts";
+import { labels } from "../api/group.ts";
+import { fieldManager, isStatus } from "../kube/client.ts";
 import { kinds, resourcePath } from "../kube/objects.ts";
-import { refusalOf } from "../kube/refusal.ts";
+import { readSecret } from "../kube/references.ts";
+import { nameTaken, refusalOf } from "../kube/refusal.ts";
+import { publicKeysOf } from "../lib/age.ts";
 import { type ArchiverReport, archiverReportOf } from "../model/archiver-report.ts";
 import { hostPort, metricsPort } from "../model/names.ts";
 import type { Cluster } from "../model/objects.ts";
-import type { JobFact } from "../model/snapshot-objects.ts";
-import { archiveIn, archiveLabelOf, archiverJobOf } from "../render/archive.ts";
-import { type ArchiveAction, decideArchive, withMessage } from "./decide/decide-archive.ts";
+import type { ArchiverPod } from "../model/snapshot-objects.ts";
+import { archiveIn, archiveLabelOf, archiverNameOf, archiverOf, locationArgOf } from "../render/archive.ts";
+import { identityKey } from "../render/artifact.ts";
+import { type ArchiveObservation, decideArchive, withMessage } from "./decide/decide-archive.ts";
+import type { ArchiveAction } from "./decide/decide-archiver.ts";
 import { type ArchiveMemory, findObstacle, isAnothers, jobsFor, type SnapshotPorts } from "./ports.ts";
-import { findIn } from "./read.ts";
-import { createJob, remove } from "./requests.ts";
+import { archiverFactOf, archiverPodsOf, type Deployment, findIn } from "./read.ts";
+import { create, createJob, remove, unless } from "./requests.ts";
 
 /** Each new report changes the cluster's status. */
 const pollMs = 15_000;
@@ -31,60 +37,122 @@ export async function archivePass(
   namespace: string,
   name: string,
 ): Promise<number | undefined> {
-  const { copies, archives, settings, clock } = ports;
+  const { copies, archives } = ports;
   const key = `${namespace}/${name}`;
   const cluster = findIn<Cluster>(copies.clusters(), { namespace, name });
   if (cluster === undefined || isAnothers(ports, cluster)) {
     archives.delete(key);
     return cluster?.spec.backup === undefined ? undefined : pollMs;
   }
-  const { uid } = cluster.metadata;
-  const labeled = await jobsFor(ports, { metadata: { namespace, name: archiveLabelOf(name) } });
-  const jobs = labeled.filter(({ ownerUid }) => ownerUid === uid);
-  const before = rememberedArchive(archives, cluster) ?? cluster.status?.archive;
-  const report = await reportOf(ports, cluster, jobs);
-  const decision = decideArchive({ nowMs: clock.wallMs(), cluster, settings, jobs, before, report });
-  const obstacle = decision.action && (await act(ports, cluster, decision.action));
+  const observation = await observe(ports, cluster);
+  const { action, consent, ...decision } = decideArchive(observation);
+  const obstacle = action && (await act(ports, cluster, action));
   if (decision.status === undefined) {
     archives.delete(key);
-    return jobs.length === 0 ? undefined : pollMs;
+    return observation.jobs.length === 0 && observation.deployment === undefined ? undefined : pollMs;
   }
   const status = obstacle === undefined ? decision.status : withMessage(decision.status, obstacle);
-  archives.set(key, { uid, status });
-  announce(ports, cluster, before, status);
+  archives.set(key, { uid: cluster.metadata.uid, status });
+  announce(ports, cluster, observation.before, status);
+  if (consent !== undefined && action?.kind === "PutDeployment" && obstacle === undefined) {
+    const message = `the archiver continues at ${status.uri} with cluster ID ${consent}, on a new timeline`;
+    ports.tell(kinds.cluster, cluster, { type: "Normal", reason: "ArchiveAdopted", message });
+  }
   return pollMs;
+}
+
+async function observe(ports: SnapshotPorts, cluster: Cluster): Promise<ArchiveObservation> {
+  const { copies, archives, settings, clock } = ports;
+  const at = { namespace: cluster.metadata.namespace, name: archiveLabelOf(cluster.metadata.name) };
+  const pods = archiverPodsOf(copies, at);
+  const [jobs, deployment, publicKeys, report] = await Promise.all([
+    jobsFor(ports, { metadata: at }),
+    deploymentOf(ports, cluster),
+    publicKeysIn(ports, cluster),
+    reportOf(ports, cluster, pods),
+  ]);
+  return {
+    ...{ nowMs: clock.wallMs(), cluster, settings, pods, deployment, publicKeys, report },
+    jobs: jobs.filter(({ isTerminating }) => !isTerminating),
+    before: rememberedArchive(archives, cluster) ?? cluster.status?.archive,
+  };
+}
+
+/** Deployments are not watched, so that an operator with the RBAC role of 0.2.0 still manages its clusters. */
+async function deploymentOf(
+  { client }: SnapshotPorts,
+  cluster: Cluster,
+): Promise<ArchiveObservation["deployment"]> {
+  const { namespace, name } = cluster.metadata;
+  try {
+    const path = resourcePath(kinds.deployment, { namespace, name: archiverNameOf(cluster) });
+    const deployment = (await client.request({ method: "GET", path })) as Deployment;
+    const isOurs = deployment.metadata.labels?.[labels.snapshot] === archiveLabelOf(name);
+    return isOurs ? archiverFactOf(deployment) : undefined;
+  } catch (error) {
+    if (isStatus(error, 403, 404)) return undefined;
+    throw error;
+  }
+}
+
+async function publicKeysIn(
+  { client }: SnapshotPorts,
+  { metadata, spec }: Cluster,
+): Promise<ArchiveObservation["publicKeys"]> {
+  const reference = spec.backup?.continuous?.encryption?.identitySecretRef;
+  if (reference === undefined) return undefined;
+  const encoded = (await readSecret(client, metadata.namespace, reference.name))?.data?.[identityKey];
+  if (encoded === undefined) return `is missing: the Secret must exist and have the key ${identityKey}`;
+  return (await publicKeysOf(Buffer.from(encoded, "base64").toString())) ?? "is not an age identity file";
 }
 
 /** An archiver with an older spec may be writing to another destination, so it is not asked. */
 async function reportOf(
   { settings, fetchPage }: SnapshotPorts,
   cluster: Cluster,
-  jobs: readonly JobFact[],
+  pods: readonly ArchiverPod[],
 ): Promise<ArchiverReport | undefined> {
   const spec = cluster.spec.backup?.continuous;
-  const wanted = spec && archiverJobOf({ cluster, spec, settings }).name;
-  const address = jobs.find(({ name }) => name === wanted)?.address;
+  if (spec === undefined) return undefined;
+  const archived = { cluster, spec, settings };
+  const isCurrent = ({ hash, args: [, command, location] }: ArchiverPod) =>
+    hash === undefined
+      ? command === "run" && location === locationArgOf(archived)
+      : hash === archiverOf(archived).hash;
+  const address = pods.find((pod) => pod.address && !pod.graceEndsAt && isCurrent(pod))?.address;
   if (address === undefined) return undefined;
   const text = await fetchPage(hostPort(address, metricsPort), "/status");
   return text === undefined ? undefined : archiverReportOf(text);
 }
 
-/** Returns why a Job cannot be created. */
+/** Returns why a Job or the Deployment cannot be written. */
 async function act(
   ports: SnapshotPorts,
   cluster: Cluster,
   action: ArchiveAction,
 ): Promise<string | undefined> {
+  const { client } = ports;
   const { namespace } = cluster.metadata;
-  if (action.kind === "DeleteJob") {
-    await remove(ports.client, resourcePath(kinds.job, { namespace, name: action.name }), action.uid);
+  if (action.kind === "Delete") {
+    const path = resourcePath(kinds[action.of], { namespace, name: action.name });
+    await remove(client, path, action.uid, action.of === "pod" ? { gracePeriodSeconds: 0 } : {});
     return undefined;
   }
   const source = archiveIn(cluster.spec.backup?.continuous?.destination ?? {}, cluster.metadata);
   const obstacle = await findObstacle(ports, cluster, { namespace, source });
   if (obstacle !== undefined) return obstacle.message;
   try {
-    await createJob(ports.client, action.job.body, cluster);
+    const name = archiverNameOf(cluster);
+    if (action.kind === "CreateJob") await createJob(client, action.job.body, cluster);
+    else if (action.replaces !== undefined) {
+      const body = {
+        ...action.body,
+        metadata: { ...Object(action.body["metadata"]), resourceVersion: action.replaces },
+      };
+      const path = resourcePath(kinds.deployment, { namespace, name });
+      await unless([404, 409], () => client.request({ method: "PUT", path, query: { fieldManager }, body }));
+    } else if (!(await create(client, kinds.deployment, namespace, action.body)))
+      throw nameTaken(kinds.deployment.kind, name);
     return undefined;
   } catch (error) {
     const refusal = refusalOf(error);
@@ -97,12 +165,17 @@ function announce(
   { tell }: SnapshotPorts,
   cluster: Cluster,
   before: ArchiveStatus | undefined,
-  { lastGapAt, rehearsal }: ArchiveStatus,
+  { uri, lastGapAt, lastDamageAt, damage = [], keyProblem, otherCluster, rehearsal }: ArchiveStatus,
 ): void {
-  if (lastGapAt !== undefined && lastGapAt !== before?.lastGapAt) {
-    const message = `the archive has a gap before ${lastGapAt}, because no member had the next entries any more`;
-    tell(kinds.cluster, cluster, { type: "Warning", reason: "ArchiveGap", message });
-  }
+  const warn = (reason: string, message: string) =>
+    tell(kinds.cluster, cluster, { type: "Warning", reason, message });
+  if (lastGapAt !== undefined && lastGapAt !== before?.lastGapAt)
+    warn("ArchiveGap", `the archive has a gap before ${lastGapAt}`);
+  if (lastDamageAt !== undefined && lastDamageAt !== before?.lastDamageAt)
+    warn("ArchiveDamaged", `the archive has missing or damaged files: ${damage[0] ?? uri}`);
+  if (keyProblem !== undefined && keyProblem !== before?.keyProblem) warn("ArchiveKeyUnfit", keyProblem);
+  if (otherCluster?.isLive === true && before?.otherCluster?.isLive !== true)
+    warn("ArchiveLocationInUse", `another cluster writes to ${uri}, so this one is not archived`);
   if (rehearsal === undefined || rehearsal.scheduledAt === before?.rehearsal?.scheduledAt) return;
   const { result, message } = rehearsal;
   tell(kinds.cluster, cluster, {

@@ -1,5 +1,5 @@
 // Collects what a pass over a snapshot or a schedule needs to know, from the copies that reflectors keep.
-import { labels } from "../api/group.ts";
+import { annotations, labels } from "../api/group.ts";
 import type { KubeObject, OwnerReference } from "../kube/objects.ts";
 import type { Cluster } from "../model/objects.ts";
 import {
@@ -8,8 +8,16 @@ import {
   problemOfContainer,
   unschedulableText,
 } from "../model/pod-problems.ts";
-import { agentResultOf, type JobFact, type Schedule, type Snapshot } from "../model/snapshot-objects.ts";
+import {
+  type ArchiverFact,
+  type ArchiverPod,
+  agentResultOf,
+  type JobFact,
+  type Schedule,
+  type Snapshot,
+} from "../model/snapshot-objects.ts";
 import { agentContainer } from "../render/agent-job.ts";
+import { consentVariable } from "../render/archive.ts";
 import type { ScheduleObservation } from "./decide/decide-schedule.ts";
 
 /** Functions that return the copies, each in no particular order. */
@@ -19,7 +27,7 @@ export interface Copies {
   readonly restores: () => Iterable<KubeObject>;
   readonly clusters: () => Iterable<KubeObject>;
   readonly jobs: () => Iterable<KubeObject>;
-  /** The Pods of the Jobs. */
+  /** The Pods of the Jobs and of the archivers. */
   readonly pods: () => Iterable<KubeObject>;
 }
 
@@ -70,7 +78,20 @@ interface Job extends KubeObject {
   };
 }
 
+interface PodSpec {
+  readonly containers: readonly {
+    readonly name: string;
+    readonly args?: readonly string[];
+    readonly env?: readonly { readonly name: string; readonly value?: string }[];
+  }[];
+}
+
+export interface Deployment extends Job {
+  readonly spec: { readonly replicas: number; readonly template: { readonly spec: PodSpec } };
+}
+
 interface AgentPod extends KubeObject {
+  readonly spec?: PodSpec;
   readonly status?: {
     readonly phase?: string;
     readonly podIP?: string;
@@ -79,12 +100,46 @@ interface AgentPod extends KubeObject {
   };
 }
 
+function labeled(objects: Iterable<KubeObject>, { namespace, name }: At): readonly KubeObject[] {
+  return [...objects].filter(
+    ({ metadata }) => metadata.namespace === namespace && metadata.labels?.[labels.snapshot] === name,
+  );
+}
+
 export function jobsOf(copies: Copies, { metadata }: { readonly metadata: At }): readonly JobFact[] {
-  const isOurs = (object: KubeObject) =>
-    object.metadata.namespace === metadata.namespace &&
-    object.metadata.labels?.[labels.snapshot] === metadata.name;
-  const pods = [...copies.pods()].filter(isOurs) as AgentPod[];
-  return [...copies.jobs()].filter(isOurs).map((job) => jobFactOf(job as Job, pods));
+  const pods = labeled(copies.pods(), metadata);
+  return labeled(copies.jobs(), metadata).map((job) => jobFactOf(job, pods));
+}
+
+export function archiverFactOf({ metadata, spec, status }: Deployment): ArchiverFact {
+  const { name, uid = "", resourceVersion = "" } = metadata;
+  return {
+    ...{ name, uid, resourceVersion, hash: metadata.annotations?.[annotations.templateHash] },
+    hasOneReplica: spec.replicas === 1,
+    consent: agentOf(spec.template.spec)?.env?.find((one) => one.name === consentVariable)?.value,
+    problem: status?.conditions?.find(({ type }) => type === "ReplicaFailure")?.message,
+  };
+}
+
+/** `at.name` is the archive's label. */
+export function archiverPodsOf(copies: Copies, at: At): readonly ArchiverPod[] {
+  const pods: readonly AgentPod[] = labeled(copies.pods(), at);
+  return pods
+    .filter((pod) => isRunning(pod) && pod.metadata.labels?.[labels.task] !== "rehearse")
+    .map((pod) => {
+      const { name, uid = "", deletionTimestamp: graceEndsAt } = pod.metadata;
+      const lastEnd = pod.status?.containerStatuses?.find((one) => one.name === agentContainer)?.lastState;
+      return {
+        ...{ name, uid, graceEndsAt, ownerUid: controllerOf(pod)?.uid, address: pod.status?.podIP },
+        hash: pod.metadata.annotations?.[annotations.templateHash],
+        args: agentOf(pod.spec)?.args ?? [],
+        problem: agentResultOf(lastEnd?.terminated?.message ?? "")?.error ?? problemOf(pod)?.message,
+      };
+    });
+}
+
+function agentOf(spec: PodSpec | undefined) {
+  return spec?.containers.find(({ name }) => name === agentContainer);
 }
 
 export function jobFactOf({ metadata, status }: Job, pods: readonly AgentPod[]): JobFact {
@@ -96,10 +151,6 @@ export function jobFactOf({ metadata, status }: Job, pods: readonly AgentPod[]):
   const isOver = failed !== undefined || ended("Complete") !== undefined;
   const heldUp = isOver ? undefined : own.map(heldUpEndOf).find((end) => end !== undefined);
   const problem = isOver ? undefined : own.filter(isRunning).map(problemOf).find(Boolean);
-  const live = own.find((pod) => isRunning(pod) && pod.metadata.deletionTimestamp === undefined)?.status;
-  const address = live?.podIP;
-  const lastEnd = live?.containerStatuses?.find(({ name }) => name === agentContainer)?.lastState?.terminated;
-  const lastError = agentResultOf(lastEnd?.message ?? "")?.error;
   return {
     name: metadata.name,
     uid,
@@ -115,8 +166,6 @@ export function jobFactOf({ metadata, status }: Job, pods: readonly AgentPod[]):
     ...(heldUp === undefined ? {} : { isHeldUp: true }),
     isRunning: own.some(isRunning),
     ...(problem === undefined ? {} : { problem }),
-    ...(address === undefined ? {} : { address }),
-    ...(lastError === undefined ? {} : { lastError }),
     result: resultOf(own),
   };
 }

@@ -67,8 +67,14 @@ export async function create(
   }
 }
 
-export async function remove(client: KubeClient, path: string, uid: string): Promise<void> {
+export async function remove(
+  client: KubeClient,
+  path: string,
+  uid: string,
+  options: { readonly gracePeriodSeconds?: number } = {},
+): Promise<void> {
   const body = {
+    ...options,
     apiVersion: "v1",
     kind: "DeleteOptions",
     propagationPolicy: "Background",

@@ -102,6 +102,8 @@ const well: Series = {
   [`etcdlike_snapshot_refuted{${cluster},snapshot="s"}`]: always(0),
   [`etcdlike_cluster_archive_lag_seconds{${cluster}}`]: always(30),
   [`etcdlike_cluster_archive_last_gap_timestamp_seconds{${cluster}}`]: always(-day),
+  [`etcdlike_cluster_archive_last_damage_timestamp_seconds{${cluster}}`]: always(-day),
+  [`etcdlike_cluster_archive_restorable{${cluster}}`]: always(1),
   [`etcdlike_cluster_archive_rehearsal_failed{${cluster}}`]: always(0),
   // The etcd of a control plane is somebody else's, whatever happens to it.
   [`etcd_server_has_leader{namespace="kube-system",pod="etcd-host"}`]: always(0),
@@ -268,6 +270,22 @@ const wrongs: readonly Wrong[] = [
       [`etcdlike_cluster_archive_last_gap_timestamp_seconds{${cluster}}`]: becomes(-day, onsetSeconds),
     },
     says: "has a gap",
+  },
+  {
+    alert: "EtcdlikeArchiveNotRestorable",
+    silent: 285,
+    fires: 315,
+    series: { [`etcdlike_cluster_archive_restorable{${cluster}}`]: becomes(1, 0) },
+    says: "default/c cannot be restored",
+  },
+  {
+    alert: "EtcdlikeArchiveDamaged",
+    silent: 45,
+    fires: 75,
+    series: {
+      [`etcdlike_cluster_archive_last_damage_timestamp_seconds{${cluster}}`]: becomes(-day, onsetSeconds),
+    },
+    says: "has lost files",
   },
   {
     alert: "EtcdlikeRehearsalFailed",

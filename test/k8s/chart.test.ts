@@ -222,6 +222,16 @@ async function usedBySnapshots(): Promise<readonly string[]> {
   await world.create("etcdlikesnapshotschedules", "often", { spec });
   await world.until(() => world.names("etcdlikesnapshots").length === 2);
   await world.until(() => world.names("etcdlikesnapshots").length === 1);
+  for (const window of ["7d", "1d", undefined]) {
+    const continuous = window && {
+      continuous: { destination: template.destination, window, baseInterval: "1d" },
+    };
+    world.cluster = {
+      ...world.cluster,
+      spec: { ...world.cluster.spec, version: "0.2.0", backup: continuous || {} },
+    };
+    await world.reconcileArchive();
+  }
   return [...used];
 }
 

@@ -148,6 +148,22 @@ groups:
         annotations:
           summary: "The archive of {{ $labels.namespace }}/{{ $labels.cluster }} has a gap"
           description: "The archiver was interrupted for longer than the members' WALs reach back. The times in the gap cannot be restored."
+      - alert: EtcdlikeArchiveNotRestorable
+        expr: "min by (namespace, cluster) (etcdlike_cluster_archive_restorable) == 0"
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: "The archive of {{ $labels.namespace }}/{{ $labels.cluster }} cannot be restored"
+          description: "A file is missing, the key does not fit, or the location belongs to another cluster. See the condition ArchiveReady."
+      - alert: EtcdlikeArchiveDamaged
+        expr: "time() - max by (namespace, cluster) (etcdlike_cluster_archive_last_damage_timestamp_seconds) < 21600"
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The archive of {{ $labels.namespace }}/{{ $labels.cluster }} has lost files"
+          description: "The archiver found missing or damaged files. The times that depend on them cannot be restored."
       - alert: EtcdlikeRehearsalFailed
         expr: "max by (namespace, cluster) (etcdlike_cluster_archive_rehearsal_failed) == 1"
         for: 1m

@@ -126,6 +126,10 @@ seccompProfile:
 - apiGroups: [discovery.k8s.io]
   resources: [endpointslices]
   verbs: [list, create, patch, delete]
+# The archiver of a continuous archive.
+- apiGroups: [apps]
+  resources: [deployments]
+  verbs: [get, create, update, delete]
 # Only a StatefulSet that a migration names in takeOver.
 - apiGroups: [apps]
   resources: [statefulsets]

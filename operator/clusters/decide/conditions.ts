@@ -9,6 +9,7 @@ import { isHibernating, migrationOf } from "../../model/migration.ts";
 import { isOverdue } from "../../model/time-limits.ts";
 import { isQuiet } from "./action.ts";
 import { authVerdict, lockOutOf } from "./auth.ts";
+import { archiveVerdict } from "./backups.ts";
 import { bindingsVerdict } from "./bindings.ts";
 import type { CertificatesReport } from "./certificates.ts";
 import type { Step } from "./decision.ts";
@@ -102,6 +103,7 @@ function verdictsOf(
     objects,
     bindingsVerdict(view),
     ...historyVerdict(view),
+    ...archiveVerdict(view.observation, status),
     {
       type: "Paused",
       holds: cluster.spec.paused,
@@ -111,7 +113,7 @@ function verdictsOf(
   ];
   return verdicts.map(({ type, holds, reason, message }) => ({
     type,
-    status: holds ? "True" : "False",
+    status: holds === undefined ? "Unknown" : holds ? "True" : "False",
     observedGeneration: cluster.metadata.generation ?? 0,
     reason,
     message: plainLine(message).slice(0, 4_096),

@@ -86,7 +86,8 @@ export class MemoryApi implements KubeClient {
       case "PUT": {
         const now = this.#must(at);
         if (body.metadata.resourceVersion !== now.metadata.resourceVersion) throw refusal(409, "Conflict");
-        return this.#store(at.plural, { ...now, status: body["status"] });
+        if (at.subresource === "status") return this.#store(at.plural, { ...now, status: body["status"] });
+        return this.#store(at.plural, { ...body, metadata: { ...now.metadata, ...body.metadata } });
       }
       case "PATCH": {
         const isApply = request.contentType?.startsWith("application/apply") === true;

@@ -7,7 +7,7 @@ import { archiverReportOf } from "../../model/archiver-report.ts";
 import type { Cluster } from "../../model/objects.ts";
 import type { JobFact } from "../../model/snapshot-objects.ts";
 import { archiveMetricValues } from "../../object-metrics.ts";
-import { archiverJobOf } from "../../render/archive.ts";
+import { archiverOf } from "../../render/archive.ts";
 import { templateHashOf } from "../../render/pod.ts";
 import { type ArchiveObservation, decideArchive } from "./decide-archive.ts";
 
@@ -39,7 +39,7 @@ function job(name: string, change: Partial<JobFact> = {}): JobFact {
   return {
     name,
     uid: "u",
-    ownerUid: "c",
+    ownerUid: observation.cluster.metadata.uid,
     isTerminating: false,
     outcome: "Active",
     message: "",
@@ -49,28 +49,42 @@ function job(name: string, change: Partial<JobFact> = {}): JobFact {
   };
 }
 
-const archiver = job(archiverJobOf({ cluster: clusterWith(), spec, settings }).name);
+const { name: archiver, hash } = archiverOf({ cluster: clusterWith(), spec, settings });
+const deployment = {
+  name: archiver,
+  uid: "d",
+  resourceVersion: "1",
+  hash,
+  hasOneReplica: true,
+  consent: undefined,
+  problem: undefined,
+};
+const pod = {
+  name: "p",
+  uid: "p",
+  ownerUid: "r",
+  hash,
+  args: [],
+  address: "a",
+  graceEndsAt: undefined,
+  problem: undefined,
+};
 
 function decided(change: Partial<ArchiveObservation>) {
-  const given = {
-    nowMs,
-    cluster: clusterWith(),
-    settings,
-    jobs: [archiver],
-    before: known,
-    report: { problems: [] },
-    ...change,
-  };
-  const { status, action } = decideArchive(given);
-  const name = action?.kind === "CreateJob" ? action.job.name : action?.name;
-  return { status, did: action && `${action.kind} ${name}`, body: JSON.stringify(action) };
+  const { status, action } = decideArchive({
+    ...{ nowMs, cluster: clusterWith(), settings, deployment, pods: [pod], jobs: [], before: known },
+    ...{ report: archiverReportOf("{}"), publicKeys: ["age1public"], ...change },
+  });
+  const target =
+    action?.kind === "CreateJob" ? action.job.name : action?.kind === "Delete" ? action.name : archiver;
+  return { status, did: action && `${action.kind} ${target}`, body: JSON.stringify(action) };
 }
 
 test("the archiver gets only the public key, and the members' Pods stay as they are", () => {
-  const { did, body, status } = decided({ jobs: [], before: undefined, report: undefined });
-  assert.equal(did, `CreateJob ${archiver.name}`);
+  const { did, body, status } = decided({ deployment: undefined, before: undefined, report: undefined });
+  assert.equal(did, "PutDeployment c-archiver");
   assert.match(body, /--age-recipient=age1public/);
-  assert.doesNotMatch(body, /IDENTITY|activeDeadlineSeconds/);
+  assert.doesNotMatch(body, /IDENTITY|ADOPT/);
   assert.deepEqual(status, {
     uri: known.uri,
     enabledAt: "2026-01-01T12:00:30Z",
@@ -84,14 +98,17 @@ test("the archiver gets only the public key, and the members' Pods stay as they 
   assert.equal(templateHashOf({ ...observation, cluster }, name), templateHashOf(observation, name));
 });
 
-test("an archiver that has ended, is outdated or is not wanted is deleted, unless the cluster is paused", () => {
-  const deleted = `DeleteJob ${archiver.name}`;
-  assert.equal(decided({ jobs: [{ ...archiver, outcome: "Complete" }] }).did, deleted);
+test("an outdated archiver is updated and an unwanted one is deleted, unless the cluster is paused", () => {
+  const [updated, deleted] = [`PutDeployment ${archiver}`, `Delete ${archiver}`];
+  assert.equal(decided({ deployment: { ...deployment, hasOneReplica: false } }).did, updated);
   assert.equal(
     decided({ cluster: clusterWith({ backup: { continuous: { ...spec, window: "1d" } } }) }).did,
-    deleted,
+    updated,
   );
-  assert.equal(decided({ cluster: clusterWith({ replicas: 0 }, { readyReplicas: 0 }) }).did, deleted);
+  const hibernated = clusterWith({ replicas: 0 }, { readyReplicas: 0 });
+  assert.equal(decided({ cluster: hibernated }).did, deleted);
+  const jobs = [job("c-archive-x")];
+  assert.equal(decided({ cluster: hibernated, deployment: undefined, jobs }).did, "Delete c-archive-x");
   assert.match(
     decided({ cluster: clusterWith({ version: "0.1.0" }) }).status?.message ?? "",
     /needs etcdlike 0\.2\.0/,
@@ -101,8 +118,14 @@ test("an archiver that has ended, is outdated or is not wanted is deleted, unles
   assert.equal(decided({ cluster: clusterWith({ backup: {}, paused: true }) }).did, undefined);
 });
 
+test("a Pod that outlives its grace period is removed, so that the next one can be scheduled", () => {
+  const did = (graceEndsAt: string) => decided({ pods: [pod, { ...pod, name: "old", graceEndsAt }] }).did;
+  assert.equal(did("2026-01-01T12:00:00Z"), "Delete old");
+  assert.notEqual(did("2026-01-01T12:00:25Z"), "Delete old");
+});
+
 test("the lag grows while the archiver is silent, and another destination starts afresh", () => {
-  const { status } = decided({ jobs: [{ ...archiver, lastError: "Access Denied" }], report: undefined });
+  const { status } = decided({ pods: [{ ...pod, problem: "Access Denied" }], report: undefined });
   assert.deepEqual(status, { ...known, message: "the archiver does not respond: Access Denied" });
   assert.equal(archiveMetricValues(clusterWith({}, { archive: known }), nowMs)?.lagSeconds, 30);
   const moved = clusterWith({
@@ -116,7 +139,7 @@ test("a rehearsal runs once when it is due, and its Job stays until the cluster'
   assert.match(did, /^CreateJob c-rehearse-\d+$/);
   assert.match(body, /ETCDLIKE_AGE_IDENTITY/);
   const name = did.split(" ")[1] ?? "";
-  assert.equal(decided({ jobs: [archiver, job(name)] }).did, undefined);
+  assert.equal(decided({ jobs: [job(name)] }).did, undefined);
   const verification = {
     isSound: true,
     revision: 7,
@@ -124,7 +147,7 @@ test("a rehearsal runs once when it is due, and its Job stays until the cluster'
     totalKeys: 1,
     storageVersion: "3.6.0",
   } as const;
-  const jobs = [archiver, job(name, { outcome: "Complete", result: { verification } })];
+  const jobs = [job(name, { outcome: "Complete", result: { verification } })];
   const { status = known, did: next } = decided({ jobs });
   assert.deepEqual(
     [status.rehearsal?.result, status.rehearsal?.scheduledAt, next],
@@ -132,7 +155,7 @@ test("a rehearsal runs once when it is due, and its Job stays until the cluster'
   );
   assert.equal(
     decided({ jobs, before: status, cluster: clusterWith({}, { archive: status }) }).did,
-    `DeleteJob ${name}`,
+    `Delete ${name}`,
   );
   assert.equal(decided({ before: status }).did, undefined);
   for (const end of [
@@ -143,7 +166,7 @@ test("a rehearsal runs once when it is due, and its Job stays until the cluster'
     { outcome: "Failed", result: { error: "why" } },
     { outcome: "Failed", message: "why" },
   ] as const) {
-    const { result, message } = decided({ jobs: [archiver, job(name, end)] }).status?.rehearsal ?? {};
+    const { result, message } = decided({ jobs: [job(name, end)] }).status?.rehearsal ?? {};
     assert.deepEqual([result, message], ["Failed", "why"]);
   }
 });
@@ -158,11 +181,16 @@ test("a report is rounded to seconds that can be restored, and nonsense in it is
         timeline: -1,
         completeAt: "+275760-01-01",
         problems: [1],
+        ...{ isRestorable: "yes", foreignCluster: "$(X)", recipients: 1 },
+        ranges: [null, { timeline: 1, clusterId: "a", first: moment }],
       }),
     ),
     {
-      ...{ firstRecoverableTime: "2026-01-01T12:00:01Z", firstRecoverableRevision: 3 },
-      ...{ lastRecoverableTime: "2026-01-01T12:00:00Z", lastRecoverableRevision: 3, problems: [] },
+      reported: {
+        ...{ firstRecoverableTime: "2026-01-01T12:00:01Z", firstRecoverableRevision: 3 },
+        ...{ lastRecoverableTime: "2026-01-01T12:00:00Z", lastRecoverableRevision: 3, ranges: [] },
+      },
+      ...{ problems: [], foreignCluster: undefined, recipients: [] },
     },
   );
   assert.equal(archiverReportOf("<html>"), undefined);

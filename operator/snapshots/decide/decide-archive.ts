@@ -1,68 +1,67 @@
 // Decides the status of a cluster's continuous archive and the one next thing to do for it. The function is pure.
 import type { ArchiveStatus } from "../../api/backup-spec.ts";
 import { parseCron } from "../../lib/cron.ts";
-import { plainLine } from "../../lib/plain-text.ts";
 import { secondTime } from "../../lib/time.ts";
-import type { ArchiverReport } from "../../model/archiver-report.ts";
+import { shortened } from "../../model/archiver-report.ts";
 import type { Cluster } from "../../model/objects.ts";
 import type { Settings } from "../../model/observation.ts";
 import { isAtLeast020 } from "../../model/releases.ts";
 import type { JobFact } from "../../model/snapshot-objects.ts";
-import {
-  type Archived,
-  type ArchiveJob,
-  archiveIn,
-  archiverJobOf,
-  dueMsOfJob,
-  rehearsalJobOf,
-} from "../../render/archive.ts";
+import { type Archived, archiveIn, dueMsOfJob, rehearsalJobOf } from "../../render/archive.ts";
 import { uriOfSource } from "../../render/artifact.ts";
+import { consentOf, problemOfKey, statusAfter } from "./archive-status.ts";
+import {
+  type ArchiveAction,
+  type ArchiverObservation,
+  deletionOf,
+  type Step,
+  stepOfArchiver,
+} from "./decide-archiver.ts";
 
-export interface ArchiveObservation {
-  readonly nowMs: number;
+export interface ArchiveObservation extends ArchiverObservation {
   readonly cluster: Cluster;
   readonly settings: Settings;
-  /** The Jobs of the archive that the cluster owns. */
-  readonly jobs: readonly JobFact[];
   /** The last status that was decided. The cluster's own may be older. */
   readonly before: ArchiveStatus | undefined;
-  /** Undefined if no archiver has responded. */
-  readonly report: ArchiverReport | undefined;
+  /** The public keys of encryption.identitySecretRef, or why it has none; undefined without that field. */
+  readonly publicKeys: readonly string[] | string | undefined;
 }
-
-export type ArchiveAction =
-  | { readonly kind: "CreateJob"; readonly job: ArchiveJob }
-  | { readonly kind: "DeleteJob"; readonly name: string; readonly uid: string };
 
 export interface ArchiveDecision {
   readonly status: ArchiveStatus | undefined;
   readonly action: ArchiveAction | undefined;
-}
-
-interface Step {
-  readonly action?: ArchiveAction | undefined;
-  readonly message?: string | undefined;
+  /** The ID of the cluster that the archiver has to adopt. */
+  readonly consent?: string | undefined;
 }
 
 export function decideArchive(observation: ArchiveObservation): ArchiveDecision {
-  const { cluster, settings, report, nowMs } = observation;
-  const jobs = observation.jobs.filter(({ isTerminating }) => !isTerminating);
+  const { cluster, settings, report, nowMs, jobs, deployment } = observation;
   const spec = cluster.spec.backup?.continuous;
   const mayAct = !cluster.spec.paused && cluster.metadata.deletionTimestamp === undefined;
-  if (spec === undefined) return { status: undefined, action: mayAct ? deletionOf(jobs[0]) : undefined };
+  const stopping = (unwanted: JobFact | undefined) =>
+    deletionOf("deployment", deployment) ?? deletionOf("job", unwanted);
+  if (spec === undefined) return { status: undefined, action: mayAct ? stopping(jobs[0]) : undefined };
   const archived = { cluster, spec, settings };
   const uri = uriOfSource(archiveIn(spec.destination, cluster.metadata));
-  const { message: _, ...before } =
-    observation.before?.uri === uri ? observation.before : { uri, enabledAt: secondTime(nowMs), message: "" };
-  const { problems: __, ...reported } = report ?? {};
-  const known: ArchiveStatus = { ...before, ...reported };
-  const status = { ...known, ...rehearsalRecordOf(archived, jobs, known, nowMs) };
-  const archiver = stepOfArchiver(archived, jobs, report);
-  const rehearsal = stepOfRehearsal(archived, jobs, status, nowMs);
+  const before = observation.before?.uri === uri ? observation.before : { uri, enabledAt: secondTime(nowMs) };
+  const reading = { nowMs, clusterId: cluster.status?.clusterId, before, report };
+  const known = { ...statusAfter(reading), ...keyRecordOf(archived, observation) };
+  const own = jobs.filter(({ ownerUid }) => ownerUid === cluster.metadata.uid);
+  const status = { ...known, ...rehearsalRecordOf(archived, own, known, nowMs) };
+  const [reason, consent] = [reasonToRest(cluster), consentOf(reading, status)];
+  const archiver =
+    reason === undefined
+      ? stepOfArchiver(archived, observation, consent)
+      : {
+          action: stopping(jobs.find(({ name }) => dueMsOfJob(cluster, name) === undefined)),
+          message: reason,
+        };
+  const rehearsal = stepOfRehearsal(archived, own, status, nowMs);
   const message = archiver.message ?? rehearsal.message;
   return {
     status: message === undefined ? status : withMessage(status, message),
     action: mayAct ? (archiver.action ?? rehearsal.action) : undefined,
+    consent,
   };
 }
 
@@ -70,41 +69,28 @@ export function withMessage(status: ArchiveStatus, message: string): ArchiveStat
   return { ...status, message: shortened(message) };
 }
 
-function shortened(message: string): string {
-  return plainLine(message).slice(0, 1_024);
+function keyRecordOf(
+  { spec: { encryption } }: Archived,
+  { publicKeys, report }: ArchiveObservation,
+): Pick<ArchiveStatus, "keyProblem"> {
+  if (publicKeys === undefined) return {};
+  const stored = report?.foreignCluster === undefined ? (report?.recipients ?? []) : [];
+  const problem =
+    typeof publicKeys === "string"
+      ? publicKeys
+      : problemOfKey(publicKeys, { wanted: encryption?.recipients ?? [], stored });
+  if (problem === undefined) return {};
+  return {
+    keyProblem: shortened(`the identity in Secret ${encryption?.identitySecretRef?.name} ${problem}`),
+  };
 }
 
-function deletionOf(job: JobFact | undefined): ArchiveAction | undefined {
-  return job && { kind: "DeleteJob", name: job.name, uid: job.uid };
-}
-
-/** Returns why no Job is to run. */
+/** Returns why neither the archiver nor a rehearsal is to run. */
 function reasonToRest({ spec, status }: Cluster): string | undefined {
   if (!isAtLeast020(spec.version))
     return `an archive needs etcdlike 0.2.0 or newer, but spec.version is ${spec.version}`;
   if (spec.replicas === 0 && (status?.readyReplicas ?? 0) === 0) return "the cluster is hibernated";
   return status?.clusterId === undefined ? "waiting for the cluster to be formed" : undefined;
-}
-
-function stepOfArchiver(
-  archived: Archived,
-  jobs: readonly JobFact[],
-  report: ArchiverReport | undefined,
-): Step {
-  const { cluster } = archived;
-  const archivers = jobs.filter(({ name }) => dueMsOfJob(cluster, name) === undefined);
-  const reason = reasonToRest(cluster);
-  if (reason !== undefined) return { action: deletionOf(archivers[0]), message: reason };
-  const wanted = archiverJobOf(archived);
-  const starting = "starting the archiver";
-  // An archiver that was evicted exits with 0, which completes its Job.
-  const outdated = archivers.find(({ name, outcome }) => name !== wanted.name || outcome !== "Active");
-  if (outdated !== undefined) return { action: deletionOf(outdated), message: starting };
-  const [job] = archivers;
-  if (job === undefined) return { action: { kind: "CreateJob", job: wanted }, message: starting };
-  if (report !== undefined) return { message: report.problems.join("; ") || undefined };
-  const why = job.lastError ?? job.problem?.message ?? `see the logs of Job ${job.name}`;
-  return { message: `the archiver does not respond: ${why}` };
 }
 
 /** Returns the result of the newest rehearsal that has finished since the recorded one. */
@@ -152,7 +138,7 @@ function stepOfRehearsal(
     ({ name, outcome, isHeldUp }) =>
       (outcome === "Complete" || isHeldUp === true) && (dueMsOfJob(cluster, name) ?? 0) <= storedMs,
   );
-  if (spent !== undefined) return { action: deletionOf(spent) };
+  if (spent !== undefined) return { action: deletionOf("job", spent) };
   if (spec.rehearsal === undefined) return {};
   const cron = parseCron(spec.rehearsal.schedule, spec.rehearsal.timeZone);
   if (!cron.ok) return { message: `rehearsal.schedule is invalid: ${cron.message}` };
@@ -164,6 +150,7 @@ function stepOfRehearsal(
   const isPossible =
     reasonToRest(cluster) === undefined &&
     status.firstRecoverableTime !== undefined &&
+    status.otherCluster === undefined &&
     cluster.status?.operation?.type !== "Restore";
   return isDue && isPossible ? { action: { kind: "CreateJob", job: rehearsalJobOf(archived, dueMs) } } : {};
 }

@@ -1,12 +1,14 @@
 // A simulated Kubernetes for tests of snapshots. The agents of its Jobs store, verify and delete artifacts, and its
 // operator can crash at every change. It throws Violation in the very call that does what must never be done.
 
+import type { ArchiveStatus } from "../../api/backup-spec.ts";
 import { MemoryApi, type StoredObject } from "../../clusters/testing/memory-api.ts";
 import type { ApiRequest, KubeClient } from "../../kube/client.ts";
 import { type KubeObject, kinds } from "../../kube/objects.ts";
 import type { Cluster } from "../../model/objects.ts";
+import { archivePass, rememberedArchive } from "../archive-pass.ts";
 import { restorePass, schedulePass, snapshotPass } from "../pass.ts";
-import type { SnapshotPorts } from "../ports.ts";
+import type { ArchiveMemory, SnapshotPorts } from "../ports.ts";
 
 export class Violation extends Error {
   override readonly name = "Violation";
@@ -39,10 +41,15 @@ export class SnapshotWorld {
   readonly told: string[] = [];
   /** Called for every change that the operator asks for. */
   onRequest: (request: ApiRequest) => void = () => {};
+  cluster: Cluster;
+  /** The response of every archiver to /status. */
+  report: object | undefined;
+  readonly #archives: ArchiveMemory = new Map();
   readonly #options: SnapshotWorldOptions;
 
   constructor(options: SnapshotWorldOptions) {
     this.#options = options;
+    this.cluster = options.cluster;
     this.api.wallMs = () => this.nowMs;
     const data = { AWS_ACCESS_KEY_ID: "YQ==", AWS_SECRET_ACCESS_KEY: "Yg==" };
     void this.add("secrets", { metadata: { name: "keys" }, data });
@@ -91,6 +98,12 @@ export class SnapshotWorld {
     for (const name of this.names(kinds.restore.plural)) await this.#pass(restorePass, name);
   }
 
+  /** Reconciles the cluster's archive once, and returns its status. */
+  async reconcileArchive(): Promise<ArchiveStatus | undefined> {
+    await this.#pass(archivePass, this.cluster.metadata.name);
+    return rememberedArchive(this.#archives, this.cluster);
+  }
+
   async #pass(pass: typeof snapshotPass, name: string): Promise<void> {
     try {
       await pass(this.#ports(), namespace, name);
@@ -114,7 +127,7 @@ export class SnapshotWorld {
     return {
       client,
       copies: {
-        clusters: () => [this.#options.cluster as unknown as KubeObject],
+        clusters: () => [this.cluster as unknown as KubeObject],
         snapshots: all(kinds.snapshot.plural),
         schedules: all(kinds.schedule.plural),
         restores: all(kinds.restore.plural),
@@ -123,8 +136,8 @@ export class SnapshotWorld {
       },
       clock: { nowMs: () => this.nowMs, wallMs: () => this.nowMs, after: () => () => {} },
       settings: { memberImageRepository: "etcdlike", operator: "system/operator" },
-      archives: new Map(),
-      fetchPage: async () => undefined,
+      archives: this.#archives,
+      fetchPage: async () => this.report && JSON.stringify(this.report),
       tell: (_resource, { metadata }, { reason, message }) =>
         this.told.push(`${metadata.name} ${reason}: ${message}`),
     };

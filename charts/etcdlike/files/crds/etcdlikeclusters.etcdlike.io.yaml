@@ -6,7 +6,7 @@ metadata:
   labels:
     servicebinding.io/provisioned-service: "true"
   annotations:
-    etcdlike.io/schema-revision: "17"
+    etcdlike.io/schema-revision: "18"
 spec:
   group: etcdlike.io
   scope: Namespaced
@@ -2200,6 +2200,109 @@ spec:
                       type: string
                       format: date-time
                       description: Time when the archiver last found that entries were missing.
+                    isRestorable:
+                      type: boolean
+                      description: Whether the latest archived state can be restored. Unset while no archiver of 0.3.0 or newer reports.
+                    damage:
+                      type: array
+                      description: Some of the files inside the window that are missing or damaged.
+                      maxItems: 8
+                      x-kubernetes-list-type: atomic
+                      items:
+                        type: string
+                        description: A file.
+                        maxLength: 1024
+                    lastDamageAt:
+                      type: string
+                      format: date-time
+                      description: Time when the archiver last found a missing or damaged file.
+                    keyProblem:
+                      type: string
+                      description: Why the key in encryption.identitySecretRef cannot decrypt the archive.
+                      maxLength: 1024
+                    ranges:
+                      type: array
+                      description: The newest ranges, oldest first. Two ranges of one timeline have a gap between them.
+                      maxItems: 32
+                      x-kubernetes-list-type: atomic
+                      items:
+                        type: object
+                        description: A part of a timeline without gaps.
+                        properties:
+                          timeline:
+                            type: integer
+                            format: int64
+                            description: The timeline that the range belongs to.
+                            minimum: 0
+                          clusterId:
+                            type: string
+                            description: ID of the cluster that was archived, in hexadecimal.
+                            maxLength: 16
+                            pattern: ^[0-9a-f]+$
+                          parentTimeline:
+                            type: integer
+                            format: int64
+                            description: The timeline that this one was restored from.
+                            minimum: 0
+                          first:
+                            type: object
+                            description: The earliest state that can be restored.
+                            properties:
+                              time:
+                                type: string
+                                format: date-time
+                                description: Its time.
+                              revision:
+                                type: integer
+                                format: int64
+                                description: Its revision.
+                                minimum: 0
+                            required:
+                              - time
+                              - revision
+                          last:
+                            type: object
+                            description: The latest state that can be restored.
+                            properties:
+                              time:
+                                type: string
+                                format: date-time
+                                description: Its time.
+                              revision:
+                                type: integer
+                                format: int64
+                                description: Its revision.
+                                minimum: 0
+                            required:
+                              - time
+                              - revision
+                        required:
+                          - timeline
+                          - clusterId
+                          - first
+                          - last
+                    clusterId:
+                      type: string
+                      description: The cluster's ID when it last wrote to this URI, in hexadecimal.
+                      maxLength: 16
+                      pattern: ^[0-9a-f]+$
+                    otherCluster:
+                      type: object
+                      description: Set while the location belongs to another cluster.
+                      properties:
+                        lastWriteAt:
+                          type: string
+                          format: date-time
+                          description: Time when the other cluster last wrote to the location.
+                        isLive:
+                          type: boolean
+                          description: True once the operator has seen it write. The location is then never taken over.
+                        unchangedSince:
+                          type: string
+                          format: date-time
+                          description: Time since which the operator has seen no write.
+                      required:
+                        - isLive
                     message:
                       type: string
                       description: Why the archiver is not running, or the failure that it is retrying.
@@ -2289,7 +2392,7 @@ spec:
                 conditions:
                   type: array
                   description: Current conditions of the resource, at most one of each type.
-                  maxItems: 16
+                  maxItems: 32
                   x-kubernetes-list-type: map
                   x-kubernetes-list-map-keys:
                     - type

@@ -4,7 +4,7 @@ kind: CustomResourceDefinition
 metadata:
   name: etcdlikesnapshots.etcdlike.io
   annotations:
-    etcdlike.io/schema-revision: "17"
+    etcdlike.io/schema-revision: "18"
 spec:
   group: etcdlike.io
   scope: Namespaced
@@ -274,7 +274,7 @@ spec:
                 conditions:
                   type: array
                   description: Current conditions of the resource, at most one of each type.
-                  maxItems: 16
+                  maxItems: 32
                   x-kubernetes-list-type: map
                   x-kubernetes-list-map-keys:
                     - type

@@ -6,7 +6,7 @@ metadata:
   labels:
     servicebinding.io/provisioned-service: "true"
   annotations:
-    etcdlike.io/schema-revision: "17"
+    etcdlike.io/schema-revision: "18"
 spec:
   group: etcdlike.io
   scope: Namespaced
@@ -135,7 +135,7 @@ spec:
                 conditions:
                   type: array
                   description: Current conditions of the resource, at most one of each type.
-                  maxItems: 16
+                  maxItems: 32
                   x-kubernetes-list-type: map
                   x-kubernetes-list-map-keys:
                     - type

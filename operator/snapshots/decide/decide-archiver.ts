@@ -1,0 +1,79 @@
+// Decides the next step for the Deployment that runs a cluster's archiver. The function is pure.
+import { secondTime } from "../../lib/time.ts";
+import type { ArchiverReport } from "../../model/archiver-report.ts";
+import type { ArchiverFact, ArchiverPod, JobFact } from "../../model/snapshot-objects.ts";
+import { type Archived, type ArchiveJob, archiverOf, dueMsOfJob } from "../../render/archive.ts";
+
+export type ArchiveAction =
+  | { readonly kind: "CreateJob"; readonly job: ArchiveJob }
+  | { readonly kind: "PutDeployment"; readonly body: ArchiveJob["body"]; readonly replaces?: string }
+  | {
+      readonly kind: "Delete";
+      readonly of: "job" | "deployment" | "pod";
+      readonly name: string;
+      readonly uid: string;
+    };
+
+export interface Step {
+  readonly action?: ArchiveAction | undefined;
+  readonly message?: string | undefined;
+}
+
+export interface ArchiverObservation {
+  readonly nowMs: number;
+  readonly deployment: ArchiverFact | undefined;
+  readonly pods: readonly ArchiverPod[];
+  /** The Jobs with the archive's label that are not being deleted. */
+  readonly jobs: readonly JobFact[];
+  /** Undefined if no archiver has responded. */
+  readonly report: ArchiverReport | undefined;
+}
+
+/** A kubelet has removed a Pod this long after its grace period, unless its node is lost. */
+const overdueMs = 10_000;
+const starting = "starting the archiver";
+
+/** `consent` is the ID of a cluster that the archiver now has to accept. */
+export function stepOfArchiver(
+  archived: Archived,
+  { nowMs, deployment, pods, jobs, report }: ArchiverObservation,
+  consent: string | undefined,
+): Step {
+  const { name, hash, body } = archiverOf(archived, consent);
+  if (deployment === undefined) return { action: { kind: "PutDeployment", body }, message: starting };
+  // The hash leaves out the consent. Withdrawing it would restart the archiver, so it stays until the next update.
+  if (
+    deployment.hash !== hash ||
+    !deployment.hasOneReplica ||
+    (consent ?? deployment.consent) !== deployment.consent
+  )
+    return {
+      action: { kind: "PutDeployment", body, replaces: deployment.resourceVersion },
+      message: starting,
+    };
+  // The anti-affinity would keep the next Pod pending for as long as the node is away.
+  const lost = pods.find(
+    ({ graceEndsAt = secondTime(nowMs) }) => nowMs - Date.parse(graceEndsAt) > overdueMs,
+  );
+  if (lost !== undefined) return { action: deletionOf("pod", lost), message: starting };
+  const pod = pods.find((one) => one.hash === hash && one.graceEndsAt === undefined);
+  if (pod === undefined)
+    return {
+      message: deployment.problem ? `the archiver's Pod is rejected: ${deployment.problem}` : starting,
+    };
+  // The Job of 0.2.0 runs until its successor's Pod exists. That Pod also waits for a rehearsal of 0.2.0, which is repeated.
+  const old =
+    jobs.find(
+      (job) => dueMsOfJob(archived.cluster, job.name) && pods.some(({ ownerUid }) => ownerUid === job.uid),
+    ) ?? jobs.find((job) => dueMsOfJob(archived.cluster, job.name) === undefined);
+  if (old !== undefined) return { action: deletionOf("job", old), message: starting };
+  if (report !== undefined) return { message: report.problems.join("; ") || undefined };
+  return { message: `the archiver does not respond: ${pod.problem ?? `see the logs of Deployment ${name}`}` };
+}
+
+export function deletionOf(
+  of: "job" | "deployment" | "pod",
+  object: { readonly name: string; readonly uid: string } | undefined,
+): ArchiveAction | undefined {
+  return object && { kind: "Delete", of, name: object.name, uid: object.uid };
+}
