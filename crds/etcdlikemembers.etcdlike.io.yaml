@@ -140,6 +140,30 @@ spec:
                                   minLength: 1
                               required:
                                 - name
+                            serverSideEncryption:
+                              type: object
+                              description: Requests server-side encryption of new files. Requires spec.version 0.3.0 or newer.
+                              x-kubernetes-validations:
+                                - rule: "!has(self.kmsKeyId) || self.algorithm == 'aws:kms'"
+                                  message: kmsKeyId needs the algorithm aws:kms
+                              properties:
+                                algorithm:
+                                  type: string
+                                  enum:
+                                    - AES256
+                                    - aws:kms
+                                  description: SSE-S3 or SSE-KMS.
+                                kmsKeyId:
+                                  type: string
+                                  description: ID, ARN or alias of the KMS key.
+                                  maxLength: 2048
+                              required:
+                                - algorithm
+                            proxyUrl:
+                              type: string
+                              description: URL of an HTTP proxy for the requests to the bucket. Requires spec.version 0.3.0 or newer.
+                              maxLength: 512
+                              pattern: ^https?://[^/ ]+$
                             key:
                               type: string
                               description: Key of the snapshot object in the bucket.

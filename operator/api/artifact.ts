@@ -82,6 +82,31 @@ const s3Server = {
       },
     ),
   ),
+  serverSideEncryption: optional(
+    object(
+      {
+        algorithm: oneOf(["AES256", "aws:kms"], { description: "SSE-S3 or SSE-KMS." }),
+        kmsKeyId: optional(string({ description: "ID, ARN or alias of the KMS key.", maxLength: 2048 })),
+      },
+      {
+        description: "Requests server-side encryption of new files. Requires spec.version 0.3.0 or newer.",
+        rules: [
+          {
+            rule: "!has(self.kmsKeyId) || self.algorithm == 'aws:kms'",
+            message: "kmsKeyId needs the algorithm aws:kms",
+          },
+        ],
+      },
+    ),
+  ),
+  proxyUrl: optional(
+    string({
+      description:
+        "URL of an HTTP proxy for the requests to the bucket. Requires spec.version 0.3.0 or newer.",
+      maxLength: 512,
+      pattern: "^https?://[^/ ]+$",
+    }),
+  ),
 };
 
 const subPath = (description: string) =>

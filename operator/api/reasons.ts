@@ -119,6 +119,7 @@ export const snapshotReasons = [
   "ClaimInUse",
   "ImageNotAllowed",
   "ServiceAccountNotAllowed",
+  "VersionTooOld",
   "JobFailed",
   "NotSound",
   "DigestDiffers",

@@ -18,3 +18,8 @@ export function compareVersions(a: string, b: string): number {
 export function isAtLeast020(version: string): boolean {
   return compareVersions(version, "0.2.0") >= 0;
 }
+
+/** Whether members and agents of this spec.version have what 0.3.0 added, such as the write fence and the login check. */
+export function isAtLeast030(version: string): boolean {
+  return compareVersions(version, "0.3.0") >= 0;
+}

@@ -35,3 +35,21 @@ test("of the authority's Secret only ca.crt is mounted", () => {
   const items = [{ key: "ca.crt", path: "ca.crt" }];
   assert.deepEqual(volumes, [{ name: "s3-ca", secret: { secretName: "authority", items } }]);
 });
+
+test("server-side encryption and a proxy reach the agent as literal variables, and only when they are set", () => {
+  const more = {
+    serverSideEncryption: { algorithm: "aws:kms", kmsKeyId: said },
+    proxyUrl: "http://proxy:3128",
+  } as const;
+  const plain = accessTo({ s3 }, { isReadOnly: false }).env.map(({ name }) => name);
+  const { env } = accessTo({ s3: { ...s3, ...more } }, { isReadOnly: false });
+  assert.deepEqual(
+    env.filter(({ name }) => !plain.includes(name)),
+    [
+      { name: "ETCDLIKE_S3_SSE", value: "aws:kms" },
+      { name: "ETCDLIKE_S3_SSE_KMS_KEY_ID", value: `$${said}` },
+      { name: "HTTPS_PROXY", value: "http://proxy:3128" },
+      { name: "HTTP_PROXY", value: "http://proxy:3128" },
+    ],
+  );
+});

@@ -137,6 +137,10 @@ export function referencesOf({ s3, pvc }: ArtifactSource, identity?: SecretRef):
   };
 }
 
+export function sseVariablesOf({ serverSideEncryption: sse }: NonNullable<ArtifactSource["s3"]>) {
+  return { ETCDLIKE_S3_SSE: sse?.algorithm, ETCDLIKE_S3_SSE_KMS_KEY_ID: sse?.kmsKeyId };
+}
+
 export function accessTo({ s3, pvc }: ArtifactSource, options: { readonly isReadOnly: boolean }): Access {
   if (s3 === undefined) {
     const { claimName, path } = pvc ?? { claimName: "", path: "" };
@@ -174,6 +178,9 @@ export function accessTo({ s3, pvc }: ArtifactSource, options: { readonly isRead
       ...credentialKeys.flatMap((name) => fromSecret(name)),
       // Of temporary credentials.
       ...fromSecret("AWS_SESSION_TOKEN", { optional: true }),
+      ...Object.entries({ ...sseVariablesOf(s3), HTTPS_PROXY: s3.proxyUrl, HTTP_PROXY: s3.proxyUrl }).flatMap(
+        ([name, value]) => (value ? [{ name, value: literalOf(value) }] : []),
+      ),
       ...(caSecretRef === undefined ? [] : [{ name: "NODE_EXTRA_CA_CERTS", value: `${caFolder}/${caKey}` }]),
     ],
     volumes: caSecretRef === undefined ? [] : [caVolumeOf(caSecretRef.name)],

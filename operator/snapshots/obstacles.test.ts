@@ -192,3 +192,12 @@ test("a Job of one cluster does not get the kept password of another", async () 
   assert.match(told(world, snapshots, "one"), /^SecretUnfit: Secret d-root-login belongs to d/);
   assert.deepEqual(world.names("jobs"), []);
 });
+
+test("an agent that would ignore server-side encryption takes no snapshot", async () => {
+  const world = new SnapshotWorld({ cluster: { ...cluster, spec: { ...cluster.spec, version: "0.2.0" } } });
+  const encrypted = { s3: { ...destination.s3, serverSideEncryption: { algorithm: "AES256" } } };
+  await world.create(snapshots, "one", { spec: { ...spec, destination: encrypted } });
+  await passes(world);
+  assert.match(told(world, snapshots, "one"), /^VersionTooOld: .* spec.version is 0.2.0/);
+  assert.deepEqual(world.names("jobs"), []);
+});

@@ -12,6 +12,7 @@ import type { Clock } from "../lib/clock.ts";
 import { loginPlaceOf } from "../model/accounts.ts";
 import type { Cluster } from "../model/objects.ts";
 import type { Settings } from "../model/observation.ts";
+import { isAtLeast030 } from "../model/releases.ts";
 import type { JobFact } from "../model/snapshot-objects.ts";
 import { problemOfIdentity, referencesOf } from "../render/artifact.ts";
 import { problemOfImage } from "../render/image.ts";
@@ -71,6 +72,12 @@ export async function findObstacle(
   const identity = problemOfIdentity(source, settings);
   if (identity !== undefined)
     return { reason: "ServiceAccountNotAllowed", message: identity, mayCome: false };
+  // An older agent would ignore both fields.
+  const version = cluster?.spec.version;
+  if ((source.s3?.serverSideEncryption ?? source.s3?.proxyUrl) && version && !isAtLeast030(version)) {
+    const message = `serverSideEncryption and proxyUrl need etcdlike 0.3.0 or newer, but spec.version is ${version}`;
+    return { reason: "VersionTooOld", message, mayCome: false };
+  }
   const { secrets, claims } = referencesOf(source, identitySecretRef);
   const need = await findBrokenReference(client, namespace, {
     secrets: [...secrets, ...loginReferenceOf(cluster)],

@@ -120,6 +120,13 @@ const refused: readonly (readonly [string, object, RegExp])[] = [
   ],
   ["a time without a zone", restore({ snapshotRef: undefined, toTime: "2026-01-01T00:00:00" }), /toTime/],
   ["a target without an archive", cluster({ snapshotRef: { name: "s" }, toRevision: 5 }), /need archive/],
+  [
+    "a KMS key without KMS",
+    snapshot("no", {
+      destination: { s3: { ...s3, serverSideEncryption: { algorithm: "AES256", kmsKeyId: "k" } } },
+    }),
+    /kmsKeyId needs the algorithm aws:kms/,
+  ],
   ["encryption to nobody", snapshot("no", { encryption: { recipients: [] } }), /at least one recipient/],
   [
     "a private key as a recipient",
