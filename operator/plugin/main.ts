@@ -7,6 +7,7 @@ import { createTransport } from "../kube/transport.ts";
 import { endProcess } from "../lib/end-process.ts";
 import { Api, explain } from "./api.ts";
 import type { Command } from "./command.ts";
+import { archive } from "./commands/archive.ts";
 import { backup, backups } from "./commands/backup.ts";
 import { consoleCommand, etcdctl, undo } from "./commands/clients.ts";
 import { logs } from "./commands/logs.ts";
@@ -22,7 +23,7 @@ import { tableLines } from "./text.ts";
 
 const commands: ReadonlyMap<string, Command> = new Map(
   Object.entries({
-    ...{ status, etcdctl, console: consoleCommand, logs, backup, backups },
+    ...{ status, etcdctl, console: consoleCommand, logs, backup, backups, archive },
     ...{ restore, undo, restart, fence, unfence, report },
   }),
 );

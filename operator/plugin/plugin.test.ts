@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import type { ArchiveStatus } from "../api/backup-spec.ts";
 import { labels } from "../api/group.ts";
 import { nowMs, type Situation } from "../clusters/decide/testing/situation.ts";
 import { secondTime } from "../lib/time.ts";
@@ -48,7 +49,7 @@ test("a wrong argument is rejected with its value", () => {
     [["--to-time=2025-02-30T00:00:00Z"], /not "2025-02-30/],
     [["--to-time=2025-02-03T00:00:00"], /a time with a zone/],
     [["--to-time=2030-01-01T00:00:00Z"], /in the future/],
-    [["--latest", "--timeline=2"], /--timeline needs/],
+    [["--snapshot=a", "--timeline=2"], /--timeline needs/],
     [["--survivor", "--accept-behind"], /needs --survivor and --member/],
   ];
   for (const [argv, message] of wrong)
@@ -325,4 +326,59 @@ test("a lagging archive and an expiring certificate are reported", () => {
   ] as const;
   const { codes } = statusIn({}, { cluster: { ...base, status: { ...base.status, archive, certificates } } });
   assert.deepEqual(codes, ["ArchiveLagging", "CertificateExpiring"]);
+});
+
+const moment = (minutesAgo: number, revision: number) => ({
+  time: secondTime(nowMs - minutesAgo * 60_000),
+  revision,
+});
+const branched: ArchiveStatus = {
+  ...{ uri: "s3://b/a", enabledAt: secondTime(0), archivedUntil: secondTime(nowMs), isRestorable: true },
+  ranges: [
+    { timeline: 1, clusterId: "a1", first: moment(50, 1), last: moment(40, 5) },
+    { timeline: 1, clusterId: "a1", first: moment(30, 8), last: moment(20, 9) },
+    { timeline: 2, parentTimeline: 1, clusterId: "b2", first: moment(10, 105), last: moment(0, 107) },
+  ],
+};
+const archived = (archive: ArchiveStatus): Situation => ({
+  spec: { backup: { continuous: {} } },
+  status: { quotaBackendBytes: 2 ** 28, archive },
+});
+
+test("status lists the timelines and the gaps between their ranges", () => {
+  const { text, codes } = statusIn(archived(branched));
+  assert.deepEqual(codes, []);
+  assert.deepEqual(
+    /^TIMELINE.*?\n\n/ms.exec(text)?.[0].replaceAll("2026-01-01T", "").replace(/ +/g, " ").trim().split("\n"),
+    [
+      "TIMELINE PARENT CLUSTER ID FROM TO REVISIONS",
+      "1 - a1 11:10:00Z 11:20:00Z 1 to 5",
+      "1 - a1 11:20:00Z 11:30:00Z gap: cannot be restored",
+      "1 - a1 11:30:00Z 11:40:00Z 8 to 9",
+      "2 1 b2 11:50:00Z 12:00:00Z 105 to 107",
+    ],
+  );
+});
+
+test("status names lost files, a wrong key and a location that is in use", () => {
+  const otherCluster = { isLive: true, unchangedSince: secondTime(nowMs) };
+  for (const [change, code, cause] of [
+    [{ isRestorable: false, damage: ["a is missing"] }, "NotRestorable", /cannot be restored; a is missing/],
+    [{ damage: ["a is missing"] }, "ArchiveDamaged", /can be restored, but .*a is missing/],
+    [{ keyProblem: "the identity is missing" }, "KeyUnfit", /the identity is missing/],
+    [{ isRestorable: false, otherCluster, message: "rejected" }, "LocationInUse", /another cluster writes/],
+  ] as const) {
+    const { text, codes } = statusIn(archived({ ...branched, ...change }));
+    assert.deepEqual(codes, [code]);
+    assert.match(text, cause);
+  }
+});
+
+test("--latest with --timeline restores the end of that timeline, even if a snapshot is newer", () => {
+  const wish = wishOf(read("--latest", "--timeline=1"), nowMs);
+  const present = { nowMs, snapshots: [snapshotNamed("new", { ageMinutes: 1 })], revision: 107 };
+  const { source, restores } = planOf(wish, { ...present, cluster: clusterIn(archived(branched)) });
+  assert.deepEqual(source, { timeline: 1 });
+  assert.match(restores, /timeline 1 .* revision 9 at \S+ \(20m ago\)/);
+  assert.throws(() => planOf(wish, { ...present, cluster: healthy }), /no spec.backup.continuous/);
 });

@@ -11,7 +11,7 @@ import { countText, timeText } from "./text.ts";
 
 export type Wish =
   | { readonly kind: "snapshot"; readonly name: string }
-  | { readonly kind: "latest" }
+  | { readonly kind: "latest"; readonly timeline: number | undefined }
   | { readonly kind: "time"; readonly timeMs: number; readonly timeline: number | undefined }
   | { readonly kind: "revision"; readonly revision: number; readonly timeline: number | undefined }
   | { readonly kind: "survivor"; readonly member: string | undefined; readonly acceptsBehind: boolean };
@@ -41,8 +41,8 @@ export function wishOf(given: Arguments, nowMs: number): Wish {
     given.text("snapshot"),
   ];
   const acceptsBehind = given.isSet("accept-behind");
-  if (timeline !== undefined && (timeMs ?? revision) === undefined)
-    throw new UsageError("--timeline needs --to-time or --to-revision");
+  if (timeline !== undefined && (timeMs ?? revision) === undefined && chosen !== "latest")
+    throw new UsageError("--timeline needs --to-time, --to-revision or --latest");
   if (member !== undefined && chosen !== "survivor") throw new UsageError("--member needs --survivor");
   if (acceptsBehind && member === undefined)
     throw new UsageError("--accept-behind needs --survivor and --member");
@@ -51,7 +51,7 @@ export function wishOf(given: Arguments, nowMs: number): Wish {
   if (timeMs !== undefined) return { kind: "time", timeMs, timeline };
   if (revision !== undefined) return { kind: "revision", revision, timeline };
   if (name !== undefined) return { kind: "snapshot", name };
-  if (chosen === "latest") return { kind: "latest" };
+  if (chosen === "latest") return { kind: "latest", timeline };
   if (chosen === "survivor") return { kind: "survivor", member, acceptsBehind };
   throw new UsageError(
     "choose what to restore: --snapshot NAME, --to-time TIME, --to-revision N, --latest or --survivor",
@@ -64,7 +64,7 @@ export function planOf(wish: Wish, present: Present): Plan {
     case "snapshot":
       return snapshotPlan(wish.name, present);
     case "latest":
-      return latestPlan(present);
+      return wish.timeline === undefined ? latestPlan(present) : timelinePlan(wish.timeline, present);
     case "time":
     case "revision":
       return archivePlan(wish, present);
@@ -128,6 +128,21 @@ function latestPlan(present: Present): Plan {
   }
   if (snapshot !== undefined) return snapshotPlan(snapshot.metadata.name, present);
   throw new Error(`cluster ${cluster.metadata.name} has neither a verified snapshot nor a recovery window`);
+}
+
+function timelinePlan(timeline: number, { cluster, nowMs }: Present): Plan {
+  const { metadata, spec, status } = cluster;
+  if (spec.backup?.continuous === undefined)
+    throw new Error(
+      `--timeline needs a continuous archive, but cluster ${metadata.name} has no spec.backup.continuous`,
+    );
+  const last = status?.archive?.ranges?.findLast((one) => one.timeline === timeline)?.last;
+  const end = last === undefined ? "" : `, revision ${last.revision} at ${timeText(last.time, nowMs)}`;
+  return {
+    source: { timeline },
+    restores: `the latest state on timeline ${timeline} of the continuous archive${end}`,
+    loses: "every write that is not archived on that timeline",
+  };
 }
 
 function archivePlan(

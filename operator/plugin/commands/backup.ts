@@ -11,7 +11,7 @@ import { namesOf } from "../api.ts";
 import { type Command, finish, patienceMsOf, waitFlags, waitFor } from "../command.ts";
 import { UsageError } from "../flags.ts";
 import { commandText, conditionOf, failureOf, newestFirst } from "../status/facts.ts";
-import { windowText } from "../status/page.ts";
+import { timelineLines, windowText } from "../status/page.ts";
 import { note } from "../terminal.ts";
 import { bytesText, countText, durationText, tableLines } from "../text.ts";
 
@@ -121,7 +121,7 @@ export function storageOf(
 
 export const backups: Command = {
   synopsis: "[CLUSTER]",
-  summary: "Lists the snapshots, newest first, and the recovery window of the archive.",
+  summary: "Lists the snapshots, newest first, and the timelines and gaps of the archive.",
   details:
     'Only snapshots that have an EtcdLikeSnapshot object are listed. "etcdlike snapshot list" reads a bucket.',
   wordCount: [0, 1],
@@ -160,6 +160,7 @@ export const backups: Command = {
       ...(snapshots.length === 0 ? [`Cluster ${cluster.metadata.name} has no snapshots.`] : table),
       "",
       `Recovery window: ${windowText(archive, nowMs)}`,
+      ...timelineLines(archive),
     ]);
   },
 };

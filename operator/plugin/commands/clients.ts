@@ -2,14 +2,13 @@
 
 import { createInterface } from "node:readline";
 import type { Readable } from "node:stream";
-import type { Cluster } from "../../model/objects.ts";
-import { archiveIn } from "../../render/archive.ts";
 import { explain } from "../api.ts";
-import type { Command, Context } from "../command.ts";
-import { privateFile, runChild } from "../connect/child.ts";
-import { connectTo, memberNamed, secretOf, servingMembers } from "../connect/connection.ts";
+import type { Command } from "../command.ts";
+import { runChild } from "../connect/child.ts";
+import { connectTo, memberNamed, servingMembers } from "../connect/connection.ts";
 import { type Flags, UsageError } from "../flags.ts";
 import { copyAsText, note, print, printJson } from "../terminal.ts";
+import { accessFlags, archiveAccessOf, passedOn } from "./archive.ts";
 
 const userFlag: Flags = {
   "etcd-user": { value: "NAME", help: "authenticate as this EtcdLikeUser instead of root" },
@@ -112,11 +111,7 @@ const undoFlags: Flags = {
     value: "FILE",
     help: "read compacted values from a local snapshot file instead of the archive",
   },
-  "s3-endpoint": { value: "URL", help: "address of the archive's object storage as seen from this machine" },
-  "age-identity": {
-    value: "FILE",
-    help: "private key of the backup (default: the cluster's identitySecretRef)",
-  },
+  ...accessFlags,
   "scratch-dir": { value: "DIR", help: "directory with space for two copies of the database" },
   yes: { short: "y", help: "do not ask for confirmation" },
   "dry-run": { help: "only print what would be done" },
@@ -138,18 +133,19 @@ is 3 if keys were skipped because they had changed again or had lost their lease
     given.integer("to-revision", 1);
     const cluster = await api.cluster(words[0]);
     const connection = await connectTo(context, cluster, { members: servingMembers(cluster) });
-    const archive = await archiveAccessOf(context, cluster).catch((error) => {
-      note(
+    const hasArchive = cluster.spec.backup?.continuous !== undefined && given.text("snapshot") === undefined;
+    const warn = (error: unknown) =>
+      void note(
         `Warning: only the cluster's history is used, because the archive is not accessible: ${explain(error)}`,
       );
-      return undefined;
-    });
-    const passed = Object.keys(undoFlags).flatMap((name) =>
-      given.list(name).map((value) => `--${name}=${value}`),
-    );
+    const archive = hasArchive ? await archiveAccessOf(context, cluster).catch(warn) : undefined;
     const exitCode = await runChild({
       program: "etcdlike",
-      args: ["undo", ...(archive?.args ?? []), ...passed],
+      args: [
+        "undo",
+        ...(archive ? [`--archive=${archive.uri}`, ...archive.args] : []),
+        ...passedOn(given, undoFlags),
+      ],
       environment: { ...connection, ...archive?.environment },
       onOutput: (output) => copyAsText(output, isJson ? process.stderr : process.stdout),
     });
@@ -159,37 +155,3 @@ is 3 if keys were skipped because they had changed again or had lost their lease
     return exitCode;
   },
 };
-
-/** Returns the flags and variables with which `etcdlike undo` reads the cluster's archive, if it has one. */
-async function archiveAccessOf({ api, given }: Context, { metadata, spec }: Cluster) {
-  const { destination, encryption } = spec.backup?.continuous ?? {};
-  if (destination === undefined || given.text("snapshot") !== undefined) return undefined;
-  const { s3 } = archiveIn(destination, metadata);
-  if (s3 === undefined) throw new Error("it is on a PVC");
-  const environment: NodeJS.ProcessEnv = {};
-  if (s3.credentialsSecretRef !== undefined) {
-    const keys = await secretOf(api, s3.credentialsSecretRef.name);
-    // The user's own profile or session token would take precedence, or spoil these keys.
-    for (const name of ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN"])
-      environment[name] = keys[name];
-    environment["AWS_PROFILE"] = undefined;
-  }
-  if (s3.caSecretRef !== undefined)
-    environment["NODE_EXTRA_CA_CERTS"] = privateFile(
-      "s3-ca.crt",
-      (await secretOf(api, s3.caSecretRef.name))["ca.crt"] ?? "",
-    );
-  if (encryption?.identitySecretRef !== undefined && given.text("age-identity") === undefined)
-    environment["ETCDLIKE_AGE_IDENTITY"] = (await secretOf(api, encryption.identitySecretRef.name))[
-      "identity"
-    ];
-  const args = [
-    `--archive=s3://${s3.bucket}/${s3.key}`,
-    `--s3-region=${s3.region}`,
-    ...(s3.endpoint === undefined || given.text("s3-endpoint") !== undefined
-      ? []
-      : [`--s3-endpoint=${s3.endpoint}`]),
-    ...(s3.forcePathStyle ? ["--s3-path-style"] : []),
-  ];
-  return { args, environment };
-}

@@ -30,7 +30,7 @@ To put back only some keys, without downtime, use "kubectl etcdlike undo".`,
       help: 'restore a time from the archive, such as 2026-03-10T02:00:00Z or "10m ago"',
     },
     "to-revision": { value: "N", help: "restore a revision from the archive" },
-    timeline: { value: "N", help: "the archive's timeline, if several have the time or revision" },
+    timeline: { value: "N", help: "the archive's timeline, for --to-time, --to-revision or --latest" },
     latest: { help: "restore the end of the archive or the newest verified snapshot, whichever is newer" },
     survivor: { help: "after quorum is lost, keep the data of a surviving member" },
     member: {

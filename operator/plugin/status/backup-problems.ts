@@ -9,6 +9,13 @@ import { commandText, conditionOf, type Facts, failureOf, newestFirst, type Prob
 const archiveLagMsMax = 5 * 60_000;
 const recentGapMs = 86_400_000;
 
+/** By the reason of the condition ArchiveReady. */
+const remedies: Readonly<Record<string, string>> = {
+  NotRestorable: "Wait for the archiver's next base snapshot, or correct the failure that the cause names.",
+  KeyUnfit: "Put the private keys of all base snapshots into that Secret.",
+  LocationInUse: "If the other cluster still exists, give one of the two another destination.",
+};
+
 export function* backupProblems(facts: Facts): Generator<Problem> {
   const { cluster, schedules, nowMs, unread } = facts;
   const snapshots = newestFirst(facts.snapshots);
@@ -65,7 +72,25 @@ function* archiveProblems({ cluster, nowMs }: Facts): Generator<Problem> {
   const { message, archivedUntil, lastGapAt, rehearsal } = cluster.status?.archive ?? {};
   if (cluster.spec.backup?.continuous === undefined || cluster.spec.replicas === 0) return;
   const logs = `${commandText(cluster, "logs", "--jobs")} shows the archiver's log.`;
-  if (message !== undefined) {
+  const { reason = "", message: cause = "" } = conditionOf(cluster, "ArchiveReady") ?? {};
+  if (reason === "Healed") {
+    const advice = [`${commandText(cluster, "archive status")} lists the times that can be restored.`];
+    yield {
+      code: "ArchiveDamaged",
+      severity: "Notice",
+      cause: `In the continuous archive, ${cause}`,
+      advice,
+    };
+  }
+  const remedy = remedies[reason];
+  if (remedy !== undefined) {
+    yield {
+      code: reason,
+      severity: "Warning",
+      cause: `ArchiveReady is false: ${cause}`,
+      advice: [remedy, logs],
+    };
+  } else if (message !== undefined) {
     const advice = [
       "If this lasts, check the destination in spec.backup.continuous and its credentials.",
       logs,

@@ -153,14 +153,44 @@ export function pageLines(page: StatusPage, nowMs: number): readonly string[] {
   return [
     ...summary,
     ...(page.members.length === 0 ? [] : ["", ...members]),
+    ...timelineLines(page.archive),
     ...(problems.length === 0 ? ["", "No problems found."] : problems),
     ...page.unchecked.flatMap((text, i) => [...(i === 0 ? [""] : []), `Not checked: ${text}`]),
   ];
 }
 
+/** Returns a table of the archive's ranges and gaps, after an empty line. */
+export function timelineLines(archive: ArchiveStatus | null): readonly string[] {
+  const { ranges = [] } = archive ?? {};
+  const rows = ranges.flatMap(({ timeline, parentTimeline, clusterId, first, last }, i) => {
+    const earlier = ranges.slice(0, i).findLast((one) => one.timeline === timeline);
+    const gap = earlier && [
+      timeline,
+      parentTimeline,
+      clusterId,
+      earlier.last.time,
+      first.time,
+      "gap: cannot be restored",
+    ];
+    const row = [
+      timeline,
+      parentTimeline,
+      clusterId,
+      first.time,
+      last.time,
+      `${first.revision} to ${last.revision}`,
+    ];
+    return gap === undefined ? [row] : [gap, row];
+  });
+  return rows.length === 0
+    ? []
+    : ["", ...tableLines([["TIMELINE", "PARENT", "CLUSTER ID", "FROM", "TO", "REVISIONS"], ...rows])];
+}
+
 export function windowText(archive: ArchiveStatus | null, nowMs: number): string {
   if (archive === null) return "none (spec.backup.continuous is not set)";
   const { firstRecoverableTime: first, lastRecoverableTime: last } = archive;
+  if (last === undefined && archive.otherCluster) return "none: the location belongs to another cluster";
   if (first === undefined || last === undefined) return "none yet: the archive has no base snapshot";
   return `${timeText(first, nowMs)} to ${timeText(last, nowMs)}`;
 }

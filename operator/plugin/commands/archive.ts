@@ -1,0 +1,91 @@
+// The command `archive`, which runs `etcdlike archive` on this machine with the cluster's storage credentials and key.
+
+import type { Cluster } from "../../model/objects.ts";
+import { archiveIn } from "../../render/archive.ts";
+import { identityKey, sseVariablesOf } from "../../render/artifact.ts";
+import { explain } from "../api.ts";
+import type { Command, Context } from "../command.ts";
+import { privateFile, runChild } from "../connect/child.ts";
+import { secretOf } from "../connect/connection.ts";
+import { type Arguments, type Flags, UsageError } from "../flags.ts";
+import { note } from "../terminal.ts";
+
+export const accessFlags: Flags = {
+  "s3-endpoint": { value: "URL", help: "address of the archive's object storage as seen from this machine" },
+  "age-identity": {
+    value: "FILE",
+    help: "private key of the backup (default: the cluster's identitySecretRef)",
+  },
+};
+
+const flags: Flags = {
+  check: { help: "status: exit with 1 if the archive is stale or cannot be restored" },
+  prefix: { value: "PREFIX", help: "log: only the keys with this prefix" },
+  since: { value: "TIME", help: 'log: from a time such as 2026-03-10T02:00:00Z or "10m ago"' },
+  until: { value: "TIME", help: "log: up to this time" },
+  timeline: { value: "N", help: "log, delete: the timeline" },
+  "scratch-dir": { value: "DIR", help: "log: directory with space for two copies of the database" },
+  yes: { short: "y", help: "delete: do not ask for confirmation" },
+  ...accessFlags,
+};
+
+export const archive: Command = {
+  synopsis: "(status | log | delete) [CLUSTER] [flags]",
+  summary: "Lists the timelines or the changes in the continuous archive, or deletes a timeline.",
+  details: `Reads the object storage from this machine, with the credentials and the private key from the cluster's Secrets. No member
+has to respond. "delete" needs the cluster's name and --timeline, and cannot be undone.`,
+  wordCount: [1, 2],
+  flags,
+  async run(context) {
+    const [word = "", name] = context.words;
+    if (!["status", "log", "delete"].includes(word))
+      throw new UsageError(`expected status, log or delete after "archive", got "${word}"`);
+    if (word === "delete" && name === undefined)
+      throw new UsageError("archive delete needs the cluster's name");
+    const { uri, args, environment } = await archiveAccessOf(context, await context.api.cluster(name));
+    const format = context.isJson ? ["--write-out=json"] : [];
+    return runChild({
+      program: "etcdlike",
+      args: ["archive", word, uri, ...args, ...format, ...passedOn(context.given, flags)],
+      environment: { ...context.environment, ...environment },
+    });
+  },
+};
+
+export function passedOn(given: Arguments, flags: Flags): readonly string[] {
+  return Object.keys(flags).flatMap((name) => given.list(name).map((value) => `--${name}=${value}`));
+}
+
+/** Returns the URI, flags and variables with which the `etcdlike` command reaches the cluster's archive. Rejects if it cannot. */
+export async function archiveAccessOf({ api, given }: Context, { metadata, spec }: Cluster) {
+  const { destination, encryption } = spec.backup?.continuous ?? {};
+  if (destination === undefined) throw new Error(`cluster ${metadata.name} has no spec.backup.continuous`);
+  const { s3 } = archiveIn(destination, metadata);
+  if (s3 === undefined) throw new Error("an archive on a PVC cannot be read from this machine");
+  const environment: NodeJS.ProcessEnv = sseVariablesOf(s3);
+  if (s3.credentialsSecretRef !== undefined) {
+    const keys = await secretOf(api, s3.credentialsSecretRef.name);
+    // The user's own profile or session token would take precedence, or spoil these keys.
+    for (const name of ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN"])
+      environment[name] = keys[name];
+    environment["AWS_PROFILE"] = undefined;
+  }
+  if (s3.caSecretRef !== undefined)
+    environment["NODE_EXTRA_CA_CERTS"] = privateFile(
+      "s3-ca.crt",
+      (await secretOf(api, s3.caSecretRef.name))["ca.crt"] ?? "",
+    );
+  if (encryption?.identitySecretRef !== undefined && given.text("age-identity") === undefined)
+    environment["ETCDLIKE_AGE_IDENTITY"] = await secretOf(api, encryption.identitySecretRef.name).then(
+      (entries) => entries[identityKey],
+      (error) => void note(`Warning: encrypted files cannot be read: ${explain(error)}`),
+    );
+  const args = [
+    `--s3-region=${s3.region}`,
+    ...(s3.endpoint === undefined || given.text("s3-endpoint") !== undefined
+      ? []
+      : [`--s3-endpoint=${s3.endpoint}`]),
+    ...(s3.forcePathStyle ? ["--s3-path-style"] : []),
+  ];
+  return { uri: `s3://${s3.bucket}/${s3.key}`, args, environment };
+}
