@@ -1855,7 +1855,8 @@ spec:
                           - Failed
                           - Stopped
                           - Fenced
-                        description: "Health of the member. Healthy: it serves linearizable reads. Lagging: it serves only serializable (local) reads. Failed: it exited for a reason that a restart does not fix."
+                          - LoginRefused
+                        description: "Health of the member. Healthy: it serves linearizable reads. Lagging: it serves only serializable (local) reads. Failed: it exited for a reason that a restart does not fix. LoginRefused: it responds, but rejects the operator's login."
                       reason:
                         type: string
                         description: Why the member is not healthy.

@@ -1,6 +1,6 @@
 // Makes the data directory of a new cluster's first member from that of a survivor, when a cluster has lost its quorum.
 // The old directory is only read. A copy of it is started as a cluster of this member alone, which applies everything
-// in its log. A snapshot of that cluster is then restored like any other.
+// in its log. Its store is then written as a snapshot, and restored like any other. No step needs a login.
 
 import { spawn } from "node:child_process";
 import { once } from "node:events";
@@ -10,14 +10,14 @@ import { createServer } from "node:net";
 import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { setTimeout as sleep } from "node:timers/promises";
-import { type Login, MemberClient } from "../client/member-client.ts";
 import type { Logger } from "../lib/log.ts";
 import { commitLog } from "../migrate/commit-log.ts";
+import { writeBuckets } from "../migrate/export-data-dir.ts";
+import { withStore } from "../migrate/stored-state.ts";
 import { dataDirPaths } from "../storage/data-dir.ts";
 import { nodeDisk } from "../storage/disk.ts";
 import { logExists } from "../storage/wal/open-log.ts";
-import { DigestOf } from "./digest.ts";
-import { FileStore } from "./file-store.ts";
+import { digestOf } from "./digest.ts";
 import { type Bootstrapped, type FirstMemberOptions, formFirstMember } from "./first-member.ts";
 
 export interface SalvageOptions extends FirstMemberOptions {
@@ -25,13 +25,12 @@ export interface SalvageOptions extends FirstMemberOptions {
   readonly from: string;
   /** The program and first arguments with which this program was started, to start the temporary member likewise. */
   readonly command: readonly [string, ...string[]];
-  /** The survivor's data have its users, so a cluster with authentication needs the login. */
-  readonly login: Login | undefined;
 }
 
 /** Opening a large log takes a while. */
 const startTimeoutMs = 600_000;
 const pollMs = 200;
+const probeTimeoutMs = 10_000;
 
 /** Rejects with an Error when the restore fails; the data directory is then empty. */
 export function salvage(options: SalvageOptions): Promise<Bootstrapped> {
@@ -41,8 +40,15 @@ export function salvage(options: SalvageOptions): Promise<Bootstrapped> {
     const location = { disk: nodeDisk, memberDir: dataDirPaths(data).member };
     const count = logExists(location) ? commitLog(location) : 0;
     options.log.info("treating every entry of the survivor's log as committed", { "added-entries": count });
+    await applyLog(data, options);
     const path = join(folder, "snapshot.db");
-    return { path, digest: await snapshotOf(data, path, options), hashCheck: "required" };
+    const file = nodeDisk.create(path);
+    try {
+      await withStore({ memberPath: location.memberDir }, (store) => writeBuckets(store, file));
+    } finally {
+      nodeDisk.close(file);
+    }
+    return { path, digest: await digestOf(createReadStream(path)), hashCheck: "ifPresent" };
   });
 }
 
@@ -60,7 +66,8 @@ async function copyFolder(from: string, to: string): Promise<void> {
   }
 }
 
-async function snapshotOf(data: string, file: string, { from, command, login, log }: SalvageOptions) {
+/** Runs a temporary member on the directory until its store holds the whole log. */
+async function applyLog(data: string, { from, command, log }: SalvageOptions): Promise<void> {
   const [client, peer] = await freePorts();
   const [clientUrl, peerUrl] = [`http://127.0.0.1:${client}`, `http://127.0.0.1:${peer}`];
   const [program, ...first] = command;
@@ -76,39 +83,34 @@ async function snapshotOf(data: string, file: string, { from, command, login, lo
     ],
     { stdio: ["ignore", "inherit", "inherit"], env: { PATH: process.env["PATH"] ?? "" } },
   );
-  const ended = once(member, "exit").then(([code, signal]) => {
-    throw new Error(`a temporary member on a copy of ${from} ended with ${code ?? signal}: its log says why`);
-  });
-  try {
-    const asking = new MemberClient(clientUrl, { tls: undefined, login });
-    try {
-      await Promise.race([untilLeading(asking, log), ended]);
-      const digest = new DigestOf();
-      await Promise.race([new FileStore(file).write(digest.through(asking.snapshot())), ended]);
-      return digest.result();
-    } finally {
-      asking.close();
-    }
-  } finally {
-    ended.catch(() => {});
-    const isGone = member.exitCode === null && member.signalCode === null ? once(member, "exit") : undefined;
-    member.kill("SIGKILL");
-    await isGone;
+  const exit = once(member, "exit");
+  const isRunning = () => member.exitCode === null && member.signalCode === null;
+  const deadline = performance.now() + startTimeoutMs;
+  let isApplied = false;
+  while (!isApplied && isRunning() && performance.now() < deadline) {
+    await sleep(pollMs);
+    isApplied = await servesLinearizableReads(clientUrl, log);
   }
+  // A graceful shutdown flushes the store.
+  member.kill(isApplied ? "SIGTERM" : "SIGKILL");
+  const [code, signal] = await exit;
+  if (isApplied && code === 0) return;
+  const isLate = !isApplied && performance.now() >= deadline;
+  const what = isLate
+    ? `was not the leader after ${startTimeoutMs / 1000} s`
+    : `ended with ${code ?? signal}`;
+  throw new Error(`a temporary member on a copy of ${from} ${what}: its log says why`);
 }
 
-async function untilLeading(client: MemberClient, log: Logger): Promise<void> {
-  const deadline = performance.now() + startTimeoutMs;
-  for (;;) {
-    const status = await client.status().catch((error: Error) => error);
-    if (!(status instanceof Error) && status.isLeader) return;
-    if (performance.now() > deadline) {
-      throw new Error(
-        `the temporary member on a copy of the survivor's data was not the leader after ${startTimeoutMs / 1000} s`,
-      );
-    }
-    log.debug("waiting for the temporary member to become the leader", { status: String(status) });
-    await sleep(pollMs);
+async function servesLinearizableReads(clientUrl: string, log: Logger): Promise<boolean> {
+  try {
+    const signal = AbortSignal.timeout(probeTimeoutMs);
+    const response = await fetch(`${clientUrl}/readyz/linearizable_read`, { signal });
+    await response.text();
+    return response.ok;
+  } catch (error) {
+    log.debug("waiting for the temporary member to become the leader", { error: String(error) });
+    return false;
   }
 }
 

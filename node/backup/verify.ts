@@ -5,16 +5,19 @@ import { createWriteStream } from "node:fs";
 import { mkdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
-import type { HashAnswer } from "../client/member-client.ts";
+import type { HashAnswer, Login } from "../client/member-client.ts";
+import { Overlay } from "../core/mvcc/overlay/overlay.ts";
 import { KeyError } from "../lib/age.ts";
 import { emptyBytes, textOf } from "../lib/bytes.ts";
 import type { Logger } from "../lib/log.ts";
 import { withSnapshot } from "../migrate/open-snapshot.ts";
 import { type RestoreOptions, restoreSnapshot } from "../migrate/snapshot-restore.ts";
 import { contentsOfBolt } from "../migrate/store-summary.ts";
+import { withStore } from "../migrate/stored-state.ts";
 import { BoltReader } from "../storage/bbolt/reader.ts";
 import { dataDirPaths } from "../storage/data-dir.ts";
 import { type Digest, DigestOf } from "./digest.ts";
+import { loginProblemOf } from "./login-check.ts";
 import { hashOfStore } from "./scratch-store.ts";
 import type { ArtifactStore } from "./store.ts";
 
@@ -38,7 +41,12 @@ export interface Content {
 }
 
 export type Verdict =
-  | { readonly isSound: true; readonly digest: Digest; readonly content: Content }
+  | {
+      readonly isSound: true;
+      readonly digest: Digest;
+      readonly content: Content;
+      readonly loginProblem?: string;
+    }
   | { readonly isSound: false; readonly reason: Fault; readonly message: string };
 
 /**
@@ -59,6 +67,8 @@ export interface VerifyOptions {
    * none has the revision any more.
    */
   readonly hashOfCluster: (revision: number) => Promise<HashAnswer | undefined>;
+  /** If this is set, the verdict says why the restored cluster would reject the login. */
+  readonly loginCheck?: { readonly login: Login | undefined } | undefined;
   readonly log: Logger;
 }
 
@@ -75,18 +85,24 @@ export async function verify(options: VerifyOptions): Promise<Verdict> {
 }
 
 async function verifyIn(work: string, options: VerifyOptions): Promise<Verdict> {
-  const { expected } = options;
+  const { expected, loginCheck } = options;
   const file = join(work, "snapshot.db");
   const digest = await fetchTo(options.store, file);
   const differing = digestFault(digest, expected.sha256);
   if (differing !== undefined) return differing;
-  const restored = await restoredContent(file, join(work, "data"), options);
+  const dataDir = join(work, "data");
+  const restored = await restoredContent(file, dataDir, options);
   if ("isSound" in restored) return restored;
+  const memberPath = dataDirPaths(dataDir).member;
+  const loginProblem =
+    loginCheck &&
+    (await withStore({ memberPath }, (engine) => loginProblemOf(new Overlay(engine), loginCheck.login)));
   return (
     contentFault(restored, expected, await options.hashOfCluster(restored.revision)) ?? {
       isSound: true,
       digest,
       content: restored,
+      ...(loginProblem && { loginProblem }),
     }
   );
 }

@@ -144,7 +144,6 @@ async function run(word: string, given: Inputs, log: Logger): Promise<Result> {
         ...newMemberOf(given, log),
         from: onlyArgument(given, "DIR"),
         command: [program, script],
-        login: loginOf(given),
       });
     }
     case "delete": {
@@ -272,13 +271,15 @@ function verified(
     expected,
     identities,
     scratchFolder: required(given, "scratch-dir"),
+    loginCheck: given.isSet("check-login") ? { login: loginOf(given) } : undefined,
     hashOfCluster: (revision) => hashOfCluster(given, revision, log),
     log,
   });
 }
 
 function resultOf(verdict: Verdict): Result {
-  return verdict.isSound ? { isSound: true, ...verdict.digest, ...verdict.content } : verdict;
+  if (!verdict.isSound) return verdict;
+  return { isSound: true, ...verdict.digest, ...verdict.content, loginProblem: verdict.loginProblem };
 }
 
 /** Returns the hash from the first member that has it, or undefined. Members that compacted the revision have none. */

@@ -59,6 +59,8 @@ Options:
   --before TIME              with --latest, use the newest snapshot taken before TIME, such as 2026-03-10T02:00:00Z
   --cluster NAME             cluster name that upload records and --latest filters by (env: ETCDLIKE_CLUSTER)
   --record                   verify: write the result to the manifest (env: ETCDLIKE_RECORD=true)
+  --check-login              verify: report in loginProblem if the restored cluster would reject --user
+                             (env: ETCDLIKE_CHECK_LOGIN=true)
   --reuse-before TIME        upload to NAME-UUID.db: if a file with the same NAME is older than TIME, report that file
                              instead of taking a snapshot (env: ETCDLIKE_REUSE_BEFORE)
   --root-password-file FILE  bootstrap, salvage: file with a new password for the root user
@@ -96,6 +98,7 @@ const snapshotFlags: OfflineFlags = {
   before: text,
   cluster: text,
   record: { kind: "boolean", default: "" },
+  "check-login": { kind: "boolean", default: "" },
   "reuse-before": text,
   "root-password-file": text,
   "write-out": { kind: "string", default: "table", short: "w" },
@@ -116,6 +119,7 @@ const variables: Readonly<Record<string, string>> = {
   password: "ETCDCTL_PASSWORD",
   cluster: "ETCDLIKE_CLUSTER",
   record: "ETCDLIKE_RECORD",
+  "check-login": "ETCDLIKE_CHECK_LOGIN",
   "reuse-before": "ETCDLIKE_REUSE_BEFORE",
 };
 

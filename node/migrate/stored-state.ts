@@ -1,7 +1,7 @@
 // Reads from a store of ours before a member opens it.
 
 import { type DurableState, readDurableState } from "../core/replica/durable-state.ts";
-import type { BackendReader } from "../lib/backend.ts";
+import type { Engine } from "../lib/backend.ts";
 import type { FatalError } from "../lib/fatal.ts";
 import { fatalOfDisk } from "../storage/disk.ts";
 import { LmdbEngine } from "../storage/lmdb/engine.ts";
@@ -27,7 +27,7 @@ export function summaryOfGeneration(memberPath: string, generation: string): Pro
 /** Opens the live store, or the given complete generation, calls `read`, and closes the store again. */
 export async function withStore<T>(
   place: { readonly memberPath: string; readonly generation?: string },
-  read: (reader: BackendReader) => T,
+  read: (engine: Engine) => T,
 ): Promise<T> {
   if (place.generation !== undefined) {
     try {

@@ -27,11 +27,15 @@ const memberStatus = object(
     id: optional(id("Member ID, in hexadecimal.")),
     nodeName: optional(name("Name of the node that the member's Pod is scheduled on.")),
     role: optional(oneOf(["Leader", "Follower", "Learner"], { description: "Raft role of the member." })),
-    health: oneOf(["Healthy", "Starting", "Unreachable", "Lagging", "Failed", "Stopped", "Fenced"], {
-      description:
-        "Health of the member. Healthy: it serves linearizable reads. Lagging: it serves only " +
-        "serializable (local) reads. Failed: it exited for a reason that a restart does not fix.",
-    }),
+    health: oneOf(
+      ["Healthy", "Starting", "Unreachable", "Lagging", "Failed", "Stopped", "Fenced", "LoginRefused"],
+      {
+        description:
+          "Health of the member. Healthy: it serves linearizable reads. Lagging: it serves only " +
+          "serializable (local) reads. Failed: it exited for a reason that a restart does not fix. " +
+          "LoginRefused: it responds, but rejects the operator's login.",
+      },
+    ),
     reason: optional(string({ description: "Why the member is not healthy.", maxLength: 256 })),
     since: dateTime("Time when the member last changed between healthy and unhealthy."),
     version: optional(name("The etcd version that the member is compatible with.")),

@@ -16,6 +16,8 @@ export const schemaRevisionMin = 4;
 export const accountsRevision = 7;
 /** Older CRDs allow only 16 conditions, and would reject a status that also has ArchiveReady. */
 export const archiveConditionRevision = 18;
+/** From this revision on the CRDs accept LoginRefused as the health of a member. */
+export const loginHealthRevision = 18;
 export const schemaRevisionAnnotation = `${group}/schema-revision`;
 
 /** Kind, plural and short name of every custom resource. */

@@ -131,6 +131,7 @@ export const snapshotReasons = [
   "MemberNotFound",
   "Survivor",
   "SurvivorRefused",
+  "LoginRefused",
   "Scheduled",
   "Suspended",
   "InvalidSchedule",

@@ -57,6 +57,7 @@ export async function tryPod(
   observation: Observation,
   name: string,
   leave: readonly string[],
+  initialClusterState: "new" | "existing" = "existing",
 ): Promise<void> {
   const { namespace, name: cluster } = observation.cluster.metadata;
   const path = resourcePath(kinds.pod, { namespace });
@@ -65,7 +66,7 @@ export async function tryPod(
       method: "POST",
       path,
       query: { fieldManager, dryRun: "All" },
-      body: podOf(observation, name, "existing"),
+      body: podOf(observation, name, initialClusterState),
     });
   } catch (error) {
     if (!(error instanceof ApiError)) throw error;

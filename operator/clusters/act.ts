@@ -146,11 +146,20 @@ export async function perform(ports: ActPorts, observation: Observation, action:
     case "DeletePod":
       if (action.isReplaced === true) await tryPod(client, observation, action.name, [action.name]);
       return ifThere(remove(client, at(kinds.pod, action.name), action.uid));
-    case "DeletePods":
+    case "DeletePods": {
+      const { member } = must(observation.cluster.status?.operation, "only a restore stops all members");
+      await tryPod(
+        client,
+        observation,
+        member,
+        action.pods.map(({ name }) => name),
+        "new",
+      );
       await Promise.all(
         action.pods.map(({ name, uid }) => ifThere(remove(client, at(kinds.pod, name), uid))),
       );
       return done;
+    }
     case "AddLearner":
       return ask(() => ports.members.addLearner(quorumEndpoint(observation), action.peerUrl));
     case "PromoteMember":

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Login } from "../model/observation.ts";
+import { needsLoginCheck } from "../model/restore-login.ts";
 import type { Task } from "../model/snapshot-objects.ts";
 import { agentJobOf } from "../render/agent-job.ts";
 import { loginEnvOf } from "../render/login.ts";
@@ -87,6 +88,28 @@ test("the Job that takes a snapshot gets the login, and no other", () => {
   const password = { secretKeyRef: { name: "root-login", key: "password", optional: true } };
   assert.ok(envOf("Take").includes(JSON.stringify({ name: "ETCDCTL_PASSWORD", valueFrom: password })));
   assert.ok(!envOf("Verify").includes("root-login"));
+});
+
+test("the trial Job of a restore checks the login, unless the restore sets root's password", () => {
+  const envOf = (spec: object): string => {
+    const { cluster, settings } = observationOf({ spec });
+    const owner = { kind: "EtcdLikeRestore", metadata: { name: "r", namespace: "n", uid: "u" } };
+    const job = agentJobOf({
+      ...{
+        name: "r-verify",
+        task: "Verify",
+        owner,
+        cluster,
+        settings,
+        checksLogin: needsLoginCheck(cluster),
+      },
+      ...{ source: { pvc: { claimName: "p", path: "a.db" } }, known: {}, activeDeadlineSeconds: 60 },
+      ...{ endpoints: [], tlsSecret: undefined },
+    });
+    return JSON.stringify(job);
+  };
+  assert.match(envOf({ version: "0.3.0", auth }), /ETCDLIKE_CHECK_LOGIN.*root-login/);
+  assert.doesNotMatch(envOf({ version: "0.3.0", auth: { ...auth, enabled: true } }), /LOGIN|login/);
 });
 
 test("a Pod gets no login from a Secret that is unfit, whichever user it is for", () => {

@@ -63,7 +63,7 @@ import {
   type Members,
 } from "./port.ts";
 import { ReleaseCache } from "./release.ts";
-import { firstAccepted, isRefusedLogin, isSignedOut, Session, type SignedIn } from "./session.ts";
+import { firstAccepted, isRefusedLogin, needsToken, Session, type SignedIn } from "./session.ts";
 
 const askTimeoutMs = 5_000;
 const changeTimeoutMs = 10_000;
@@ -138,7 +138,7 @@ export class GrpcMembers implements Members {
         ...(token === undefined ? {} : { token }),
       };
     } catch (error) {
-      const isLoginRefused = isRefusedLogin(error) || isSignedOut(error);
+      const isLoginRefused = isRefusedLogin(error) || needsToken(error);
       const needsVoter = error instanceof MemberError && error.isRefusedByLearner;
       const hints = { ...(isLoginRefused && { isLoginRefused }), ...(needsVoter && { needsVoter }) };
       return { probe: { isAnswered: false, error: reasonOf(error), ...hints } };

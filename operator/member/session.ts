@@ -91,7 +91,7 @@ export function isSignedOut(error: unknown): boolean {
 }
 
 /** Whether a call that had no token may succeed with one. */
-function needsToken(error: unknown): boolean {
+export function needsToken(error: unknown): boolean {
   return isSignedOut(error) || (error instanceof MemberError && wrongCertificateTexts.includes(error.text));
 }
 

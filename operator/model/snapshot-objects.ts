@@ -125,6 +125,8 @@ export interface AgentResult {
         readonly position?: string;
         /** On any timeline of an archive. */
         readonly highestRevision?: number;
+        /** Why the backup would reject the login that the Job was asked to check. */
+        readonly loginProblem?: string;
       }
     | { readonly isSound: false; readonly reason: string; readonly message: string };
 }
@@ -196,12 +198,13 @@ function checkedVerdict(given: unknown): AgentResult["verification"] {
   if (isSound !== true || !numbers.every((one) => Number.isSafeInteger(one))) return undefined;
   const [checkedRevision = 0, checkedHash = 0, checkedKeys = 0] = numbers as number[];
   const sha256 = checkedDigest(given)?.sha256;
-  const { highestRevision } = given as Fields;
+  const { highestRevision, loginProblem } = given as Fields;
   return {
     isSound,
     ...(sha256 === undefined ? {} : { sha256 }),
     ...(typeof position === "string" && /^\d{1,6}:\d{1,16}$/.test(position) ? { position } : {}),
     ...(isCount(highestRevision) ? { highestRevision } : {}),
+    ...(typeof loginProblem === "string" ? { loginProblem } : {}),
     revision: checkedRevision,
     hash: checkedHash,
     totalKeys: checkedKeys,

@@ -36,6 +36,8 @@ export interface AgentJob {
   readonly archive?: RestoreOrigin["archive"];
   readonly packing?: Packing;
   readonly identitySecretRef?: SecretRef | undefined;
+  /** The verification also checks that the backup accepts the cluster's login. */
+  readonly checksLogin?: boolean;
   /** NAMESPACE/NAME of the cluster, for the manifest. With it, a verification writes its result there. */
   readonly recordsAs?: string;
   /** A file of the snapshot's name from before this time is reported instead of taking a snapshot. */
@@ -133,7 +135,10 @@ export function agentMetadataOf(job: Controlled, { isSafeToEvict }: { readonly i
 function podSpecOf(job: AgentJob): JsonObject {
   const { task, source, cluster, settings, identitySecretRef } = job;
   const access = accessTo(source, { isReadOnly: task === "Verify" && job.recordsAs === undefined });
-  const [args, env] = [argsOf(job, access.args), manifestEnvOf(job)];
+  const login = job.checksLogin
+    ? [{ name: "ETCDLIKE_CHECK_LOGIN", value: "true" }, ...loginEnvOf(cluster)]
+    : [];
+  const [args, env] = [argsOf(job, access.args), [...manifestEnvOf(job), ...login]];
   return agentPodOf({
     cluster,
     settings,

@@ -144,6 +144,7 @@ function withRestore(
       { name: "AWS_EC2_METADATA_DISABLED", value: "true" },
       ...access.env,
       ...(bumpsFromArchive ? [{ name: "ETCDLIKE_BUMP_FROM_HIGHEST", value: "true" }] : []),
+      // Agents before 0.3.0 authenticate to read a survivor's data.
       ...(restoreFrom.survivor === undefined ? [] : loginEnvOf(cluster, passwords)),
       ...rootPasswordEnvOf(cluster, passwords),
     ],

@@ -10,6 +10,7 @@ import { canonical } from "../lib/canonical.ts";
 import { isInPhase } from "../model/migration.ts";
 import type { Cluster } from "../model/objects.ts";
 import { restoreOriginToWrite, snapshotOriginToWrite } from "../model/origin.ts";
+import { needsLoginCheck } from "../model/restore-login.ts";
 import type { Restore, Schedule, Snapshot } from "../model/snapshot-objects.ts";
 import { expectedBytesOf, secondsForStore, storeBytesOf } from "../model/time-limits.ts";
 import { clientSecretNameOf, hasTls } from "../model/tls-names.ts";
@@ -289,6 +290,7 @@ export async function restorePass(
       latest: action.latest,
       archive: action.archive,
       identitySecretRef: action.identitySecretRef,
+      checksLogin: cluster !== undefined && needsLoginCheck(cluster),
       known: {},
       activeDeadlineSeconds: secondsForStore(restore.spec.activeDeadlineSeconds, expectedBytesOf(cluster)),
       ...{ cluster, endpoints: [], tlsSecret: undefined, settings },

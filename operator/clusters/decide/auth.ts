@@ -2,7 +2,7 @@
 import type { ClusterVerdictOf } from "../../api/reasons.ts";
 import { credentialsRefOf, passwordKeyOf, rootPlaceOf, rootUser } from "../../model/accounts.ts";
 import type { Observation } from "../../model/observation.ts";
-import { isAtLeast020 } from "../../model/releases.ts";
+import { resetsRootPassword } from "../../model/restore-login.ts";
 import { accountsPlanOf } from "./accounts.ts";
 import { act, type Step, wait } from "./decision.ts";
 import { refusalOfStep } from "./refused.ts";
@@ -53,7 +53,7 @@ export function stepBeforeServing(view: View): Step | undefined {
 
 /** A restore gives root the password of this cluster's Secret, so the Secret has to exist before the first Pod. */
 export function stepToRootPassword({ observation: { cluster, passwords } }: View): Step | undefined {
-  if (cluster.spec.auth?.enabled !== true || !isAtLeast020(cluster.spec.version)) return undefined;
+  if (!resetsRootPassword(cluster)) return undefined;
   const place = rootPlaceOf(cluster);
   const fact = passwords.get(passwordKeyOf(place));
   if (fact === undefined && place.isMade) {

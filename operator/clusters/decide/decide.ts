@@ -239,7 +239,10 @@ function stepToPods(view: View, operation: Operation | undefined): Step | undefi
 
 /** Until a restore stops the members of before, they serve: while it is held up, they get their Pods as ever. */
 function stepWhilePreparing(view: View, operation: Operation, step: Step): Step | undefined {
-  if (operation.isPreparing !== true || view.observation.cluster.spec.replicas === 0) return undefined;
+  // The dry run of the new Pod may still reject the stop, after the status has recorded it.
+  const isStopping = step.kind === "Act" && step.action.kind === "DeletePods";
+  if ((operation.isPreparing !== true && !isStopping) || view.observation.cluster.spec.replicas === 0)
+    return undefined;
   const next = withPodPreconditions(view, step);
   const needsSomebody = next.kind === "Wait" && next.reason !== "Waiting";
   if (!needsSomebody && refusalOfStep(view, next) === undefined) return undefined;

@@ -5,13 +5,17 @@
 // put aside and the old objects deleted. Until the new cluster is formed the old volumes are as they were: deleting the
 // EtcdLikeRestore brings the old members back.
 import type { Operation } from "../../api/cluster-status.ts";
+import { isWithin } from "../../lib/time.ts";
 import { clusterTokenOf } from "../../model/names.ts";
 import type { PodFact } from "../../model/observation.ts";
+import { needsCurrentLogin } from "../../model/restore-login.ts";
 import { isOvertaken, isRepetition } from "../../model/restore-order.ts";
 import type { Restore } from "../../model/snapshot-objects.ts";
 import { type Candidate, chooseSurvivor, positionsOf } from "../../model/survivor.ts";
 import { isUsable } from "../../model/volumes.ts";
+import { templateHashOf } from "../../render/pod.ts";
 import { originOfRestore } from "../../render/restore-source.ts";
+import { lockOutOf, stepToRootPassword } from "./auth.ts";
 import { act, begin, type Step, wait } from "./decision.ts";
 import { stepToForm } from "./forming.ts";
 import { isStuck, memberSpecOf } from "./joining.ts";
@@ -167,12 +171,15 @@ export function stepOfRestore(view: View, operation: Operation): Step {
       why,
     });
   }
-  if (!isFormed) {
+  if (!isFormed && restore !== undefined) {
     // The old members serve until there is a place for the data.
     if (seed.volume === undefined) return act({ kind: "CreateVolume", member: name, why });
     const old = pods.filter((pod) => pod.name !== name && !isDiscarded(pod));
     const running = old.filter((pod) => !pod.isTerminating).map((pod) => ({ name: pod.name, uid: pod.uid }));
-    if (running.length > 0) return act({ kind: "DeletePods", pods: running, why });
+    const password = seed.pod === undefined ? stepToRootPassword(view) : undefined;
+    if (password !== undefined) return password;
+    if (running.length > 0)
+      return stepBeforeStopping(view, restore, seed) ?? act({ kind: "DeletePods", pods: running, why });
     // Whoever still runs somewhere still acknowledges writes: it is waited for, however long it takes.
     const [last] = old;
     if (last !== undefined) return wait(awaitedPodText(last));
@@ -186,6 +193,31 @@ export function stepOfRestore(view: View, operation: Operation): Step {
 }
 
 const seedPatienceMs = 60_000;
+/** A PVC that waits for its first consumer stays unbound, but one that cannot be provisioned gets a warning in this time. */
+const provisioningMs = 5_000;
+
+/** Waits while the new member could not start, or could not be reached, after the old ones have stopped. */
+function stepBeforeStopping(view: View, restore: Restore, { member, volume }: MemberView): Step | undefined {
+  const { observation } = view;
+  const lockOut = needsCurrentLogin(observation.cluster, restore) ? lockOutOf(observation) : undefined;
+  if (lockOut !== undefined) return wait(lockOut, "LoginRefused");
+  if (volume?.problem !== undefined)
+    return wait(`the new PVC ${volume.name} is not bound: ${volume.problem.message}`, "RestoreRefused");
+  // Without a quorum, the old members have nothing to lose by stopping.
+  if (!view.hasQuorum) return undefined;
+  for (const { name, pod } of view.members) {
+    const isStuckPod = pod?.problem !== undefined && pod.problem.reason !== "OOMKilled";
+    if (isStuckPod && pod.templateHash === templateHashOf(observation, name))
+      return wait(
+        `the new member could not start, just like ${name}: ${pod.problem.message}`,
+        "RestoreRefused",
+      );
+  }
+  const isYoung = isWithin(provisioningMs, member?.metadata.creationTimestamp ?? "", observation.nowMs);
+  return volume?.bound === undefined && isYoung
+    ? wait("waiting for the new PVC to be provisioned")
+    : undefined;
+}
 
 function awaitedPodText({ name, nodeName }: PodFact): string {
   const node = nodeName === undefined ? "its node" : `node ${nodeName}`;

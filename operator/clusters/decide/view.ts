@@ -1,6 +1,7 @@
 // An observation, joined: every member with its Pod, volume, entry in the live list and health.
 
 import type { MemberStatus } from "../../api/cluster-status.ts";
+import { loginHealthRevision } from "../../api/group.ts";
 import { secondTime } from "../../lib/time.ts";
 import { type ExitReason, remedies } from "../../model/exits.ts";
 import { migrationOf, migrationUrlOf, sourceEntriesOf } from "../../model/migration.ts";
@@ -184,6 +185,11 @@ function healthOf(of: {
     }
     if (probe.isLearner || probe.isParticipating) return ["Healthy", ""];
     return ["Lagging", "it serves only serializable reads"];
+  }
+  if (probe?.isLoginRefused === true) {
+    const { crdRevision = loginHealthRevision } = of.observation;
+    const health = crdRevision >= loginHealthRevision ? "LoginRefused" : "Starting";
+    return [health, `it rejects the operator's login: ${probe.error}`];
   }
   if (problem !== undefined) return [pod.exit === undefined ? "Starting" : "Unreachable", problem.message];
   if (pod.exit !== undefined) return ["Unreachable", `it exited with code ${pod.exit.code}`];

@@ -38,7 +38,7 @@ export function memberNamed({ metadata, status }: Cluster, name: string): Member
 export function servingMembers({ status }: Cluster): readonly string[] {
   const voters = (status?.members ?? []).filter(({ role }) => role !== "Learner");
   // The status may be outdated, so members that were unreachable are the last resort.
-  const best = [["Healthy"], ["Lagging"], ["Starting", "Unreachable"]]
+  const best = [["Healthy"], ["Lagging", "LoginRefused"], ["Starting", "Unreachable"]]
     .map((states) => voters.filter(({ health }) => states.includes(health)))
     .find((some) => some.length > 0);
   const ordered = best?.toSorted((a, b) => Number(b.role === "Leader") - Number(a.role === "Leader"));

@@ -4,6 +4,7 @@ import type { RestoreSpec, RestoreStatus } from "../../api/restore.ts";
 import { secondTime } from "../../lib/time.ts";
 import type { Cluster } from "../../model/objects.ts";
 import { isCopiedRestore, restoreIdOf } from "../../model/origin.ts";
+import { needsCurrentLogin } from "../../model/restore-login.ts";
 import { isOvertaken } from "../../model/restore-order.ts";
 import {
   isSpent,
@@ -75,7 +76,10 @@ export function decideRestore(observation: RestoreObservation): RestoreDecision 
   }
   const { operation } = cluster.status ?? {};
   if (operation?.type === "Restore" && operation.runUid === restore.metadata.uid) {
-    const told = complete("False", "Restoring", operation.message ?? operation.reason);
+    const progressing = conditionOf(cluster, "Progressing");
+    const problem =
+      progressing?.status === "False" && progressing.reason !== "Idle" ? progressing.message : undefined;
+    const told = complete("False", "Restoring", operation.message ?? problem ?? operation.reason);
     return { ...still(observation, { phase: "Restoring" }, told), requeueAfterMs: waitMs };
   }
   if (isDone) {
@@ -94,6 +98,10 @@ export function decideRestore(observation: RestoreObservation): RestoreDecision 
       "Overtaken",
       "a newer restore has already run, and this one would discard everything written since",
     );
+  }
+  const available = conditionOf(cluster, "Available");
+  if (available?.reason === "LoginRefused" && needsCurrentLogin(cluster, restore)) {
+    return failed(observation, "LoginRefused", `no member was stopped, because ${available.message}`);
   }
   const isProven = restore.status?.conditions?.some(
     ({ type, status }) => type === "Verified" && status === "True",
@@ -193,6 +201,13 @@ function decideProof(observation: RestoreObservation): RestoreDecision {
       damaged,
     );
   }
+  if (verdict.loginProblem !== undefined) {
+    const message =
+      `no member was stopped, because the backup would reject the operator's login: ${verdict.loginProblem}. ` +
+      "Set spec.auth.enabled of the cluster, so that the restore resets root's password, or name a login " +
+      "of the backup in spec.auth.credentialsSecretRef";
+    return failed(observation, "LoginRefused", message);
+  }
   const { revision, sha256, position, highestRevision } = verdict;
   if (found.archive !== undefined) {
     if (position === undefined)
@@ -250,6 +265,12 @@ function decideSurvivor(
   const there = cluster?.status?.members ?? [];
   const isThere = member === undefined || there.some(({ name }) => name === member);
   if (!isThere) return failed(observation, "MemberNotFound", `the cluster has no member ${member}`);
+  // No trial Job proves the image here, so members that serve have to.
+  const updated = conditionOf(cluster, "AllMembersUpdated");
+  if (conditionOf(cluster, "Available")?.status === "True" && updated?.status === "False") {
+    const message = `waiting for all members to run the current spec, which the new member will use: ${updated.message}`;
+    return pending(observation, "ClusterNotReady", message);
+  }
   const { members, awaited } = surveyOf({ ...observation, silentVolumes });
   if (awaited.length > 0) {
     const names = awaited.map(({ volume }) => volume.member).join(", ");
@@ -266,6 +287,10 @@ function decideSurvivor(
   const message = "the data of the surviving member will be read after all members have stopped";
   const accepted: Verdict = { type: "Verified", status: "Unknown", reason: "Survivor", message };
   return { ...still(observation, { phase: "Verifying", members }, accepted), requeueAfterMs: waitMs };
+}
+
+function conditionOf(cluster: Cluster | undefined, type: string): Condition | undefined {
+  return cluster?.status?.conditions?.find((one) => one.type === type);
 }
 
 /** Compares the creation times, which have whole seconds. */

@@ -366,3 +366,70 @@ test("a restore to a time is proven in the archive, and exactly the proven entry
     restoreIdOf(restoreOf({ spec: { ...spec, toTime: later } })),
   );
 });
+
+function clusterWith(
+  spec: object,
+  ...conditions: readonly (readonly [string, "True" | "False", string])[]
+): Situation {
+  const rest = { message: "the cause", lastTransitionTime: made };
+  return {
+    spec,
+    status: { conditions: conditions.map(([type, status, reason]) => ({ type, status, reason, ...rest })) },
+  };
+}
+
+test("a restore fails while members reject the login, unless it resets root's password or checks the backup", () => {
+  const sources = { survivor: { survivor: {} }, snapshot: { source } };
+  for (const [version, enabled, from, isRejected] of [
+    ["0.3.0", false, "survivor", true],
+    ["0.3.0", true, "survivor", false],
+    ["0.2.0", true, "survivor", true],
+    ["0.3.0", false, "snapshot", false],
+    ["0.2.0", false, "snapshot", true],
+    ["0.2.0", true, "snapshot", false],
+    ["0.1.0", true, "snapshot", true],
+  ] as const) {
+    const cluster = clusterWith({ version, auth: { enabled } }, ["Available", "False", "LoginRefused"]);
+    const decision = decided({ spec: sources[from], cluster });
+    assert.deepEqual(
+      [decision.status.phase === "Failed", told(decision) === "False LoginRefused"],
+      [isRejected, isRejected],
+      `${version} ${enabled} ${from}`,
+    );
+  }
+});
+
+test("a restore fails when its backup rejects the operator's login", () => {
+  const verification = { ...proof.verification, loginProblem: "the password of root differs" };
+  const decision = decided({ jobs: [{ result: agentResultOf(JSON.stringify({ verification })) }] });
+  assert.deepEqual([told(decision), told(decision, "Verified")], ["False LoginRefused", undefined]);
+  assert.match(decision.status.conditions?.[0]?.message ?? "", /the password of root differs/);
+});
+
+test("a restore from a survivor waits until a serving cluster runs the current spec", () => {
+  const outdated = ["AllMembersUpdated", "False", "Outdated"] as const;
+  const spec = { survivor: {} };
+  const serving = decided({
+    spec,
+    cluster: clusterWith({}, ["Available", "True", "QuorumHealthy"], outdated),
+  });
+  assert.deepEqual([told(serving), told(serving, "Verified")], ["False ClusterNotReady", undefined]);
+  const down = decided({ spec, cluster: clusterWith({}, ["Available", "False", "QuorumLost"], outdated) });
+  assert.equal(told(down, "Verified"), "Unknown Survivor");
+});
+
+test("a restore in progress names the problem that blocks the cluster", () => {
+  const { status } = clusterWith({}, ["Progressing", "False", "WebhookRefused"]);
+  const operation = {
+    type: "Restore",
+    member: "c-9",
+    runUid: "uid-r",
+    startedAt: made,
+    holder: "h",
+    reason: "r",
+  } as const;
+  assert.equal(
+    decided({ cluster: { status: { ...status, operation } } }).status.conditions?.[0]?.message,
+    "the cause",
+  );
+});

@@ -1,0 +1,55 @@
+// Restores of data with authentication: a survivor needs no login, and a trial restore says whether a login will work.
+import assert from "node:assert/strict";
+import { execFile } from "node:child_process";
+import { join } from "node:path";
+import { test } from "node:test";
+import { promisify } from "node:util";
+import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
+import { etcdctl, startMember } from "../snapshot/support.ts";
+import { binPath, nodePath } from "../support/command.ts";
+
+const enabling = ["user add root:right", "user grant-role root root", "user add shop:own", "auth enable"];
+
+async function agent(env: Readonly<Record<string, string>>, ...args: readonly string[]) {
+  const options = { env: { ...process.env, ...env }, timeout: 60_000 };
+  const { stdout } = await promisify(execFile)(nodePath, [binPath, "snapshot", ...args], options);
+  return JSON.parse(stdout.trim().split("\n").at(-1) ?? "");
+}
+
+test("a survivor with authentication is salvaged without a working login", async (t) => {
+  const folder = scratchFolder(t);
+  const [from, dataDir] = [join(folder, "old"), join(folder, "new", "data")];
+  const survivor = await startMember(t, { kind: "etcdlike", dataDir: from });
+  for (const words of [...enabling, "--user=root:right put last write"])
+    await etcdctl(survivor, ...words.split(" "));
+  await survivor.kill();
+  const env = { ETCDCTL_USER: "root", ETCDCTL_PASSWORD: "wrong", ETCDLIKE_ROOT_PASSWORD: "new" };
+  const member = ["--name=default", "--initial-advertise-peer-urls=http://127.0.0.1:2380"];
+  await agent(env, "salvage", from, `--data-dir=${dataDir}`, ...member);
+  const restored = await startMember(t, { kind: "etcdlike", dataDir });
+  assert.equal(
+    (await etcdctl(restored, "--user=root:new", "get", "last", "--print-value-only")).trim(),
+    "write",
+  );
+});
+
+test("a trial restore reports why the snapshot would reject a login", async (t) => {
+  const folder = scratchFolder(t);
+  const member = await startMember(t, { kind: "etcdlike", dataDir: join(folder, "data") });
+  const [open, locked] = [join(folder, "open.db"), join(folder, "locked.db")];
+  await etcdctl(member, "snapshot", "save", open);
+  for (const words of enabling) await etcdctl(member, ...words.split(" "));
+  await etcdctl(member, "--user=root:right", "snapshot", "save", locked);
+  const problemOf = async (file: string, user: string, check = "true") => {
+    const env = { ETCDCTL_USER: user, ETCDLIKE_CHECK_LOGIN: check };
+    const { verification } = await agent(env, "verify", file, `--scratch-dir=${folder}`);
+    assert.equal(verification.isSound, true);
+    return verification.loginProblem;
+  };
+  assert.equal(await problemOf(open, "root:wrong"), undefined);
+  assert.equal(await problemOf(locked, "root:right"), undefined);
+  assert.equal(await problemOf(locked, "root:wrong", ""), undefined);
+  assert.match(await problemOf(locked, "root:wrong"), /root has another password/);
+  assert.match(await problemOf(locked, "shop:own"), /no user shop with the root role/);
+  assert.match(await problemOf(locked, ""), /no login/);
+});
