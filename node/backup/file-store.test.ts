@@ -5,6 +5,7 @@ import { test } from "node:test";
 import { utf8 } from "../lib/bytes.ts";
 import { scratchFolder } from "../lib/testing/scratch.ts";
 import { FileStore } from "./file-store.ts";
+import { readManifest } from "./manifest.ts";
 import { MissingArtifact } from "./store.ts";
 
 const part = ".0123456789abcdef.part";
@@ -66,4 +67,9 @@ test("a listing skips a subfolder that is deleted meanwhile, and fails for a mis
   for (const name of ["a", "b"]) rmSync(join(folder, name), { recursive: true });
   assert.equal((await listing.next()).done, true);
   await assert.rejects(new FileStore(`${folder}/a/`).list().next(), { code: "ENOENT" });
+});
+
+test("a manifest that is deleted just before it is read counts as absent", async (t) => {
+  t.mock.method(FileStore.prototype, "exists", async () => true);
+  assert.equal(await readManifest(new FileStore(join(scratchFolder(t), "a.db"))), undefined);
 });

@@ -15,6 +15,9 @@ export interface S3Server {
   readonly region: string;
   /** True when the bucket is part of the URL's path, instead of the host name. */
   readonly isPathStyle: boolean;
+  /** The server-side encryption that every write requests. Without it, the bucket's default applies. */
+  readonly sse?: "AES256" | "aws:kms" | undefined;
+  readonly sseKmsKeyId?: string | undefined;
 }
 
 /** Parses `s3://BUCKET/KEY` or a path. Throws an Error that says what is wrong. */

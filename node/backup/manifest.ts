@@ -2,7 +2,7 @@
 // the Kubernetes objects that described it are gone. This is a stored format: docs/snapshots.md defines it.
 
 import { concatBytes, utf8 } from "../lib/bytes.ts";
-import type { ArtifactStore } from "./store.ts";
+import { ArchivedArtifact, type ArtifactStore, MissingArtifact } from "./store.ts";
 
 export const manifestSuffix = ".manifest.json";
 const format = 1;
@@ -47,10 +47,16 @@ export async function readManifest(snapshot: ArtifactStore): Promise<Manifest | 
   if (!(await store.exists())) return undefined;
   const pieces: Uint8Array[] = [];
   let bytes = 0;
-  for await (const piece of store.read()) {
-    bytes += piece.length;
-    if (bytes > manifestBytesMax) throw new ManifestError(`the manifest exceeds ${manifestBytesMax} bytes`);
-    pieces.push(piece);
+  try {
+    for await (const piece of store.read()) {
+      bytes += piece.length;
+      if (bytes > manifestBytesMax) throw new ManifestError(`the manifest exceeds ${manifestBytesMax} bytes`);
+      pieces.push(piece);
+    }
+  } catch (error) {
+    if (error instanceof ArchivedArtifact) throw new ManifestError(error.message);
+    if (error instanceof MissingArtifact) return undefined;
+    throw error;
   }
   return parseManifest(new TextDecoder().decode(concatBytes(pieces)));
 }

@@ -9,6 +9,7 @@ import type { AddressInfo } from "node:net";
 import { type TestContext, test } from "node:test";
 import { concatBytes, utf8 } from "../lib/bytes.ts";
 import { eventually } from "../lib/testing/eventually.ts";
+import { listSnapshots } from "./catalog.ts";
 import { S3Store } from "./s3-store.ts";
 import { type ArtifactStore, isRejectedCredentials, MissingArtifact } from "./store.ts";
 
@@ -424,4 +425,17 @@ test("the region is learned once for all files, also by concurrent requests", as
   redirectCount = 0;
   assert.equal(await store.extendedBy("3").write(bytes("3")), true);
   assert.equal(redirectCount, 0);
+});
+
+test("a manifest in Glacier is a problem of that snapshot, and does not fail the listing", async (t) => {
+  const files = ["a.db/1.db", "a.db/1.db.manifest.json"].map(
+    (key) => `<Contents><Key>${key}</Key></Contents>`,
+  );
+  const { store } = await storeWith(t, ({ method, url }) => {
+    if (url.searchParams.has("list-type"))
+      return { status: 200, body: `<ListBucketResult>${files.join("")}</ListBucketResult>` };
+    return method === "HEAD" ? { status: 200 } : failure(403, "InvalidObjectState");
+  });
+  const [listed] = await listSnapshots(store.extendedBy("/"));
+  assert.match(listed?.problem ?? "", /1\.db\.manifest\.json is archived/);
 });

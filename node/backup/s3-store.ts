@@ -21,6 +21,7 @@ import {
   UploadPartCommand,
 } from "@aws-sdk/client-s3";
 import { concatBytes } from "../lib/bytes.ts";
+import { Agent } from "../lib/net/node-http.ts";
 import { type ArtifactLocation, type S3Server, uriOf } from "./location.ts";
 import {
   ArchivedArtifact,
@@ -34,6 +35,8 @@ import {
   unfinishedMsMax,
 } from "./store.ts";
 
+const https = process.getBuiltinModule("node:https");
+
 /** S3 accepts 10,000 parts, which makes 160 GB at this size. One part at a time is in memory. */
 const partBytes = 16 << 20;
 const attemptsMax = 5;
@@ -42,26 +45,26 @@ const timeoutsMs = { connectionTimeout: 20_000, socketTimeout: 120_000 };
 
 /** The state that a store shares with all stores that are derived from it. */
 interface Connection {
-  server: S3Server;
-  client: S3Client;
+  readonly server: S3Server;
+  readonly client: S3Client;
   /** Whether a probe has seen the server honor If-None-Match on a PUT. */
   hasConditionalPut: boolean;
 }
 
-interface Condition {
-  readonly IfNoneMatch?: "*";
-}
+type Condition = { readonly IfNoneMatch?: "*" };
 
 export class S3Store implements ArtifactStore {
   readonly #at: { readonly Bucket: string; readonly Key: string };
   readonly #uri: string;
   readonly #stop: AbortSignal;
   readonly #connection: Connection;
+  readonly #client: S3Client;
 
   /** After `stop` is aborted, nothing more is written, and an upload that was begun is aborted. */
   constructor(location: ArtifactLocation & { readonly kind: "s3" }, stop: AbortSignal, shared?: Connection) {
     const { server, bucket: Bucket, key: Key } = location;
     this.#connection = shared ?? { server, client: clientOf(server), hasConditionalPut: false };
+    this.#client = this.#connection.client;
     this.#at = { Bucket, Key };
     this.#uri = uriOf(location);
     this.#stop = stop;
@@ -69,7 +72,7 @@ export class S3Store implements ArtifactStore {
 
   async exists(): Promise<boolean> {
     try {
-      await this.#ask((client) => client.send(new HeadObjectCommand(this.#at)));
+      await this.#client.send(new HeadObjectCommand(this.#at));
       return true;
     } catch (error) {
       // A missing object is answered with 403 when listing is not allowed. The write's condition then decides.
@@ -105,7 +108,7 @@ export class S3Store implements ArtifactStore {
     // Object storage has no folders.
     if (this.#at.Key === "" || (this.#at.Key.endsWith("/") && !isPermanent)) return;
     try {
-      await this.#ask((client) => client.send(new DeleteObjectCommand(this.#at)));
+      await this.#client.send(new DeleteObjectCommand(this.#at));
     } catch (error) {
       if (statusOf(error) !== 404) throw this.#failed("removing", error);
     }
@@ -133,17 +136,17 @@ export class S3Store implements ArtifactStore {
       this.#connection.hasConditionalPut = status === 412;
       return { isExclusive: status !== 200 && status !== 501, modifiedMs: await this.modifiedMs() };
     } finally {
-      await this.#ifAllowed((client) => client.send(new DeleteObjectCommand(this.#at)));
+      await this.#ifAllowed(this.#client.send(new DeleteObjectCommand(this.#at)));
     }
   }
 
   async replace(Body: Uint8Array): Promise<void> {
-    const put = { ...this.#at, Body, ContentMD5: md5Of(Body) };
-    await this.#askFor("writing", (client) => client.send(new PutObjectCommand(put)));
+    const put = { ...this.#newObject, Body, ContentMD5: md5Of(Body) };
+    await this.#described("writing", this.#client.send(new PutObjectCommand(put)));
   }
 
   async modifiedMs(): Promise<number> {
-    const head = await this.#askFor("looking for", (client) => client.send(new HeadObjectCommand(this.#at)));
+    const head = await this.#described("looking for", this.#client.send(new HeadObjectCommand(this.#at)));
     return head.LastModified?.getTime() ?? 0;
   }
 
@@ -152,7 +155,7 @@ export class S3Store implements ArtifactStore {
     let ContinuationToken: string | undefined;
     do {
       const request = { Bucket, Prefix, ContinuationToken };
-      const page = await this.#askFor("listing", (client) => client.send(new ListObjectsV2Command(request)));
+      const page = await this.#described("listing", this.#client.send(new ListObjectsV2Command(request)));
       for (const { Key = "/", Size = 0, LastModified } of page.Contents ?? []) {
         // Consoles represent a folder by an empty object whose key ends with a slash.
         if (Key.endsWith("/")) continue;
@@ -168,17 +171,22 @@ export class S3Store implements ArtifactStore {
     return new S3Store({ kind: "s3", bucket, key: Key + suffix, server }, this.#stop, this.#connection);
   }
 
+  get #newObject() {
+    const { sse, sseKmsKeyId } = this.#connection.server;
+    return { ...this.#at, ServerSideEncryption: sse, SSEKMSKeyId: sseKmsKeyId };
+  }
+
   /** Removes old versions of the object. In a versioned bucket the deletion has only hidden them. */
   async #removeVersions(): Promise<void> {
     const { Bucket, Key } = this.#at;
-    const found = await this.#ifAllowed((client) =>
-      client.send(new ListObjectVersionsCommand({ Bucket, Prefix: Key })),
+    const found = await this.#ifAllowed(
+      this.#client.send(new ListObjectVersionsCommand({ Bucket, Prefix: Key })),
     );
     const removeAll = async (versions: readonly ObjectVersion[] = []): Promise<boolean> => {
       let areAllRemoved = true;
       for (const { VersionId } of versions.filter((version) => version.Key === Key)) {
         const command = new DeleteObjectCommand({ Bucket, Key, VersionId });
-        if (!VersionId || !(await this.#ifAllowed((client) => client.send(command)))) areAllRemoved = false;
+        if (!VersionId || !(await this.#ifAllowed(this.#client.send(command)))) areAllRemoved = false;
       }
       return areAllRemoved;
     };
@@ -199,18 +207,16 @@ export class S3Store implements ArtifactStore {
       },
       { step: "deserialize" },
     );
-    const found = await this.#ifAllowed((client) => client.send(listing));
+    const found = await this.#ifAllowed(this.#client.send(listing));
     for (const { Key = "", UploadId, Initiated } of found?.Uploads ?? []) {
       if (UploadId === undefined || !isAbandoned(Key, nowMs - (Initiated?.getTime() ?? nowMs))) continue;
-      await this.#ifAllowed((client) =>
-        client.send(new AbortMultipartUploadCommand({ Bucket, Key, UploadId })),
-      );
+      await this.#ifAllowed(this.#client.send(new AbortMultipartUploadCommand({ Bucket, Key, UploadId })));
     }
   }
 
   async #get(): Promise<Readable> {
     try {
-      const { Body } = await this.#ask((client) => client.send(new GetObjectCommand(this.#at)));
+      const { Body } = await this.#client.send(new GetObjectCommand(this.#at));
       return Body as Readable;
     } catch (error) {
       const { name } = error as Error;
@@ -232,14 +238,14 @@ export class S3Store implements ArtifactStore {
       await this.#ifNothingIsThere((condition) => this.#put(firstPart, condition));
       return true;
     }
-    const { UploadId } = await this.#ask((client) => client.send(new CreateMultipartUploadCommand(this.#at)));
+    const { UploadId } = await this.#client.send(new CreateMultipartUploadCommand(this.#newObject));
     if (UploadId === undefined) throw new Error("the server did not return an upload id");
     try {
       const done = [await this.#uploadPart(UploadId, 1, firstPart)];
       for await (const part of parts) done.push(await this.#uploadPart(UploadId, done.length + 1, part));
       const upload = { ...this.#at, UploadId, MultipartUpload: { Parts: done } };
       await this.#ifNothingIsThere((condition) =>
-        this.#connection.client.send(new CompleteMultipartUploadCommand({ ...upload, ...condition }), {
+        this.#client.send(new CompleteMultipartUploadCommand({ ...upload, ...condition }), {
           abortSignal,
         }),
       );
@@ -251,50 +257,32 @@ export class S3Store implements ArtifactStore {
   }
 
   #put(Body: Uint8Array, condition: Condition): Promise<unknown> {
-    const put = { ...this.#at, ...condition, Body, ContentMD5: md5Of(Body) };
-    return this.#ask((client) => client.send(new PutObjectCommand(put), { abortSignal: this.#stop }));
+    const put = { ...this.#newObject, ...condition, Body, ContentMD5: md5Of(Body) };
+    return this.#client.send(new PutObjectCommand(put), { abortSignal: this.#stop });
   }
 
   async #uploadPart(UploadId: string, PartNumber: number, Body: Uint8Array) {
     const part = { ...this.#at, UploadId, PartNumber, Body, ContentMD5: md5Of(Body) };
     const abortSignal = this.#stop;
-    const { ETag } = await this.#connection.client.send(new UploadPartCommand(part), { abortSignal });
+    const { ETag } = await this.#client.send(new UploadPartCommand(part), { abortSignal });
     return { PartNumber, ETag };
   }
 
   /** Aborts an upload. Otherwise its parts would take space until the bucket's own rules remove them. */
   async #abort(UploadId: string, reason: unknown): Promise<void> {
     try {
-      await this.#connection.client.send(new AbortMultipartUploadCommand({ ...this.#at, UploadId }));
+      await this.#client.send(new AbortMultipartUploadCommand({ ...this.#at, UploadId }));
     } catch (cause) {
       const text = `${messageOf(reason)}; the parts already uploaded could not be removed: ${messageOf(cause)}`;
       throw new Error(text, { cause: reason });
     }
   }
 
-  /** As `#ask`; an error names the object and what was being done. */
-  #askFor<T>(doing: string, call: (client: S3Client) => Promise<T>): Promise<T> {
-    return this.#ask(call).catch((error: unknown) => {
+  /** Adds the object and the action to the error of a request. */
+  #described<T>(doing: string, request: Promise<T>): Promise<T> {
+    return request.catch((error: unknown) => {
       throw this.#failed(doing, error);
     });
-  }
-
-  /** Calls the server. When the bucket is in another region, this call and all later ones go there. */
-  async #ask<T>(call: (client: S3Client) => Promise<T>): Promise<T> {
-    const connection = this.#connection;
-    const { server, client } = connection;
-    try {
-      return await call(client);
-    } catch (error) {
-      const region = regionOf(error);
-      if (region === undefined || region === server.region) throw error;
-      // A concurrent request may have switched to that region already.
-      if (region !== connection.server.region) {
-        connection.server = { ...server, region };
-        connection.client = clientOf(connection.server);
-      }
-      return call(connection.client);
-    }
   }
 
   /**
@@ -311,14 +299,12 @@ export class S3Store implements ArtifactStore {
   }
 
   /** Returns undefined when the server does not know or does not allow the request. */
-  async #ifAllowed<T>(call: (client: S3Client) => Promise<T>): Promise<T | undefined> {
-    try {
-      return await this.#ask(call);
-    } catch (error) {
+  #ifAllowed<T>(request: Promise<T>): Promise<T | undefined> {
+    return request.catch((error: unknown) => {
       const status = statusOf(error) ?? 0;
       if (status >= 400 && (status < 500 || status === 501)) return undefined;
       throw this.#failed("cleaning up", error);
-    }
+    });
   }
 
   #failed(doing: string, cause: unknown): Error {
@@ -326,18 +312,43 @@ export class S3Store implements ArtifactStore {
   }
 }
 
+/** When the bucket turns out to be in another region, that request and all later ones go there. */
 function clientOf({ endpoint, region, isPathStyle }: S3Server): S3Client {
-  return new S3Client({
-    region,
+  const client = new S3Client({
+    region: async () => region,
     forcePathStyle: isPathStyle,
     maxAttempts: attemptsMax,
     // Some servers do not know AWS' default checksums. All know Content-MD5, which buckets with object lock require.
     requestChecksumCalculation: "WHEN_REQUIRED",
     responseChecksumValidation: "WHEN_REQUIRED",
-    // NODE_EXTRA_CA_CERTS may hold an intermediate CA without its root.
-    requestHandler: { httpsAgent: { allowPartialTrustChain: true }, ...timeoutsMs },
+    requestHandler: { ...agents(), ...timeoutsMs },
     ...(endpoint === undefined ? {} : { endpoint }),
   });
+  client.middlewareStack.add(
+    (next) => (request) => {
+      const tried = region;
+      return next(request).catch((error: unknown) => {
+        const actual = regionOf(error) ?? tried;
+        if (actual === tried) throw error;
+        region = actual;
+        return next(request);
+      });
+    },
+    { step: "initialize" },
+  );
+  return client;
+}
+
+/** If the SDK gets only the options of an agent, it sends large bodies without them, and so bypasses the proxy. */
+function agents() {
+  // NODE_EXTRA_CA_CERTS may hold an intermediate CA without its root.
+  const options = { keepAlive: true, maxSockets: 50, proxyEnv: process.env, allowPartialTrustChain: true };
+  try {
+    return { httpAgent: new Agent(options), httpsAgent: new https.Agent(options) };
+  } catch {
+    // Node's message contains the proxy's password.
+    throw new Error("HTTPS_PROXY or HTTP_PROXY is not a valid URL");
+  }
 }
 
 function md5Of(bytes: Uint8Array): string {

@@ -88,6 +88,5 @@ export function isUnexplainedRejection(error: Error): boolean {
 
 /** Returns the HTTP status of an error of the S3 client. */
 export function statusOf(error: unknown): number | undefined {
-  return (error as { readonly $metadata?: { readonly httpStatusCode?: number } } | undefined)?.$metadata
-    ?.httpStatusCode;
+  return (Object(error) as { $metadata?: { httpStatusCode?: number } }).$metadata?.httpStatusCode;
 }
