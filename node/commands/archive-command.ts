@@ -87,7 +87,7 @@ async function run({ given, terminal, archive }: Context): Promise<CommandResult
   const archiver = new Archiver({
     archive,
     cluster,
-    packing: await packingOf(given),
+    packing: await packingOf(given, log),
     windowMs: durationOf(given, "window", 1_000),
     baseIntervalMs: durationOf(given, "base-interval", 1_000),
     segmentIntervalMs: durationOf(given, "segment-interval", 100),

@@ -10,12 +10,14 @@ import { FileStore } from "../backup/file-store.ts";
 import { parseLocation } from "../backup/location.ts";
 import type { MemberStatus } from "../client/member-client.ts";
 import { recordKey } from "../core/mvcc/revision.ts";
+import { newIdentity } from "../lib/age.ts";
 import { concatBytes, utf8 } from "../lib/bytes.ts";
 import { silentLogger } from "../lib/log.ts";
-import { scratchFolder } from "../lib/testing/scratch.ts";
+import { freePort, scratchFolder } from "../lib/testing/scratch.ts";
 import { BoltWriter } from "../storage/bbolt/writer.ts";
 import { codecs } from "../wire/codecs.ts";
 import { runBackupCommand } from "./backup-command.ts";
+import { usageText } from "./backup-flags.ts";
 
 /** Revisions 2 to 4: a, b, and a without its key. */
 function snapshotFile(): Uint8Array {
@@ -154,11 +156,17 @@ test("other bytes, other content and what cannot be restored are told apart", as
     const { result, exitCode } = await run("verify", path, "--scratch-dir", folder, ...known);
     assert.equal(result.verification?.["reason"], reason, JSON.stringify([known, result]));
     assert.equal(exitCode, 0, "the question was answered");
+    const checked = await run("verify", path, "--scratch-dir", folder, ...known, "--check");
+    assert.deepEqual([checked.exitCode, checked.result], [1, result]);
   }
   const bare = bytes.subarray(0, bytes.length - 32);
   writeFileSync(path, bare);
   const { result } = await run("verify", path, "--scratch-dir", folder, "--sha256", sha256(bare));
   assert.equal(result.verification?.["isSound"], true);
+  assert.equal(
+    (await run("verify", path, "--scratch-dir", folder, "--sha256", sha256(bare), "--check")).exitCode,
+    0,
+  );
   const missing = await run("verify", join(folder, "none"), "--scratch-dir", folder);
   assert.equal(missing.exitCode, 1);
   assert.match(missing.result.error ?? "", /there is no artifact at/);
@@ -216,10 +224,64 @@ test("arguments that make no sense are named", async () => {
       ["upload", "/nowhere/a.db", "--endpoints", "http://m:2379", "--user", "root"],
       /--user needs a password/,
     ],
+    [["fetch", "/a", "--check"], /--check is for verify, not for fetch/],
+    [["fetch", "/a", "--s3-sse", "aes"], /--s3-sse must be AES256 or aws:kms, not "aes"/],
+    [["fetch", "/a", "--s3-sse-kms-key-id", "k"], /--s3-sse-kms-key-id needs --s3-sse aws:kms/],
     [["fetch", "/a", "--nothing"], /unknown flag: --nothing/],
   ] as const) {
     const { exitCode, stderr } = await run(...argv);
     assert.equal(exitCode, 2);
     assert.match(stderr, message);
   }
+});
+
+test("each command reads the variables that the help names for it", async (t) => {
+  const folder = scratchFolder(t);
+  const path = join(folder, "a.db");
+  writeFileSync(path, snapshotFile());
+  const closed = `http://127.0.0.1:${await freePort()}`;
+  const member = ["--data-dir", join(folder, "data"), "--name", "m", "--initial-advertise-peer-urls", closed];
+  const commands: Readonly<Record<string, readonly string[]>> = {
+    upload: [path, "--endpoints", closed],
+    verify: [path, "--scratch-dir", folder],
+    fetch: [folder, "--latest", "--out", join(folder, "out")],
+    bootstrap: [path, ...member],
+    salvage: [join(folder, "none"), ...member],
+  };
+  // An option's text begins with the commands that it applies to. These options apply to several without saying so.
+  const implied: Readonly<Record<string, string>> = { user: "upload, verify", cluster: "upload, fetch" };
+  const named = usageText.split(/\n {2}--/).flatMap((option) => {
+    const words =
+      implied[/^[\w-]+/.exec(option)?.[0] ?? ""] ?? / {2}((?:\w+, )*\w+)[: ]/.exec(option)?.[1] ?? "";
+    const variables = option.match(/\bETCD(?:CTL|LIKE)_\w+/g) ?? [];
+    return words.split(", ").flatMap((word) => variables.map((variable) => `${word} ${variable}`));
+  });
+  assert.ok(named.includes("salvage ETCDLIKE_ROOT_PASSWORD"), named.join());
+  const read = new Set<string>();
+  for (const [word, argv] of Object.entries(commands)) {
+    const values: Record<string, string> = { ETCDCTL_USER: "root:password" };
+    const environment = new Proxy(values, {
+      get(_values, name: string) {
+        read.add(`${word} ${name}`);
+        return values[name];
+      },
+    });
+    await runBackupCommand([word, ...argv], { ...surroundings, environment });
+  }
+  assert.deepEqual(
+    named.filter((one) => !read.has(one)),
+    [],
+  );
+});
+
+test("upload logs a warning for a mix of classic and post-quantum recipients, and goes on", async (t) => {
+  const path = join(scratchFolder(t), "a.db");
+  writeFileSync(path, snapshotFile());
+  const keys = [await newIdentity(), await newIdentity(["age1pq1"])];
+  const argv = ["upload", path, "--endpoints", `http://127.0.0.1:${await freePort()}`];
+  const warnings: string[] = [];
+  const log = { ...silentLogger, warn: (message: string) => void warnings.push(message) };
+  const recipients = keys.flatMap(({ recipient }) => ["--age-recipient", recipient]);
+  assert.equal((await runBackupCommand([...argv, ...recipients], { ...surroundings, log })).exitCode, 0);
+  assert.match(warnings.join(), /not post-quantum secure/);
 });

@@ -60,9 +60,12 @@ export async function runBackupCommand(
   try {
     const given = readInputs(rest, environment);
     resultFile = given.text("result-file");
+    if (given.isSet("check") && word !== "verify")
+      throw new OfflineUsageError(`--check is for verify, not for ${word}`);
     if (word === "list") return await list(given);
     const result = await run(word, given, log);
-    return reported(result, resultFile, "error" in result ? 1 : 0);
+    const failsCheck = given.isSet("check") && !(result["verification"] as Pick<Verdict, "isSound">).isSound;
+    return reported(result, resultFile, "error" in result || failsCheck ? 1 : 0);
   } catch (error) {
     if (!(error instanceof Error)) throw error;
     if (error instanceof OfflineUsageError) {
@@ -181,11 +184,12 @@ async function choose(given: OfflineArguments): Promise<Chosen> {
 
 async function runUpload(given: Inputs, log: Logger): Promise<Result> {
   const [endpoints, access] = [endpointsOf(given), accessOf(given)];
-  const { compression, recipients } = await packingOf(given);
+  const { compression, recipients } = await packingOf(given, log);
   const isVerified = given.text("scratch-dir") !== "";
   const known = given.identities();
   // Without the private key, the file is also encrypted to a key that exists only in this process, so that it can be verified.
-  const own = isVerified && recipients.length > 0 && known.length === 0 ? [await newIdentity()] : [];
+  const own =
+    isVerified && recipients.length > 0 && known.length === 0 ? [await newIdentity(recipients)] : [];
   const packing = { compression, recipients: [...recipients, ...own.map(({ recipient }) => recipient)] };
   const earlier = await earlierFile(given, log);
   const location = earlier?.location ?? locationOf(given);

@@ -24,6 +24,7 @@ export const usageText = `Usage:
 
 LOCATION is the snapshot file: s3://BUCKET/KEY or a local path. FOLDER is s3://BUCKET[/PREFIX] or a local directory.
 S3 credentials are looked up as in the AWS CLI, for example in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
+Requests to S3 use the proxy in HTTPS_PROXY or HTTP_PROXY, except for the hosts in NO_PROXY.
 
 Commands:
   upload     Take a snapshot from a member, preferably a follower, and write it to LOCATION with a manifest next to
@@ -42,6 +43,8 @@ Options:
   --s3-endpoint URL          URL of the S3 server (default: AWS S3)
   --s3-region REGION         region of the bucket (default "us-east-1")
   --s3-path-style            use path-style URLs, with the bucket name in the path instead of the host name
+  --s3-sse AES256|aws:kms    upload, verify: request server-side encryption of new files (env: ETCDLIKE_S3_SSE)
+  --s3-sse-kms-key-id ID     upload, verify: the KMS key for aws:kms (env: ETCDLIKE_S3_SSE_KMS_KEY_ID)
   --endpoints URL,...        client URLs of the cluster's members
   --trusted-ca-file, --cert-file, --key-file FILE
                              CA bundle, client certificate and private key for https endpoints
@@ -51,13 +54,14 @@ Options:
   --scratch-dir DIR          directory for temporary files: the snapshot and the store restored from it
   --compression none|zstd    upload: compress the snapshot (default "none")
   --age-recipient KEY        upload: encrypt the snapshot to this age public key; may be repeated
-  --age-identity FILE        verify, bootstrap: file with the age private key
+  --age-identity FILE        upload, verify, bootstrap: file with the age private key
                              (env: ETCDLIKE_AGE_IDENTITY, which holds the key itself)
   --sha256 HEX               expected SHA-256 checksum of the snapshot file
   --revision N, --hash N     expected revision and HashKV hash of the restored store
   --latest                   verify, fetch, bootstrap: treat LOCATION as a FOLDER and use its newest verified snapshot
   --before TIME              with --latest, use the newest snapshot taken before TIME, such as 2026-03-10T02:00:00Z
   --cluster NAME             cluster name that upload records and --latest filters by (env: ETCDLIKE_CLUSTER)
+  --check                    verify: exit with code 1 if the snapshot is not sound
   --record                   verify: write the result to the manifest (env: ETCDLIKE_RECORD=true)
   --check-login              verify: report in loginProblem if the restored cluster would reject --user
                              (env: ETCDLIKE_CHECK_LOGIN=true)
@@ -79,6 +83,8 @@ export const s3Flags = {
   "s3-endpoint": text,
   "s3-region": { kind: "string", default: "us-east-1" },
   "s3-path-style": { kind: "boolean", default: "false" },
+  "s3-sse": text,
+  "s3-sse-kms-key-id": text,
 } as const;
 const snapshotFlags: OfflineFlags = {
   ...s3Flags,
@@ -97,6 +103,7 @@ const snapshotFlags: OfflineFlags = {
   latest: { kind: "boolean", default: "false" },
   before: text,
   cluster: text,
+  check: { kind: "boolean", default: "false" },
   record: { kind: "boolean", default: "" },
   "check-login": { kind: "boolean", default: "" },
   "reuse-before": text,
@@ -121,6 +128,8 @@ const variables: Readonly<Record<string, string>> = {
   record: "ETCDLIKE_RECORD",
   "check-login": "ETCDLIKE_CHECK_LOGIN",
   "reuse-before": "ETCDLIKE_REUSE_BEFORE",
+  "s3-sse": "ETCDLIKE_S3_SSE",
+  "s3-sse-kms-key-id": "ETCDLIKE_S3_SSE_KMS_KEY_ID",
 };
 
 export interface Inputs extends OfflineArguments {
@@ -154,7 +163,13 @@ export function folderOf(given: OfflineArguments): ArtifactLocation {
 }
 
 export function serverOf(given: OfflineArguments): S3Server {
+  const [sse, sseKmsKeyId] = ["s3-sse", "s3-sse-kms-key-id"].map((name) => given.text(name) || undefined);
+  if (sse !== undefined && sse !== "AES256" && sse !== "aws:kms")
+    throw new OfflineUsageError(`--s3-sse must be AES256 or aws:kms, not "${sse}"`);
+  if (sseKmsKeyId !== undefined && sse !== "aws:kms")
+    throw new OfflineUsageError("--s3-sse-kms-key-id needs --s3-sse aws:kms");
   return {
+    ...{ sse, sseKmsKeyId },
     endpoint: given.text("s3-endpoint") || undefined,
     region: given.text("s3-region"),
     isPathStyle: given.isSet("s3-path-style"),

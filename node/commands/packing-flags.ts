@@ -4,6 +4,7 @@ import { readFileSync } from "node:fs";
 import { compressions, type Packing } from "../backup/packing.ts";
 import type { Environment } from "../config/sources.ts";
 import { checkRecipients, parseIdentities } from "../lib/age.ts";
+import type { Logger } from "../lib/log.ts";
 import { type OfflineArguments, OfflineUsageError } from "./offline-flags.ts";
 
 export const packingFlags = {
@@ -12,7 +13,7 @@ export const packingFlags = {
 } as const;
 
 /** Rejects with an OfflineUsageError. */
-export async function packingOf(given: OfflineArguments): Promise<Packing> {
+export async function packingOf(given: OfflineArguments, log: Logger): Promise<Packing> {
   const compression = compressions.find((one) => one === given.text("compression"));
   if (compression === undefined) {
     throw new OfflineUsageError(
@@ -26,9 +27,10 @@ export async function packingOf(given: OfflineArguments): Promise<Packing> {
         .split(",")
         .map((one) => one.trim())
     : [];
-  await checkRecipients(recipients).catch((error: Error) => {
+  const warnings = await checkRecipients(recipients).catch((error: Error) => {
     throw new OfflineUsageError(error.message);
   });
+  for (const warning of warnings) log.warn(warning);
   return { compression, recipients };
 }
 

@@ -9,9 +9,39 @@ const identityPrefix = "AGE-SECRET-KEY-";
 /** The private key is missing, malformed or not the right one. The data may be intact. */
 export class KeyError extends Error {}
 
-/** Rejects with an Error that names the first value that is not a public key. */
-export async function checkRecipients(recipients: readonly string[]): Promise<void> {
-  if (recipients.length > 0) await encrypterFor(recipients);
+const isPostQuantum = (recipient: string) => /^age1(tag)?pq1/.test(recipient);
+/** The private key is in a device such as a YubiKey or a TPM, which only a plugin of age can use. */
+const isHardware = (recipient: string) => /^age1tag(pq)?1/.test(recipient);
+
+/** Rejects with an Error that names the first recipient that cannot be encrypted to. Returns warnings about the rest. */
+export async function checkRecipients(recipients: readonly string[]): Promise<readonly string[]> {
+  // Only an encryption shows whether a well-formed key is a valid point on its curve.
+  for (const recipient of recipients) {
+    await encrypted([], [recipient])
+      .next()
+      .catch(() => {
+        throw new Error(`invalid age recipient: ${faultOf(recipient)}`);
+      });
+  }
+  if (recipients.length > 0 && recipients.every(isHardware))
+    return [
+      "etcdlike cannot decrypt these files, because all age recipients are hardware keys: add a key from age-keygen",
+    ];
+  if (recipients.some(isPostQuantum) && !recipients.every(isPostQuantum))
+    return [
+      "the files are not post-quantum secure, because classic and post-quantum age recipients are mixed",
+    ];
+  return [];
+}
+
+function faultOf(recipient: string): string {
+  const isPrivate = /AGE-(SECRET-KEY|PLUGIN)-/i.test(recipient);
+  if (isPrivate || !recipient.startsWith("age1"))
+    return `got ${isPrivate ? "a private key" : `"${recipient}"`}, expected a public key that begins with age1`;
+  // The last "1" ends the prefix, because the Bech32 alphabet does not have that digit.
+  const plugin = /^age1(?!(?:pq|tag|tagpq)1)(.+)1[^1]+$/.exec(recipient)?.[1];
+  if (plugin === undefined) return `"${recipient}" is damaged or incomplete`;
+  return `"${recipient}" needs the plugin age-plugin-${plugin}, and plugins are not supported: use a key from age-keygen`;
 }
 
 /** Returns the private keys in the text of an identity file, as `age-keygen` writes it. Errors never show a key. */
@@ -19,17 +49,27 @@ export function parseIdentities(text: string, source: string): readonly string[]
   const lines = text.split("\n").map((line) => line.trim());
   const identities = lines.filter((line) => line !== "" && !line.startsWith("#"));
   if (identities.length > 0 && identities.every((line) => line.startsWith(identityPrefix))) return identities;
+  if (identities.some((line) => line.startsWith("AGE-PLUGIN-")))
+    throw new Error(
+      `${source} has the identity of an age plugin, which is not supported: decrypt the file with age`,
+    );
   throw new Error(`${source} is not an age identity file: expected lines that begin with ${identityPrefix}`);
 }
 
-export async function newIdentity(): Promise<{ readonly identity: string; readonly recipient: string }> {
-  const { generateX25519Identity, identityToRecipient } = await import("age-encryption");
-  const identity = await generateX25519Identity();
+/** The key is post-quantum if any of the recipients that it joins is, because a classic key would weaken the file. */
+export async function newIdentity(others: readonly string[] = []) {
+  const { generateHybridIdentity, generateX25519Identity, identityToRecipient } = await import(
+    "age-encryption"
+  );
+  const identity = await (others.some(isPostQuantum) ? generateHybridIdentity() : generateX25519Identity());
   return { identity, recipient: await identityToRecipient(identity) };
 }
 
+/** The recipients must have passed `checkRecipients`. */
 export async function* encrypted(pieces: Pieces, recipients: readonly string[]): AsyncGenerator<Uint8Array> {
-  const encrypter = await encrypterFor(recipients);
+  const { Encrypter } = await import("age-encryption");
+  const encrypter = new Encrypter();
+  for (const recipient of recipients) encrypter.addRecipient(recipient);
   yield* await encrypter.encrypt(webStreamOf(pieces));
 }
 
@@ -47,20 +87,6 @@ export async function* decrypted(pieces: Pieces, identities: readonly string[]):
     const isWrongKey = error.message.startsWith("no identity matched");
     throw isWrongKey ? new KeyError("wrong key: it is not encrypted to the given age identity") : error;
   });
-}
-
-async function encrypterFor(recipients: readonly string[]) {
-  const { Encrypter } = await import("age-encryption");
-  const encrypter = new Encrypter();
-  for (const recipient of recipients) {
-    try {
-      encrypter.addRecipient(recipient);
-    } catch {
-      const shown = recipient.toUpperCase().includes(identityPrefix) ? "a private key" : `"${recipient}"`;
-      throw new Error(`invalid age recipient: got ${shown}, expected a public key that begins with age1`);
-    }
-  }
-  return encrypter;
 }
 
 function webStreamOf(pieces: Pieces): ReadableStream<Uint8Array> {

@@ -1,0 +1,55 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { generateHybridIdentity, identityToRecipient } from "age-encryption";
+import { checkRecipients, encrypted, newIdentity, parseIdentities } from "./age.ts";
+
+const classic = (await newIdentity()).recipient;
+const postQuantum = await identityToRecipient(await generateHybridIdentity());
+const hardware = "age1tag1qwtgxfv2hyw68xcwu7neekp7n27p7cdwdrpm0lfpxkd3upsnr6u5gyewpvg";
+const plugin = "age1yubikey1qwtgxfv2hyw68xcwu7neekp7n27p7cdwdrpm0lfpxkd3upsnr6u5gwm330m";
+/** Well-formed, but not a point on the curve. */
+const offCurve = "age1tag1llllllllllllllllllllllllllllllllllllllllllllllllllll79zczy2";
+
+test("accepts native recipients of one kind without a warning", async () => {
+  for (const recipients of [[], [classic], [postQuantum], [classic, hardware]])
+    assert.deepEqual(await checkRecipients(recipients), []);
+});
+
+test("warns when only a hardware key could decrypt the files", async () => {
+  assert.match((await checkRecipients([hardware])).join(), /etcdlike cannot decrypt/);
+});
+
+test("warns about a mix of classic and post-quantum recipients", async () => {
+  for (const other of [classic, hardware])
+    assert.match((await checkRecipients([postQuantum, other])).join(), /not post-quantum secure/);
+});
+
+test("rejects a recipient that it cannot encrypt to, and says why", async () => {
+  const { identity } = await newIdentity();
+  for (const [recipient, message] of [
+    [plugin, /needs the plugin age-plugin-yubikey/],
+    [offCurve, /"age1tag1\w+" is damaged or incomplete/],
+    [classic.slice(0, -1), /is damaged or incomplete/],
+    ["ssh-ed25519 AAAA", /expected a public key that begins with age1/],
+    [identity, /got a private key, expected a public key that begins with age1$/],
+  ] as const) {
+    await assert.rejects(checkRecipients([classic, recipient]), message);
+  }
+});
+
+test("names a plugin identity as the problem of an identity file, without showing it", () => {
+  assert.throws(() => parseIdentities("AGE-PLUGIN-YUBIKEY-1QQQ", "key.txt"), {
+    message: "key.txt has the identity of an age plugin, which is not supported: decrypt the file with age",
+  });
+});
+
+test("a temporary key does not add a classic recipient to a post-quantum file", async () => {
+  const { recipient } = await newIdentity([postQuantum]);
+  const { value: header } = await encrypted([], [postQuantum, recipient]).next();
+  assert.deepEqual(
+    Buffer.from(header)
+      .toString("latin1")
+      .match(/^-> \S+/gm),
+    ["-> mlkem768x25519", "-> mlkem768x25519"],
+  );
+});
