@@ -1,12 +1,24 @@
-// The S3 store on a real MinIO: conditional writes, versions, Object Lock and multipart uploads.
+// The S3 store on a real MinIO: conditional writes, versions, Object Lock, multipart uploads and server-side encryption.
 import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
 import { after, before, test } from "node:test";
-import { CreateMultipartUploadCommand, ListMultipartUploadsCommand } from "@aws-sdk/client-s3";
+import {
+  CreateMultipartUploadCommand,
+  GetBucketLifecycleConfigurationCommand,
+  HeadObjectCommand,
+  ListMultipartUploadsCommand,
+  PutBucketLifecycleConfigurationCommand,
+} from "@aws-sdk/client-s3";
 import { parseFolder, type S3Server } from "../../../node/backup/location.ts";
 import { openStore } from "../../../node/backup/open-store.ts";
 import { type ArtifactStore, isRejectedCredentials, MissingArtifact } from "../../../node/backup/store.ts";
+import { runBackupCommand } from "../../../node/commands/backup-command.ts";
+import { newIdentity } from "../../../node/lib/age.ts";
 import { utf8 } from "../../../node/lib/bytes.ts";
-import { type Minio, startMinio } from "../../tools/minio.ts";
+import { silentLogger as log } from "../../../node/lib/log.ts";
+import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
+import { type Minio, minioKmsKeyId, startMinio } from "../../tools/minio.ts";
+import { startMember } from "../snapshot/support.ts";
 
 let minio: Minio;
 
@@ -104,7 +116,84 @@ test("a wrong key and an invalid session token count as rejected credentials, an
     process.env = { ...env, [name]: "wrong" };
     const folder = await folderIn(minio.bucket);
     await assert.rejects(folder.extendedBy("a").write([utf8("a")]), isRejectedCredentials, name);
+    await assert.rejects(
+      folder.extendedBy("a").write([new Uint8Array(15 << 20)]),
+      isRejectedCredentials,
+      name,
+    );
     await assert.rejects(textOf(folder.extendedBy("a")), isRejectedCredentials, name);
     await assert.rejects(namesIn(folder), isRejectedCredentials, name);
   }
+});
+
+async function encryptionOf(Key: string): Promise<string> {
+  const head = await minio.client.send(new HeadObjectCommand({ Bucket: minio.bucket, Key }));
+  return `${head.ServerSideEncryption ?? "none"} ${head.SSEKMSKeyId ?? ""}`.trim();
+}
+
+test("small, multipart and replaced objects are encrypted by the server", async () => {
+  const folder = await folderIn(minio.bucket, { sse: "AES256" });
+  await folder.extendedBy("probe").probe();
+  await folder.extendedBy("small").write([utf8("a")]);
+  await folder.extendedBy("large").write([new Uint8Array(17 << 20)]);
+  await folder.extendedBy("replaced").replace(utf8("a"));
+  for (const name of ["small", "large", "replaced"])
+    assert.equal(await encryptionOf(`folder/${name}`), "AES256");
+  assert.equal(await textOf(folder.extendedBy("small")), "a");
+});
+
+test("upload takes the server-side encryption of a snapshot and its manifest from flags or variables", async (t) => {
+  const member = await startMember(t, { kind: "etcdlike" });
+  const upload = (key: string, flags: readonly string[], environment: Record<string, string>) => {
+    const s3 = ["--s3-endpoint", minio.endpoint, "--s3-path-style", ...flags];
+    const argv = ["upload", `s3://${minio.bucket}/${key}`, "--endpoints", member.clientUrl, ...s3];
+    return runBackupCommand(argv, { log, environment });
+  };
+  const kms = `aws:kms arn:aws:kms:${minioKmsKeyId}`;
+  const variables = { ETCDLIKE_S3_SSE: "aws:kms", ETCDLIKE_S3_SSE_KMS_KEY_ID: minioKmsKeyId };
+  for (const [key, flags, environment, expected] of [
+    ["plain.db", [], {}, "none"],
+    ["flags.db", ["--s3-sse", "aws:kms", "--s3-sse-kms-key-id", minioKmsKeyId], {}, kms],
+    ["variables.db", [], variables, kms],
+  ] as const) {
+    const { exitCode, stdout } = await upload(key, flags, environment);
+    assert.equal(exitCode, 0, stdout);
+    assert.deepEqual(
+      [await encryptionOf(key), await encryptionOf(`${key}.manifest.json`)],
+      [expected, expected],
+    );
+  }
+  const unknownKey = await upload("other.db", [], { ...variables, ETCDLIKE_S3_SSE_KMS_KEY_ID: "unknown" });
+  assert.equal(unknownKey.exitCode, 1);
+});
+
+test("MinIO accepts the documented lifecycle rule for a locked bucket, and schedules the expiry", async () => {
+  const page = readFileSync(new URL("../../../docs/object-storage.md", import.meta.url), "utf8");
+  const LifecycleConfiguration = JSON.parse(/```json\n([^`]+)```/.exec(page)?.[1] ?? "");
+  const { bucket: Bucket, put } = await minio.createBucket("lifecycle", { lockDays: 1 });
+  await minio.client.send(new PutBucketLifecycleConfigurationCommand({ Bucket, LifecycleConfiguration }));
+  const { Rules = [] } = await minio.client.send(new GetBucketLifecycleConfigurationCommand({ Bucket }));
+  assert.deepEqual(
+    Rules.flatMap((rule) => rule.NoncurrentVersionExpiration?.NoncurrentDays ?? []),
+    [7],
+  );
+  const expiryOf = async (Key: string) => {
+    await put(Key, utf8("a"));
+    return (await minio.client.send(new HeadObjectCommand({ Bucket, Key }))).Expiration;
+  };
+  assert.match((await expiryOf("archive/a")) ?? "", /rule-id="etcdlike-archive-expiry"/);
+  assert.equal(await expiryOf("snapshots/a"), undefined);
+});
+
+test("an upload to a post-quantum recipient is verified without adding a classic key", async (t) => {
+  const member = await startMember(t, { kind: "etcdlike" });
+  const { identity, recipient } = await newIdentity(["age1pq1"]);
+  const s3 = ["--s3-endpoint", minio.endpoint, "--s3-path-style"];
+  const file = [`s3://${minio.bucket}/pq.db`, ...s3, "--scratch-dir", scratchFolder(t)];
+  const upload = ["upload", ...file, "--endpoints", member.clientUrl, "--age-recipient", recipient];
+  assert.match((await runBackupCommand(upload, { log, environment: {} })).stdout, /"isSound":true/);
+  assert.doesNotMatch(Buffer.from(await minio.get("pq.db")).toString("latin1"), /^-> X25519/m);
+  const environment = { ETCDLIKE_AGE_IDENTITY: identity };
+  const { exitCode, stdout } = await runBackupCommand(["verify", ...file, "--check"], { log, environment });
+  assert.equal(exitCode, 0, stdout);
 });
