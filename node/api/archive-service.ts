@@ -10,7 +10,14 @@ import { WireError } from "../wire/error.ts";
 import { packEntries } from "../wire/packed-entries.ts";
 import type { Entry } from "../wire/raft.ts";
 import { Reader } from "../wire/reader.ts";
-import type { BaseResponse, EntriesResponse, Origin, RevisionAtResponse, TimeMark } from "../wire/rpc.ts";
+import type {
+  BaseResponse,
+  EntriesResponse,
+  FenceResponse,
+  Origin,
+  RevisionAtResponse,
+  TimeMark,
+} from "../wire/rpc.ts";
 import { type Call, MessagePiece } from "./call.ts";
 import { ApiError, apiError } from "./errors.ts";
 import type { MemberApi } from "./member-api.ts";
@@ -22,6 +29,8 @@ const stallSeconds = 60;
 /** Entries are sent in batches, which costs much less CPU than following each commit. */
 const pollMs = 100;
 const confirmEveryMs = 1_000;
+/** A caller that dies must not leave the cluster read-only for long. */
+const fenceSecondsMax = 300;
 /** The field `entries` of EntriesResponse. */
 const entriesField = 3;
 
@@ -99,6 +108,20 @@ export class ArchiveService {
     }
     const revisionMs = timeMarks.timeOf(revision) ?? 0;
     return { header: api.header(api.currentRevision), revision, revisionMs, nowMs };
+  }
+
+  async fence({ ttlSeconds }: { readonly ttlSeconds: number }, call: Call): Promise<FenceResponse> {
+    const { api } = this.#options;
+    if (ttlSeconds < 0 || ttlSeconds > fenceSecondsMax) {
+      throw new ApiError(
+        "InvalidArgument",
+        `etcdlike: ttl_seconds is ${ttlSeconds}, expected 0 to ${fenceSecondsMax}`,
+      );
+    }
+    api.fenceWrites(ttlSeconds * 1000);
+    api.options.log.warn("rejecting client writes for the archiver", { "ttl-seconds": ttlSeconds });
+    while (api.isFenced && api.replica.pendingProposals > 0 && !call.isCancelled) await api.delay(pollMs);
+    return { header: api.header(api.currentRevision) };
   }
 
   async *#follow(

@@ -1,7 +1,7 @@
 // The parts that all services share: the member, response headers, and the conversion of the replica's callbacks to
 // promises.
 
-import type { Applied, Outcome } from "../core/apply/outcome.ts";
+import { type Applied, type Outcome, refused } from "../core/apply/outcome.ts";
 import type { Requester } from "../core/auth/requester.ts";
 import type { ReadOutcome } from "../core/replica/read-barrier.ts";
 import type { Replica } from "../core/replica/replica.ts";
@@ -45,6 +45,7 @@ export class MemberApi {
   readonly replica: Replica;
   readonly callers: Callers;
   readonly #givingWay: (() => void)[] = [];
+  #fencedUntilMs: number | undefined;
 
   constructor(options: MemberApiOptions) {
     this.options = options;
@@ -60,6 +61,15 @@ export class MemberApi {
 
   get currentRevision(): number {
     return this.replica.store.currentRevision;
+  }
+
+  /** Rejects the writes of clients for this time, as a member that has stopped does. */
+  fenceWrites(durationMs: number): void {
+    this.#fencedUntilMs = this.options.clock.nowMs() + durationMs;
+  }
+
+  get isFenced(): boolean {
+    return this.#fencedUntilMs !== undefined && this.options.clock.nowMs() < this.#fencedUntilMs;
   }
 
   /**
@@ -124,6 +134,11 @@ export class MemberApi {
     done: (outcome: Outcome) => void,
     who: Requester,
   ): void {
+    // The archiver may have to authenticate again while it catches up.
+    if (this.isFenced && operation.authenticate === undefined) {
+      done(refused("stopped"));
+      return;
+    }
     const end = this.timeOperation(operation);
     if (end === undefined) {
       this.replica.propose(operation, done, who);

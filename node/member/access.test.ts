@@ -311,6 +311,7 @@ const table: ReadonlyMap<string, readonly Row[]> = new Map<string, readonly Row[
   [auth.authenticate.path, everybody({ name: "reader", password: "" })],
   [archive.entries.path, rootOnly()],
   [archive.base.path, rootOnly()],
+  [archive.fence.path, rootOnly()],
   [archive.revisionAt.path, user()],
   ...Object.values(usage).map(({ path }): [string, readonly Row[]] => [path, user()]),
   [auth.authEnable.path, rootOnly()],

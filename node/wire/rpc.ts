@@ -192,6 +192,7 @@ export type Greeting = Plain<archive.Greeting>;
 export type Origin = Plain<archive.Origin>;
 export type Backup = Plain<archive.Backup>;
 export type BaseResponse = Plain<archive.BaseResponse>;
+export type FenceResponse = Plain<archive.FenceResponse>;
 export type RevisionAtResponse = Plain<archive.RevisionAtResponse>;
 
 export type Footprint = Plain<usage.Footprint>;

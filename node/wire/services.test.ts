@@ -18,7 +18,7 @@ test("the table holds the methods of all services", () => {
     "v3lockpb.Lock": 2,
     "v3electionpb.Election": 5,
     "grpc.health.v1.Health": 3,
-    "etcdlikepb.Archive": 3,
+    "etcdlikepb.Archive": 4,
     "etcdlikepb.Usage": 3,
   });
   assert.equal(methodByPath.size, methods.length);

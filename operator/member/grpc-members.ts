@@ -19,6 +19,7 @@ import {
   makeGenericClientConstructor,
   type ServiceError,
 } from "@grpc/grpc-js";
+import { FenceRequestSchema, FenceResponseSchema } from "../../proto/gen/etcdlikepb/archive_pb.ts";
 import {
   AlarmRequest_AlarmAction,
   AlarmRequestSchema,
@@ -84,6 +85,7 @@ const methods = {
   defragment: method("Maintenance/Defragment", DefragmentRequestSchema, DefragmentResponseSchema),
   hashKv: method("Maintenance/HashKV", HashKVRequestSchema, HashKVResponseSchema),
   alarm: method("Maintenance/Alarm", AlarmRequestSchema, AlarmResponseSchema),
+  fence: { path: "/etcdlikepb.Archive/Fence", request: FenceRequestSchema, response: FenceResponseSchema },
 } as const;
 
 interface Connection {
@@ -210,6 +212,16 @@ export class GrpcMembers implements Members {
       const found = await this.#call(at, methods.hashKv, {}, wholeStoreTimeoutMs);
       return [found.hashRevision, found.compactRevision, found.hash].join("/");
     });
+  }
+
+  async fenceWrites(at: Endpoint, ttlSeconds: number): Promise<number> {
+    const { header } = await this.#call(
+      at,
+      methods.fence,
+      { ttlSeconds: BigInt(ttlSeconds) },
+      changeTimeoutMs,
+    );
+    return Number(header?.revision ?? 0n);
   }
 
   async disarm(at: Endpoint, id: string, alarm: "NOSPACE" | "CORRUPT"): Promise<void> {

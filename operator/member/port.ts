@@ -49,6 +49,8 @@ export interface Members {
   defragment(at: Endpoint): Promise<Defragmentation>;
   /** Returns the hash of the member's keys, with the revisions that belong to it. Undefined while it is not known. */
   hashKv(at: Endpoint): Promise<string | undefined>;
+  /** Makes the member reject client writes for this time. Resolves to a revision that no acknowledged write exceeds. */
+  fenceWrites(at: Endpoint, ttlSeconds: number): Promise<number>;
   /** Clears an alarm of a member. */
   disarm(at: Endpoint, id: string, alarm: "NOSPACE" | "CORRUPT"): Promise<void>;
   /** Reads all users and roles. Needs the role root while authentication is enabled. */

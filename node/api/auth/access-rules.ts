@@ -41,6 +41,7 @@ const rules: ReadonlyMap<string, AccessRule> = new Map<string, AccessRule>([
   [maintenance.downgrade.path, "root"],
   [archive.entries.path, "root"],
   [archive.base.path, "root"],
+  [archive.fence.path, "root"],
   [archive.revisionAt.path, "user"],
   ...Object.values(usage).map(({ path }): [string, AccessRule] => [path, "user"]),
   [auth.authenticate.path, "everybody"],

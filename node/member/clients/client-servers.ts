@@ -24,6 +24,7 @@ import type { Profiler } from "../../observe/profiles/profiler.ts";
 import { realClock } from "../../observe/real-clock.ts";
 import { type MemberMetrics, metricsContentType } from "../../observe/registry.ts";
 import type { Tracer } from "../../observe/tracing/tracer.ts";
+import { services as methods } from "../../wire/services.ts";
 import { openListeners } from "./client-listeners.ts";
 import type { ConnectionLimit } from "./connection-limit.ts";
 import { debugVars } from "./debug-vars.ts";
@@ -118,7 +119,8 @@ export async function openClientServers(options: ClientServersOptions): Promise<
       services.lock.stop();
       services.election.stop();
       await Promise.all([
-        grpc.stop(drainGraceMs),
+        // An archiver gets the last writes, also those of peers that are stopped at about the same time.
+        grpc.stop(drainGraceMs, [methods.archive.entries.path]),
         overHttp2.http.stop(drainGraceMs),
         overHttp2.metrics.stop(drainGraceMs),
         clientHttp.stop(drainGraceMs),

@@ -101,6 +101,7 @@ export function memberRoutes({
     unary(services.election.resign, (request, call) => election.resign(request, call)),
     serverStream(services.archive.entries, (request, call) => archive.entries(request, call)),
     serverStream(services.archive.base, (_request, call) => archive.base(call)),
+    unary(services.archive.fence, (request, call) => archive.fence(request, call)),
     unary(services.archive.revisionAt, (request) => archive.revisionAt(request)),
     unary(services.usage.children, (request, call) => usage.children(request, call)),
     unary(services.usage.top, (request, call) => usage.top(request, call)),

@@ -129,10 +129,12 @@ export class GrpcServer implements ConnectionHost, StreamHost {
     if (this.#isStopping) connection.drain();
   }
 
-  /** Ends streams, gives unary calls `graceMs` to finish, then closes every connection. */
-  async stop(graceMs: number): Promise<void> {
+  /** Ends streams, gives unary calls and the streams of `keptPaths` `graceMs` to finish, then closes every connection. */
+  async stop(graceMs: number, keptPaths: readonly string[] = []): Promise<void> {
     this.#isStopping = true;
-    for (const call of [...this.openStreams]) call.abort(apiError("stopped"));
+    for (const call of [...this.openStreams]) {
+      if (!keptPaths.includes(call.path ?? "")) call.abort(apiError("stopped"));
+    }
     for (const connection of [...this.#connections]) connection.drain();
     if (this.#connections.size === 0) return;
     const force = setTimeout(() => {

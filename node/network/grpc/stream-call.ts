@@ -27,7 +27,7 @@ import { isWholeMessage, type Message, MessageQueue, messageIn } from "./message
 import { RequestReader } from "./streams.ts";
 
 /** A streaming call that can be ended from outside. */
-export type OpenStream = Pick<Call, "abort">;
+export type OpenStream = Pick<Call, "abort"> & { readonly path?: string };
 
 export interface StreamHost extends CallHost {
   /** Runs `fn` once when the leader is lost. Returns a function that stops waiting. */
@@ -82,6 +82,10 @@ export class StreamCall implements Call, StreamOwner, Mortal {
     this.#incoming = new MessageQueue(host.messageBytesMax);
     this.#stream = connection.open(request.streamId, this, request.isRemoteOpen, request.bodyBytes);
     target.metrics.started();
+  }
+
+  get path(): string {
+    return this.#target.route.path;
   }
 
   /**

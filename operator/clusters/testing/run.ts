@@ -3,6 +3,7 @@
 import type { Condition } from "../../api/conditions.ts";
 import { labels } from "../../api/group.ts";
 import { kinds } from "../../kube/objects.ts";
+import type { Endpoint } from "../../member/port.ts";
 import { bindingType } from "../../model/bindings.ts";
 import type { Cluster, Defrag, Member, Role, User } from "../../model/objects.ts";
 import type { Restore, Snapshot } from "../../model/snapshot-objects.ts";
@@ -67,9 +68,11 @@ export class Run {
   /** The last events. */
   readonly told: string[] = [];
   readonly warnings: string[] = [];
+  readonly fences: { readonly address: string; readonly atMs: number }[] = [];
   holder = 0;
   /** Why users and roles cannot be listed. */
   accountsObstacle: string | undefined;
+  fetchPage: PassPorts["fetchPage"] = async () => undefined;
   readonly #options: RunOptions;
   readonly #memory = new Memory();
   readonly #secrets = new SecretReader(this.world.api, { nowMs: () => this.world.nowMs });
@@ -90,8 +93,12 @@ export class Run {
         world.checkPodCreation(request.body as StoredObject);
       }
       if (request.method === "DELETE" && request.path.includes("/pods/")) {
-        const { spec, status } = this.cluster();
-        world.checkPodDeletion(name, spec.replicas === 0 || status?.operation?.type === "Restore");
+        const { metadata, spec, status } = this.cluster();
+        const isDeleted = metadata.deletionTimestamp !== undefined;
+        world.checkPodDeletion(
+          name,
+          spec.replicas === 0 || status?.operation?.type === "Restore" || isDeleted,
+        );
       }
       if (request.method === "DELETE" && request.path.includes("/persistentvolumeclaims/")) {
         if (world.api.get("persistentvolumeclaims", name) !== undefined) world.checkVolumeDeletion(name);
@@ -130,6 +137,11 @@ export class Run {
         status: { phase: "Verifying", conditions: [proven] },
       },
     });
+  }
+
+  /** Each member has acknowledged one more write than the one that was fenced before it. */
+  async fenceWrites({ address }: Endpoint): Promise<number> {
+    return 100 + this.fences.push({ address, atMs: this.world.nowMs });
   }
 
   /** An EtcdLikeDefrag of all members. */
@@ -293,6 +305,7 @@ export class Run {
         moveLeader: (at, toId) => guard(() => world.moveLeader(at, toId)),
         defragment: (at) => guard(() => world.defragment(at)),
         disarm: (at, id, alarm) => guard(() => world.disarm(at, id, alarm)),
+        fenceWrites: (at) => guard(() => this.fenceWrites(at)),
         hashKv: (at) => world.hashKv(at),
         readAuth: async (at) => world.accounts.read(at),
         changeAuth: (at, change, password) => guard(async () => world.accounts.change(at, change, password)),
@@ -301,7 +314,16 @@ export class Run {
       makePassword: () => `password-${++this.#passwords}`,
       secrets: this.#secrets,
       crdRevision: { read: async () => undefined },
-      clock: { nowMs: () => world.nowMs, wallMs: () => world.nowMs, after: () => () => {} },
+      fetchPage: this.fetchPage,
+      clock: {
+        nowMs: () => world.nowMs,
+        wallMs: () => world.nowMs,
+        after(delayMs, callback) {
+          world.nowMs += delayMs;
+          queueMicrotask(callback);
+          return () => {};
+        },
+      },
       holder: `operator-${this.holder}`,
       settings: {
         memberImageRepository: "etcdlike",

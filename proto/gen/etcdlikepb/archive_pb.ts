@@ -12,7 +12,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file etcdlikepb/archive.proto.
  */
 export const file_etcdlikepb_archive: GenFile = /*@__PURE__*/
-  fileDesc("ChhldGNkbGlrZXBiL2FyY2hpdmUucHJvdG8SCmV0Y2RsaWtlcGIiPAoIVGltZU1hcmsSDwoHdGltZV9tcxgBIAEoAxINCgVpbmRleBgCIAEoAxIQCghyZXZpc2lvbhgDIAEoAyIlCg5FbnRyaWVzUmVxdWVzdBITCgtzdGFydF9pbmRleBgBIAEoAyLrAQoPRW50cmllc1Jlc3BvbnNlEiwKBmhlYWRlchgBIAEoCzIcLmV0Y2RzZXJ2ZXJwYi5SZXNwb25zZUhlYWRlchITCgtzdGFydF9pbmRleBgCIAEoAxIPCgdlbnRyaWVzGAMgASgMEiMKBW1hcmtzGAQgAygLMhQuZXRjZGxpa2VwYi5UaW1lTWFyaxITCgtjb21wbGV0ZV9tcxgFIAEoAxImCghncmVldGluZxgGIAEoCzIULmV0Y2RsaWtlcGIuR3JlZXRpbmcSIgoGdG90YWxzGAcgASgLMhIuZXRjZGxpa2VwYi5Ub3RhbHMiegoIR3JlZXRpbmcSDgoGbm93X21zGAEgASgDEikKC29sZGVzdF9tYXJrGAIgASgLMhQuZXRjZGxpa2VwYi5UaW1lTWFyaxIPCgdtZW1iZXJzGAMgAygJEiIKBm9yaWdpbhgEIAEoCzISLmV0Y2RsaWtlcGIuT3JpZ2luIkYKBk9yaWdpbhIRCglkaXJlY3RvcnkYASABKAkSKQoNcmVzdG9yZWRfZnJvbRgCIAEoCzISLmV0Y2RsaWtlcGIuQmFja3VwIkkKBkJhY2t1cBIPCgdtZW1iZXJzGAEgAygJEg0KBWluZGV4GAIgASgDEhAKCHJldmlzaW9uGAMgASgDEg0KBXJhbmdlGAQgASgJIhsKBlRvdGFscxIRCglrZXlfY291bnQYASABKAMiDQoLQmFzZVJlcXVlc3QijQEKDEJhc2VSZXNwb25zZRIsCgZoZWFkZXIYASABKAsyHC5ldGNkc2VydmVycGIuUmVzcG9uc2VIZWFkZXISIgoEbWFyaxgCIAEoCzIULmV0Y2RsaWtlcGIuVGltZU1hcmsSHQoVbWluX2xlYXNlX3R0bF9zZWNvbmRzGAMgASgDEgwKBGJsb2IYBCABKAwiNgoRUmV2aXNpb25BdFJlcXVlc3QSDwoHdGltZV9tcxgBIAEoAxIQCghyZXZpc2lvbhgCIAEoAyJ5ChJSZXZpc2lvbkF0UmVzcG9uc2USLAoGaGVhZGVyGAEgASgLMhwuZXRjZHNlcnZlcnBiLlJlc3BvbnNlSGVhZGVyEhAKCHJldmlzaW9uGAIgASgDEhMKC3JldmlzaW9uX21zGAMgASgDEg4KBm5vd19tcxgEIAEoAzLfAQoHQXJjaGl2ZRJGCgdFbnRyaWVzEhouZXRjZGxpa2VwYi5FbnRyaWVzUmVxdWVzdBobLmV0Y2RsaWtlcGIuRW50cmllc1Jlc3BvbnNlIgAwARI9CgRCYXNlEhcuZXRjZGxpa2VwYi5CYXNlUmVxdWVzdBoYLmV0Y2RsaWtlcGIuQmFzZVJlc3BvbnNlIgAwARJNCgpSZXZpc2lvbkF0Eh0uZXRjZGxpa2VwYi5SZXZpc2lvbkF0UmVxdWVzdBoeLmV0Y2RsaWtlcGIuUmV2aXNpb25BdFJlc3BvbnNlIgBiBnByb3RvMw", [file_etcdserverpb_rpc]);
+  fileDesc("ChhldGNkbGlrZXBiL2FyY2hpdmUucHJvdG8SCmV0Y2RsaWtlcGIiPAoIVGltZU1hcmsSDwoHdGltZV9tcxgBIAEoAxINCgVpbmRleBgCIAEoAxIQCghyZXZpc2lvbhgDIAEoAyIlCg5FbnRyaWVzUmVxdWVzdBITCgtzdGFydF9pbmRleBgBIAEoAyLrAQoPRW50cmllc1Jlc3BvbnNlEiwKBmhlYWRlchgBIAEoCzIcLmV0Y2RzZXJ2ZXJwYi5SZXNwb25zZUhlYWRlchITCgtzdGFydF9pbmRleBgCIAEoAxIPCgdlbnRyaWVzGAMgASgMEiMKBW1hcmtzGAQgAygLMhQuZXRjZGxpa2VwYi5UaW1lTWFyaxITCgtjb21wbGV0ZV9tcxgFIAEoAxImCghncmVldGluZxgGIAEoCzIULmV0Y2RsaWtlcGIuR3JlZXRpbmcSIgoGdG90YWxzGAcgASgLMhIuZXRjZGxpa2VwYi5Ub3RhbHMiegoIR3JlZXRpbmcSDgoGbm93X21zGAEgASgDEikKC29sZGVzdF9tYXJrGAIgASgLMhQuZXRjZGxpa2VwYi5UaW1lTWFyaxIPCgdtZW1iZXJzGAMgAygJEiIKBm9yaWdpbhgEIAEoCzISLmV0Y2RsaWtlcGIuT3JpZ2luIkYKBk9yaWdpbhIRCglkaXJlY3RvcnkYASABKAkSKQoNcmVzdG9yZWRfZnJvbRgCIAEoCzISLmV0Y2RsaWtlcGIuQmFja3VwIkkKBkJhY2t1cBIPCgdtZW1iZXJzGAEgAygJEg0KBWluZGV4GAIgASgDEhAKCHJldmlzaW9uGAMgASgDEg0KBXJhbmdlGAQgASgJIhsKBlRvdGFscxIRCglrZXlfY291bnQYASABKAMiDQoLQmFzZVJlcXVlc3QijQEKDEJhc2VSZXNwb25zZRIsCgZoZWFkZXIYASABKAsyHC5ldGNkc2VydmVycGIuUmVzcG9uc2VIZWFkZXISIgoEbWFyaxgCIAEoCzIULmV0Y2RsaWtlcGIuVGltZU1hcmsSHQoVbWluX2xlYXNlX3R0bF9zZWNvbmRzGAMgASgDEgwKBGJsb2IYBCABKAwiNgoRUmV2aXNpb25BdFJlcXVlc3QSDwoHdGltZV9tcxgBIAEoAxIQCghyZXZpc2lvbhgCIAEoAyJ5ChJSZXZpc2lvbkF0UmVzcG9uc2USLAoGaGVhZGVyGAEgASgLMhwuZXRjZHNlcnZlcnBiLlJlc3BvbnNlSGVhZGVyEhAKCHJldmlzaW9uGAIgASgDEhMKC3JldmlzaW9uX21zGAMgASgDEg4KBm5vd19tcxgEIAEoAyIjCgxGZW5jZVJlcXVlc3QSEwoLdHRsX3NlY29uZHMYASABKAMiPQoNRmVuY2VSZXNwb25zZRIsCgZoZWFkZXIYASABKAsyHC5ldGNkc2VydmVycGIuUmVzcG9uc2VIZWFkZXIynwIKB0FyY2hpdmUSRgoHRW50cmllcxIaLmV0Y2RsaWtlcGIuRW50cmllc1JlcXVlc3QaGy5ldGNkbGlrZXBiLkVudHJpZXNSZXNwb25zZSIAMAESPQoEQmFzZRIXLmV0Y2RsaWtlcGIuQmFzZVJlcXVlc3QaGC5ldGNkbGlrZXBiLkJhc2VSZXNwb25zZSIAMAESTQoKUmV2aXNpb25BdBIdLmV0Y2RsaWtlcGIuUmV2aXNpb25BdFJlcXVlc3QaHi5ldGNkbGlrZXBiLlJldmlzaW9uQXRSZXNwb25zZSIAEj4KBUZlbmNlEhguZXRjZGxpa2VwYi5GZW5jZVJlcXVlc3QaGS5ldGNkbGlrZXBiLkZlbmNlUmVzcG9uc2UiAGIGcHJvdG8z", [file_etcdserverpb_rpc]);
 
 /**
  * At time_ms (Unix time on the member's clock), the member had applied the entries up to index, and was at revision.
@@ -354,6 +354,44 @@ export const RevisionAtResponseSchema: GenMessage<RevisionAtResponse> = /*@__PUR
   messageDesc(file_etcdlikepb_archive, 10);
 
 /**
+ * @generated from message etcdlikepb.FenceRequest
+ */
+export type FenceRequest = Message<"etcdlikepb.FenceRequest"> & {
+  /**
+   * The fence ends after this time, at most 300. It replaces that of an earlier request, so 0 lifts a fence.
+   *
+   * @generated from field: int64 ttl_seconds = 1;
+   */
+  ttlSeconds: bigint;
+};
+
+/**
+ * Describes the message etcdlikepb.FenceRequest.
+ * Use `create(FenceRequestSchema)` to create a new message.
+ */
+export const FenceRequestSchema: GenMessage<FenceRequest> = /*@__PURE__*/
+  messageDesc(file_etcdlikepb_archive, 11);
+
+/**
+ * @generated from message etcdlikepb.FenceResponse
+ */
+export type FenceResponse = Message<"etcdlikepb.FenceResponse"> & {
+  /**
+   * The member has acknowledged no write with a higher revision.
+   *
+   * @generated from field: etcdserverpb.ResponseHeader header = 1;
+   */
+  header?: ResponseHeader | undefined;
+};
+
+/**
+ * Describes the message etcdlikepb.FenceResponse.
+ * Use `create(FenceResponseSchema)` to create a new message.
+ */
+export const FenceResponseSchema: GenMessage<FenceResponse> = /*@__PURE__*/
+  messageDesc(file_etcdlikepb_archive, 12);
+
+/**
  * What a continuous archive needs from a member. etcd does not have this service.
  *
  * @generated from service etcdlikepb.Archive
@@ -391,6 +429,18 @@ export const Archive: GenService<{
     methodKind: "unary";
     input: typeof RevisionAtRequestSchema;
     output: typeof RevisionAtResponseSchema;
+  },
+  /**
+   * Makes this member reject new writes of clients with UNAVAILABLE, so that an archiver can store the last one before
+   * the cluster is stopped. Logins and lease renewals go on. Responds when the writes in flight have ended. The fence is not
+   * replicated, and ends with a restart. Requires the root role.
+   *
+   * @generated from rpc etcdlikepb.Archive.Fence
+   */
+  fence: {
+    methodKind: "unary";
+    input: typeof FenceRequestSchema;
+    output: typeof FenceResponseSchema;
   },
 }> = /*@__PURE__*/
   serviceDesc(file_etcdlikepb_archive, 0);
