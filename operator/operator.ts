@@ -191,6 +191,7 @@ export async function runOperator(
         holder: identity,
         settings: memberSettings,
         memory: new Memory(),
+        fetchPage,
         archiveOf: (cluster) => snapshots.archiveOf(cluster),
         readCached: (namespace, name) =>
           readCopies(copiesOf(scope.accessible), namespace, name, scope.accountsObstacleOf(namespace)),

@@ -113,5 +113,8 @@ export function clusterLabels(cluster: string): Readonly<Record<string, string>>
 /** On members: the operator removes the member from the cluster before its object is deleted. */
 export const memberFinalizer = `${group}/member`;
 
+/** On clusters with a continuous archive: the archiver stores the last write before it is deleted with the cluster. */
+export const archiveFinalizer = `${group}/archive`;
+
 /** On snapshots: the operator removes the stored file, if it is to go, before the object is deleted. */
 export const snapshotFinalizer = `${group}/snapshot`;

@@ -26,11 +26,11 @@ import { createPod, tryPod } from "./act-pods.ts";
 import { deleteBinding, writeBinding } from "./bindings.ts";
 import { type Action, isAboutCertificates } from "./decide/action.ts";
 import { endpointOf } from "./endpoint.ts";
+import { type LastWritePorts, stopMembers } from "./last-writes.ts";
 import { makeSecret } from "./passwords.ts";
 import { create, done, ifThere, type Outcome, patch, remove, resize } from "./requests.ts";
 
-export interface ActPorts extends CertificatePorts {
-  readonly members: Members;
+export interface ActPorts extends CertificatePorts, LastWritePorts {
   /** A random one. */
   readonly makePassword: () => string;
 }
@@ -155,9 +155,7 @@ export async function perform(ports: ActPorts, observation: Observation, action:
         action.pods.map(({ name }) => name),
         "new",
       );
-      await Promise.all(
-        action.pods.map(({ name, uid }) => ifThere(remove(client, at(kinds.pod, name), uid))),
-      );
+      await stopMembers(ports, observation, action.pods);
       return done;
     }
     case "AddLearner":

@@ -17,6 +17,7 @@ import { kinds, resourcePath } from "../kube/objects.ts";
 import { type Refusal, refusalOf } from "../kube/refusal.ts";
 import { canonical } from "../lib/canonical.ts";
 import { describeError } from "../lib/log.ts";
+import { isWithin } from "../lib/time.ts";
 import { MemberError } from "../member/port.ts";
 import type { Cluster, Defrag, Member } from "../model/objects.ts";
 import type { Observation } from "../model/observation.ts";
@@ -27,6 +28,7 @@ import { type Action, isAboutCertificates, isGrave, memberOf, subjectOf } from "
 import { decide } from "./decide/decide.ts";
 import type { Decision, Step } from "./decide/decision.ts";
 import { statusWithoutCluster } from "./decide/defragment.ts";
+import { hasArchiveFinalizer, stopMembers, updateArchiveFinalizer, warnOfLastWrites } from "./last-writes.ts";
 import { memberStatusesOf } from "./member-status.ts";
 import { type ObservePorts, observe } from "./observe.ts";
 import type { Remains } from "./readers.ts";
@@ -39,10 +41,6 @@ export interface PassPorts extends ObservePorts, ActPorts {
   readonly readFresh: (namespace: string, name: string) => Promise<ClusterState>;
   /** Reads the remains of a cluster that the cached copies say is gone. */
   readonly readRemains: (namespace: string, name: string) => Promise<Remains>;
-  readonly tell: (
-    cluster: Cluster,
-    event: { type: "Normal" | "Warning"; reason: string; message: string },
-  ) => void;
   readonly onAction: (cluster: Cluster, action: ActionSummary, result: "success" | "error") => void;
 }
 
@@ -51,6 +49,8 @@ type ActionSummary = Pick<Action, "kind" | "why"> & { readonly member: string | 
 const refusedMs = 1_000;
 const refusedByOthersMs = 10_000;
 const otherOperatorMs = 30_000;
+/** A deletion is held up for this long by requests that fail. */
+const finalizeRetryMs = 60_000;
 
 /** Returns after how many milliseconds the cluster wants another pass; undefined waits for a change. */
 export async function pass(ports: PassPorts, namespace: string, name: string): Promise<number | undefined> {
@@ -58,6 +58,7 @@ export async function pass(ports: PassPorts, namespace: string, name: string): P
   if (isGone(cached)) {
     const remains = await ports.readRemains(namespace, name);
     if (!isGone(remains)) return 0;
+    if (hasArchiveFinalizer(remains.cluster)) return finalize(ports, remains.cluster);
     await releaseMembers(ports, remains.members);
     for (const { metadata } of cached.deliveries ?? []) {
       await deleteBinding(
@@ -72,6 +73,7 @@ export async function pass(ports: PassPorts, namespace: string, name: string): P
   }
   const other = otherOperatorOf(ports, cached.cluster);
   if (other !== undefined) return otherOperatorMs;
+  if (cached.cluster !== undefined && (await updateArchiveFinalizer(ports, cached.cluster))) return 0;
   await releaseMembers(ports, ofEarlier(cached));
   let observation = await observe(ports, cached);
   let decision = decide(observation);
@@ -90,6 +92,29 @@ export async function pass(ports: PassPorts, namespace: string, name: string): P
   // A binding is rendered from what its decision saw: the new status may already lack a password.
   const isBinding = decision.action.kind === "WriteBinding";
   return act(ports, isBinding ? observation : { ...observation, cluster }, decision.action);
+}
+
+/** Stops the members of a cluster that is being deleted while its archiver still runs, and lets the deletion go on. */
+async function finalize(ports: PassPorts, cluster: Cluster): Promise<number> {
+  const { namespace, name, uid, finalizers = [], deletionTimestamp = "" } = cluster.metadata;
+  // With --cascade=orphan the members go on. Once that finalizer is gone, the cluster owns none of them any more.
+  try {
+    const state = finalizers.includes("orphan") ? undefined : await ports.readFresh(namespace, name);
+    if (state?.cluster?.metadata.uid === uid) {
+      const observation = await observe(ports, state);
+      const isOwned = (pod: string) => observation.members.some(({ metadata }) => metadata.name === pod);
+      await stopMembers(
+        ports,
+        observation,
+        observation.pods.filter((pod) => !pod.isTerminating && isOwned(pod.name)),
+      );
+    }
+  } catch (error) {
+    if (isWithin(finalizeRetryMs, deletionTimestamp, ports.clock.wallMs())) throw error;
+    warnOfLastWrites(ports, cluster, describeError(error));
+  }
+  await updateArchiveFinalizer(ports, cluster);
+  return 0;
 }
 
 async function act(ports: PassPorts, observation: Observation, action: Action): Promise<number> {

@@ -291,6 +291,8 @@ async function usedByPasses(): Promise<Set<string>> {
   await run.until(() => run.isReady());
   run.world.nowMs += 86_400_000;
   await run.until(() => runs() === 0);
+  run.set({ version: "0.3.0", backup: { continuous: { destination: { pvc: { claimName: "backups" } } } } });
+  await run.passes();
   return used;
 }
 

@@ -74,7 +74,7 @@ seccompProfile:
 {{- define "etcdlike.rules" -}}
 - apiGroups: [etcdlike.io]
   resources: [etcdlikeclusters]
-  verbs: [get, list, watch]
+  verbs: [get, list, watch, patch]
 - apiGroups: [etcdlike.io]
   resources: [etcdlikeclusters/status]
   verbs: [update]

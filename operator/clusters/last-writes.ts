@@ -1,0 +1,123 @@
+// Gets the last acknowledged write into the continuous archive before all members stop, for a restore or a deletion. The
+// operator fences client writes on every member, and waits until the archiver reports that it has stored everything up to
+// the fence. Nothing is recorded: the fence expires by itself, and an operator that restarts sets it again.
+import { archiveFinalizer, labels } from "../api/group.ts";
+import { ApiError, type KubeClient } from "../kube/client.ts";
+import { kinds, resourcePath } from "../kube/objects.ts";
+import { type Clock, pause } from "../lib/clock.ts";
+import { describeError } from "../lib/log.ts";
+import type { Members } from "../member/port.ts";
+import { archiverReportOf } from "../model/archiver-report.ts";
+import { hostPort, metricsPort } from "../model/names.ts";
+import type { Cluster } from "../model/objects.ts";
+import type { Observation } from "../model/observation.ts";
+import { isAtLeast030 } from "../model/releases.ts";
+import { archiveLabelOf } from "../render/archive.ts";
+import { endpointOf } from "./endpoint.ts";
+import { ifThere, patch, remove } from "./requests.ts";
+import type { Pod } from "./state.ts";
+
+export interface LastWritePorts {
+  readonly client: KubeClient;
+  readonly members: Members;
+  readonly clock: Clock;
+  /** Gets a path from ADDRESS:PORT over HTTP. Resolves to undefined when that fails. */
+  readonly fetchPage: (address: string, path: string) => Promise<string | undefined>;
+  readonly tell: (
+    cluster: Cluster,
+    event: { type: "Normal" | "Warning"; reason: string; message: string },
+  ) => void;
+}
+
+/** A healthy archiver needs about four seconds. The reconcile waits in place, so the limit is short. */
+const archiverSecondsMax = 20;
+/** This also covers the time until the kubelets have stopped the members. */
+const fenceSeconds = 60;
+const pollMs = 250;
+
+/** Deletes the Pods of members once the archive has their last write, or once that turns out to be impossible. */
+export async function stopMembers(
+  ports: LastWritePorts,
+  observation: Observation,
+  pods: readonly { readonly name: string; readonly uid: string }[],
+): Promise<void> {
+  const { cluster } = observation;
+  if (cluster.spec.backup?.continuous !== undefined && pods.length > 0) {
+    const problem = await archiveLastWrites(ports, observation).catch(describeError);
+    if (problem !== undefined) warnOfLastWrites(ports, cluster, problem);
+  }
+  const { namespace } = cluster.metadata;
+  await Promise.all(
+    pods.map(({ name, uid }) =>
+      ifThere(remove(ports.client, resourcePath(kinds.pod, { namespace, name }), uid)),
+    ),
+  );
+}
+
+export function warnOfLastWrites({ tell }: LastWritePorts, cluster: Cluster, problem: string): void {
+  const message = `stopping all members, although the archive may lack their last writes: ${problem}`;
+  tell(cluster, { type: "Warning", reason: "LastWritesNotArchived", message });
+}
+
+/** Resolves to the reason for giving up, or to undefined when the archive is complete. */
+async function archiveLastWrites(
+  ports: LastWritePorts,
+  observation: Observation,
+): Promise<string | undefined> {
+  const { clock, members } = ports;
+  const { cluster, probes, roster } = observation;
+  if (!isAtLeast030(cluster.spec.version)) return "fencing writes needs spec.version 0.3.0 or newer";
+  if (roster === undefined) return "the cluster has no quorum, or rejects the operator's login";
+  const voters = Object.entries(probes).filter(([, probe]) => probe.isAnswered && !probe.isLearner);
+  const revisions = voters.map(([name]) => members.fenceWrites(endpointOf(observation, name), fenceSeconds));
+  const revision = Math.max(...(await Promise.all(revisions)));
+  // Changes of leases and users have no revision, so the time has to be reached as well.
+  const fencedMs = clock.wallMs();
+  const deadlineMs = clock.nowMs() + archiverSecondsMax * 1_000;
+  while (clock.nowMs() < deadlineMs) {
+    const { lastRecoverableRevision = 0, archivedUntil = "" } = (await archiveStatusOf(ports, cluster)) ?? {};
+    if (lastRecoverableRevision >= revision && Date.parse(archivedUntil) >= fencedMs) return undefined;
+    await pause(clock, pollMs, new AbortController().signal);
+  }
+  return `the archiver did not store revision ${revision} within ${archiverSecondsMax} s`;
+}
+
+/** Asks the archiver itself, because the cluster's status is only a copy that is refreshed rarely. */
+async function archiveStatusOf({ client, fetchPage }: LastWritePorts, { metadata }: Cluster) {
+  const { items } = (await client.request({
+    method: "GET",
+    path: resourcePath(kinds.pod, { namespace: metadata.namespace }),
+    query: { labelSelector: `${labels.snapshot}=${archiveLabelOf(metadata.name)},${labels.task}=archive` },
+  })) as { readonly items: readonly Pod[] };
+  const address = items.find(({ status }) => status?.phase === "Running")?.status?.podIP;
+  const text = address && (await fetchPage(hostPort(address, metricsPort), "/status"));
+  return archiverReportOf(text ?? "")?.reported;
+}
+
+export function hasArchiveFinalizer(cluster: Cluster | undefined): cluster is Cluster {
+  return cluster?.metadata.finalizers?.includes(archiveFinalizer) === true;
+}
+
+/**
+ * Adds or removes the finalizer that keeps the archiver running during a deletion. Resolves to true if it has changed the
+ * cluster. A rejection, for example by RBAC rules of an earlier release, only causes a warning.
+ */
+export async function updateArchiveFinalizer(ports: LastWritePorts, cluster: Cluster): Promise<boolean> {
+  const { spec, metadata } = cluster;
+  const { namespace, name, resourceVersion, deletionTimestamp, finalizers = [] } = metadata;
+  const isWanted = spec.backup?.continuous !== undefined && isAtLeast030(spec.version) && !deletionTimestamp;
+  if (isWanted === finalizers.includes(archiveFinalizer)) return false;
+  const others = finalizers.filter((one) => one !== archiveFinalizer);
+  const body = {
+    metadata: { resourceVersion, finalizers: isWanted ? [...others, archiveFinalizer] : others },
+  };
+  try {
+    await ifThere(patch(ports.client, resourcePath(kinds.cluster, { namespace, name }), body));
+    return true;
+  } catch (error) {
+    if (!(error instanceof ApiError) || deletionTimestamp !== undefined) throw error;
+    const message = `cannot update the finalizer ${archiveFinalizer}: ${error.message}`;
+    ports.tell(cluster, { type: "Warning", reason: "FinalizerNotUpdated", message });
+    return false;
+  }
+}
