@@ -99,6 +99,9 @@ function harmless(method: Method, transport: Transport, fields: Fields, serial: 
   if (method === maintenance.downgrade && fields["action"] === 1n && /3\.5/.test(String(fields["version"]))) {
     return { ...fields, action: 0n };
   }
+  // A fence would reject the writes that follow.
+  const ttlSeconds = Number(fields["ttl_seconds"]);
+  if (method === services.archive.fence && ttlSeconds > 0 && ttlSeconds <= 300) return {};
   return fields;
 }
 
