@@ -82,6 +82,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     "node/client",
     "node/backup",
     "node/console",
+    "node/observe",
     "node/member",
   ],
   node: ["node/lib", "node/config", "node/observe", "node/member", "node/commands"],

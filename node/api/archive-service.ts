@@ -97,6 +97,7 @@ export class ArchiveService {
   }): Promise<RevisionAtResponse> {
     const { api } = this.#options;
     const { timeMarks } = api.replica;
+    const directory = (await this.#options.readOrigin())?.directory ?? "";
     await api.readBarrier();
     const nowMs = timeMarks.nowMs();
     const revision = named || timeMarks.at(timeMs)?.revision;
@@ -107,7 +108,7 @@ export class ArchiveService {
       );
     }
     const revisionMs = timeMarks.timeOf(revision) ?? 0;
-    return { header: api.header(api.currentRevision), revision, revisionMs, nowMs };
+    return { header: api.header(api.currentRevision), revision, revisionMs, nowMs, directory };
   }
 
   async fence({ ttlSeconds }: { readonly ttlSeconds: number }, call: Call): Promise<FenceResponse> {

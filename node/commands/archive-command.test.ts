@@ -123,7 +123,6 @@ const faults: readonly (readonly [string, (segment: Path, location: string) => v
     (_, location) => writeFileSync(join(location, names.head(1)), ""),
     /000001\.head\.json is damaged/,
   ],
-  ["a missing range", (_, location) => rmSync(join(location, names.range(1))), /000001\.json is missing/],
   [
     "a later format",
     (_, location) => writeFileSync(join(location, names.range(1)), '{"format":2}'),
@@ -147,6 +146,40 @@ for (const [name, damage, message] of faults) {
     assert.deepEqual(readdirSync(folder), ["archive"]);
   });
 }
+
+test("an archive of 0.2.0 restores without the record of its range, whose loss is reported", async (t) => {
+  for (const damage of [rmSync, (path: string) => writeFileSync(path, "{")]) {
+    const { location } = copy(t);
+    damage(join(location, names.range(1)));
+    assert.equal((await rehearsed(location, "--timeline=1")).hash, 1676296272);
+    for (const command of ["status", "verify"]) {
+      const { exitCode, stderr } = await archive(command, location);
+      assert.deepEqual([exitCode, /ranges\/000001\.json is (missing|damaged)/.test(stderr)], [1, true]);
+    }
+  }
+});
+
+test("--check turns a stale archive and a negative verdict into exit code 1", async () => {
+  const stale = ["--check", "--max-lag=1s"];
+  const recent = ["--check", "--max-lag=36500d"];
+  for (const [argv, exitCode] of [
+    [["status"], 0],
+    [["status", ...recent], 0],
+    [["status", ...stale], 1],
+    [["rehearse", ...recent], 0],
+    [["rehearse", ...stale], 1],
+    [["rehearse", "--to-revision=8"], 0],
+    [["rehearse", "--to-revision=8", ...recent], 1],
+  ] as const)
+    assert.equal((await archive(...argv, stored)).exitCode, exitCode, argv.join(" "));
+});
+
+test("the only timeline that can be restored is not deleted", async (t) => {
+  const { location } = copy(t);
+  const { exitCode, stderr } = await archive("delete", location, "--timeline=1", "--yes");
+  assert.deepEqual([exitCode, /no other timeline can be restored/.test(stderr)], [1, true]);
+  assert.equal((await archive("verify", location)).exitCode, 0);
+});
 
 test("the time before a damaged segment can still be restored", async (t) => {
   for (const sequence of [3, 5]) {

@@ -1,5 +1,6 @@
-// The commands `etcdlike archive run|status|log|restore|verify|rehearse|bootstrap`.
+// The commands `etcdlike archive run|status|log|restore|verify|rehearse|bootstrap|delete`.
 
+import { randomBytes } from "node:crypto";
 import { createReadStream, existsSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, resolve } from "node:path";
@@ -8,21 +9,41 @@ import { Archive } from "../backup/archive/archive.ts";
 import { Archiver } from "../backup/archive/archiver.ts";
 import { listChanges } from "../backup/archive/changes.ts";
 import { ArchiveError } from "../backup/archive/format.ts";
-import { findPoint, overviewOf } from "../backup/archive/points.ts";
+import {
+  damageOf,
+  highestRevisionOf,
+  isUnhealed,
+  type Overview,
+  overviewOf,
+  rowsOf,
+  timeText,
+} from "../backup/archive/overview.ts";
+import { findPoint, notHeld, type Target } from "../backup/archive/points.ts";
 import { rehearse } from "../backup/archive/rehearse.ts";
-import { type Reached, restoreOnTrial, restoreToSnapshot } from "../backup/archive/restore.ts";
+import type { Workspace } from "../backup/archive/replay.ts";
+import { countKeys, type Reached, restoreOnTrial, restoreToSnapshot } from "../backup/archive/restore.ts";
+import { deleteRanges } from "../backup/archive/retention.ts";
 import { serveStatus } from "../backup/archive/status-server.ts";
-import { verifyArchive } from "../backup/archive/verify.ts";
+import { clockToleranceMs } from "../backup/archive/time.ts";
+import { checkKeys, verifyArchive } from "../backup/archive/verify.ts";
 import { digestOf } from "../backup/digest.ts";
 import { FileStore } from "../backup/file-store.ts";
 import { formFirstMember } from "../backup/first-member.ts";
 import { parseFolder, uriOf } from "../backup/location.ts";
 import { openStore } from "../backup/open-store.ts";
 import { MemberClient } from "../client/member-client.ts";
-import { bytesOfString } from "../lib/text/go-string.ts";
+import { keyOfText } from "../lib/text/key-text.ts";
 import { plainLine } from "../lib/text/plain-text.ts";
 import { checkRestore, nearestDirectory, restoreSnapshot } from "../migrate/snapshot-restore.ts";
-import { archiveFlags, archiveUsage, clusterOf, listenAddressOf, targetOf } from "./archive-flags.ts";
+import { realClock } from "../observe/real-clock.ts";
+import {
+  adoptedClusterOf,
+  archiveFlags,
+  archiveUsage,
+  clusterOf,
+  listenAddressOf,
+  targetOf,
+} from "./archive-flags.ts";
 import { changeHeading, changeJson, changeLine, statusJson, statusText } from "./archive-output.ts";
 import { newMemberOf, reported, reportedFailure } from "./backup-command.ts";
 import { count, formatOf, type Inputs, onlyArgument, readInputs, serverOf } from "./backup-flags.ts";
@@ -52,6 +73,7 @@ const commands: Readonly<Record<Word, (context: Context) => Promise<CommandResul
   verify,
   rehearse: (context) => withResult(context, runRehearsal),
   bootstrap: (context) => withResult(context, bootstrap),
+  delete: deleteTimeline,
 };
 
 /** `argv` holds the arguments after the word "archive". */
@@ -86,7 +108,11 @@ async function run({ given, terminal, archive }: Context): Promise<CommandResult
   const ending = Promise.withResolvers<Error | undefined>();
   const archiver = new Archiver({
     archive,
-    cluster,
+    endpoints: cluster.endpoints,
+    connect: (endpoint) => new MemberClient(endpoint, cluster.access),
+    adoptedCluster: adoptedClusterOf(given, environment),
+    time: { ...realClock, wallMs: Date.now },
+    newId: () => randomBytes(16).toString("hex"),
     packing: await packingOf(given, log),
     windowMs: durationOf(given, "window", 1_000),
     baseIntervalMs: durationOf(given, "base-interval", 1_000),
@@ -109,13 +135,66 @@ async function run({ given, terminal, archive }: Context): Promise<CommandResult
   return error === undefined ? printed("") : reportedFailure(error, "");
 }
 
+/** Damage that a later base snapshot has healed is a warning, unless --check is set. */
 async function status({ given, archive, uri }: Context): Promise<CommandResult> {
   const format = formatOf(given);
-  const { ranges, problems } = await overviewOf(archive);
-  const all = [...problems, ...ranges.flatMap(({ problem }) => problem ?? [])];
-  if (ranges.length === 0)
+  const overview = await overviewOf(archive);
+  const all = damageOf(overview);
+  const newest = overview.ranges.at(-1);
+  if (newest === undefined || rowsOf(overview.ranges).length === 0)
     return withProblems("", [...all, `there is no archive with a base snapshot at ${uri}`]);
-  return withProblems(format === "json" ? statusJson(ranges) : statusText(ranges), all);
+  const healed = overview.ranges
+    .flatMap((range) =>
+      range.damage.filter(
+        (one) => one.sequence !== undefined && (range !== newest || !isUnhealed(range, one)),
+      ),
+    )
+    .map(({ text }) => text)
+    .filter(() => !given.isSet("check"));
+  const identities = given.identities();
+  const errors = [
+    ...all.filter((text) => !healed.includes(text)),
+    ...(newest.bases.length === 0 ? [`range ${newest.record.number} has no base snapshot yet`] : []),
+    ...(identities.length === 0 ? [] : await checkKeys(archive, overview, identities)),
+    ...stalenessOf(given, overview),
+  ];
+  const result = withProblems(
+    format === "json" ? statusJson(overview, [...healed, ...errors]) : statusText(overview),
+    errors,
+  );
+  return {
+    ...result,
+    stderr: healed.map((text) => `Warning: ${plainLine(text)}\n`).join("") + result.stderr,
+  };
+}
+
+/** With --check, returns why the end of the archive is not known to be recent. */
+function stalenessOf(given: Inputs, { ranges }: Overview): readonly string[] {
+  const [maxLagMs, end] = [durationOf(given, "max-lag", 1_000), rowsOf(ranges).at(-1)];
+  if (!given.isSet("check") || end === undefined) return [];
+  const lagMs = Date.now() - end.last.timeMs;
+  const time = timeText(end.last.timeMs);
+  if (lagMs > maxLagMs)
+    return [`the archive is stale: it ends at ${time}, more than ${given.text("max-lag")} ago`];
+  return lagMs < -clockToleranceMs || end.period.skewMs !== 0
+    ? [`the archive ends at ${time}, by a clock that is wrong`]
+    : [];
+}
+
+async function deleteTimeline({ given, archive }: Context): Promise<CommandResult> {
+  const timeline = count(given, "timeline");
+  if (timeline === undefined) throw new OfflineUsageError("--timeline is required");
+  const overview = await overviewOf(archive);
+  const ranges = overview.ranges.filter(({ record }) => record.timeline === timeline);
+  if (ranges.length === 0) throw notHeld(overview, { kind: "latest", timeline });
+  if (!overview.ranges.some((range) => range.spans.length > 0 && !ranges.includes(range)))
+    throw new Error(`not deleting timeline ${timeline}, because no other timeline can be restored`);
+  const table = statusText({ ...overview, ranges });
+  if (!given.isSet("yes"))
+    return withProblems(table, ["nothing was deleted: pass --yes to delete this timeline"]);
+  return printed(
+    `${table}Deleted timeline ${timeline}, with ${await deleteRanges(archive, ranges)} files.\n`,
+  );
 }
 
 async function verify({ given, terminal, archive }: Context): Promise<CommandResult> {
@@ -132,7 +211,7 @@ async function log(context: Context): Promise<CommandResult> {
   const { given, terminal, archive } = context;
   const isJson = formatOf(given) === "json";
   const filter = {
-    prefix: bytesOfString(given.text("prefix")),
+    prefix: keyOfText(given.text("prefix")),
     sinceMs: timeOf(given, "since") ?? 0,
     untilMs: timeOf(given, "until") ?? Number.POSITIVE_INFINITY,
     timeline: count(given, "timeline"),
@@ -176,16 +255,40 @@ async function restore(context: Context): Promise<CommandResult> {
       );
   }
   if (existsSync(out)) throw new Error(`${out} exists`);
-  const point = await findPoint(archive, target);
+  const overview = await overviewOf(archive);
   const output = options?.dataDir ?? out;
   const workplace = workplaceOf(context, nearestDirectory(dirname(resolve(output))));
   return inWorkspace(workplace, async (workspace) => {
-    const { path, revision, timeline } = await restoreToSnapshot({ archive, point, workspace });
-    if (options !== undefined) await restoreSnapshot({ ...options, path });
+    const restoring = await restoringOf({ archive, overview, workspace }, target);
+    const { path, revision, timeline } = await restoreToSnapshot(restoring);
+    const missing = highestRevisionOf(overview) - revision;
+    if (options !== undefined && options.bumpRevision > 0 && options.bumpRevision <= missing) {
+      const advice = `Clients that have seen it will miss changes; restore again with a --bump-revision well above ${missing}`;
+      terminal.write(
+        2,
+        `Warning: the cluster has already been at revision ${revision + missing}. ${advice}\n`,
+      );
+    }
+    if (options !== undefined) await restoreSnapshot({ ...options, path, range: restoring.point.range.id });
     else if (!(await new FileStore(out).write(createReadStream(path, { highWaterMark: 1 << 20 }))))
       throw new Error(`${out} exists`);
     return printed(`Restored revision ${revision} of timeline ${timeline} to ${plainLine(output)}\n`);
   });
+}
+
+async function restoringOf(
+  {
+    archive,
+    overview,
+    workspace,
+  }: { readonly archive: Archive; readonly overview: Overview; readonly workspace: Workspace },
+  target: Target,
+) {
+  const point = await findPoint(archive, target, {
+    overview,
+    countKeys: (one) => countKeys({ archive, point: one, workspace }),
+  });
+  return { archive, point, workspace };
 }
 
 type Result = Readonly<Record<string, unknown>>;
@@ -197,30 +300,38 @@ async function withResult(
 ): Promise<CommandResult> {
   const resultFile = context.given.text("result-file");
   try {
-    return reported(await work(context), resultFile, 0);
+    const result = await work(context);
+    const isNegative = Object(result["verification"]).isSound === false && context.given.isSet("check");
+    return reported(result, resultFile, isNegative ? 1 : 0);
   } catch (error) {
     if (!(error instanceof Error) || error instanceof OfflineUsageError) throw error;
     return reportedFailure(error, resultFile);
   }
 }
 
-/** As with `snapshot verify`, the exit code says whether there is a verdict, and `verification` says which. */
+/** As with `snapshot verify`, the exit code without --check says whether there is a verdict, and `verification` says which. */
 async function runRehearsal(context: Context): Promise<Result> {
   const { given, terminal, archive, uri } = context;
   const target = targetOf(given);
-  const cluster = given.has("endpoints") ? clusterOf(given, terminal.environment) : undefined;
-  if (cluster !== undefined && (target.kind !== "latest" || target.timeline !== undefined)) {
+  const isLatest = target.kind === "latest" && target.timeline === undefined;
+  if (given.has("endpoints") && !isLatest)
     throw new OfflineUsageError(
       "--endpoints compares the cluster's current revision, so it excludes a target",
     );
-  }
+  const isCompared =
+    given.has("endpoints") || (isLatest && Boolean(terminal.environment["ETCDCTL_ENDPOINTS"]));
+  const cluster = isCompared ? clusterOf(given, terminal.environment) : undefined;
   try {
+    const overview = await overviewOf(archive);
+    const [stale] = isLatest && !isCompared ? stalenessOf(given, overview) : [];
+    if (stale !== undefined) throw new ArchiveError(stale);
     const restored = await inWorkspace(workplaceOf(context, tmpdir()), async (workspace) =>
       cluster === undefined
-        ? restoreOnTrial({ archive, point: await findPoint(archive, target), workspace })
+        ? restoreOnTrial(await restoringOf({ archive, overview, workspace }, target))
         : rehearse(archive, cluster, workspace),
     );
-    return { archive: { uri }, verification: { isSound: true, ...restored } };
+    const highestRevision = Math.max(restored.revision, highestRevisionOf(overview));
+    return { archive: { uri }, verification: { isSound: true, ...restored, highestRevision, isCompared } };
   } catch (error) {
     if (!(error instanceof ArchiveError)) throw error;
     const message = error.message.slice(0, 2_000);
@@ -231,16 +342,20 @@ async function runRehearsal(context: Context): Promise<Result> {
 async function bootstrap({ given, terminal, archive, uri }: Context): Promise<Result> {
   const target = targetOf(given);
   let reached: Reached | undefined;
-  const result = await formFirstMember(newMemberOf(given, terminal.log), async (directory) => {
+  const member = newMemberOf(given, terminal.log);
+  const isFromHighest =
+    given.isSet("bump-from-highest") || terminal.environment["ETCDLIKE_BUMP_FROM_HIGHEST"] === "true";
+  const result = await formFirstMember(member, async (directory) => {
     const workspace = { directory, identities: given.identities(), onProgress: progressOn(terminal) };
-    const { path, ...rest } = await restoreToSnapshot({
-      archive,
-      point: await findPoint(archive, target),
-      workspace,
-    });
+    const overview = await overviewOf(archive);
+    const restoring = await restoringOf({ archive, overview, workspace }, target);
+    const { path, ...rest } = await restoreToSnapshot(restoring);
     reached = rest;
+    const more =
+      isFromHighest && member.bumpRevision > 0 ? Math.max(0, highestRevisionOf(overview) - rest.revision) : 0;
     return {
       path,
+      overrides: { range: restoring.point.range.id, bumpRevision: member.bumpRevision + more },
       digest: await digestOf(createReadStream(path, { highWaterMark: 1 << 20 })),
       hashCheck: "required",
     };

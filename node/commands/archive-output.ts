@@ -1,16 +1,23 @@
 // Formats the output of `etcdlike archive status` and `etcdlike archive log`.
 
 import type { Change } from "../backup/archive/changes.ts";
-import { type Moment, type Recoverable, timeText } from "../backup/archive/points.ts";
+import { lineOf } from "../backup/archive/lineage.ts";
+import { type Overview, parentTimelineOf, type Row, rowsOf, timeText } from "../backup/archive/overview.ts";
+import type { Moment } from "../backup/archive/spans.ts";
 import { keyText } from "../lib/text/key-text.ts";
 import { plainLine } from "../lib/text/plain-text.ts";
 import { tableText } from "./table.ts";
 
-/** Returns one row for each range, and then a line for each gap. */
-export function statusText(ranges: readonly Recoverable[]): string {
-  const rows = ranges.map(({ record, bases, first, last }) => [
+/** Returns the table of what can be restored, and then a line for each gap, wrong clock and timeline that retention keeps. */
+export function statusText({ ranges }: Overview): string {
+  const rows = rowsOf(ranges);
+  const cells = rows.map(({ range: { record }, span, first, last }) => [
     ...[record.timeline, record.clusterId, timeText(first.timeMs), timeText(last.timeMs)],
-    ...[first.revision, last.revision, bases.length, bases.at(-1)?.encryption],
+    ...[first.revision, last.revision, span.bases.length, span.bases.at(-1)?.encryption],
+    ...[
+      last.revision === span.lastRevision ? (span.keyCount ?? undefined) : undefined,
+      parentTimelineOf(ranges, record),
+    ],
   ]);
   const headings = [
     "TIMELINE",
@@ -21,35 +28,66 @@ export function statusText(ranges: readonly Recoverable[]): string {
     "LAST REVISION",
     "BASES",
     "ENCRYPTION",
+    "KEYS",
+    "PARENT",
   ];
-  const gaps = gapsOf(ranges).map(
-    ({ timeline, after, before }) =>
-      `Gap on timeline ${timeline}: nothing can be restored between ${timeText(after.timeMs)} (revision ${after.revision}) ` +
-      `and ${timeText(before.timeMs)} (revision ${before.revision}).\n`,
-  );
-  return tableText([headings, ...rows]) + gaps.join("");
+  const momentText = ({ timeMs, revision }: Moment) => `${timeText(timeMs)} (revision ${revision})`;
+  const gaps = gapsOf(rows).map(({ timeline, after, before, hasRevisions }) => {
+    const what = hasRevisions ? "only revisions, not times, can" : "nothing can";
+    return `Gap on timeline ${timeline}: ${what} be restored between ${momentText(after)} and ${momentText(before)}.\n`;
+  });
+  const clocks = rows
+    .filter(({ period }) => period.skewMs !== 0)
+    .map(
+      ({ period, first, last }) =>
+        `The member's clock was ${period.skewMs / 1000} s off from ${momentText(first)} to ${momentText(last)}: restore these by revision.\n`,
+    );
+  const line = ranges
+    .slice(-1)
+    .flatMap((newest) => lineOf(ranges, newest).map(({ record }) => record.timeline));
+  const kept = [...new Set(rows.map(({ range }) => range.record.timeline))]
+    .filter((timeline) => !line.includes(timeline))
+    .map(
+      (timeline) =>
+        `Timeline ${timeline} is not known to be replaced by timeline ${line[0]}: it stays until "archive delete" removes it.\n`,
+    );
+  return tableText([headings, ...cells]) + [...gaps, ...clocks, ...kept].join("");
 }
 
-export function statusJson(ranges: readonly Recoverable[]): string {
+export function statusJson({ ranges }: Overview, problems: readonly string[]): string {
+  const rows = rowsOf(ranges);
   const shown = ({ timeMs, revision }: Moment) => ({ time: timeText(timeMs), revision });
   return `${JSON.stringify({
-    ranges: ranges.map(({ record: { number, timeline, clusterId }, bases, first, last, problem }) => ({
-      ...{ range: number, timeline, clusterId, first: shown(first), last: shown(last) },
-      bases: bases.map(({ mark, compression, encryption }) => ({ ...shown(mark), compression, encryption })),
-      problem,
-    })),
-    gaps: gapsOf(ranges).map(({ timeline, after, before }) => ({
-      timeline,
+    ranges: rows.map(({ range, span, period, first, last }) => {
+      const { number, timeline, clusterId } = range.record;
+      return {
+        ...{ range: number, timeline, clusterId, parentTimeline: parentTimelineOf(ranges, range.record) },
+        ...{ first: shown(first), last: shown(last), clockSkewSeconds: period.skewMs / 1000 || undefined },
+        keyCount: last.revision === span.lastRevision ? (span.keyCount ?? undefined) : undefined,
+        bases: span.bases.map(({ mark, compression, encryption }) => ({
+          ...shown(mark),
+          compression,
+          encryption,
+        })),
+        problem: range.isRestorable || span !== range.spans.at(-1) ? undefined : range.damage.at(-1)?.text,
+      };
+    }),
+    gaps: gapsOf(rows).map(({ after, before, ...rest }) => ({
+      ...rest,
       after: shown(after),
       before: shown(before),
     })),
+    problems,
   })}\n`;
 }
 
-function gapsOf(ranges: readonly Recoverable[]) {
-  return ranges.flatMap(({ record: { timeline }, first }, i) => {
-    const earlier = ranges.slice(0, i).findLast(({ record }) => record.timeline === timeline);
-    return earlier === undefined ? [] : [{ timeline, after: earlier.last, before: first }];
+function gapsOf(rows: readonly Row[]) {
+  return rows.flatMap(({ range: { record }, span, first }, i) => {
+    const { timeline } = record;
+    const earlier = rows.slice(0, i).findLast(({ range }) => range.record.timeline === timeline);
+    return earlier === undefined
+      ? []
+      : [{ timeline, after: earlier.last, before: first, hasRevisions: earlier.span === span }];
   });
 }
 

@@ -3,23 +3,18 @@
 import { tmpdir } from "node:os";
 import { createInterface } from "node:readline";
 import { Archive } from "../backup/archive/archive.ts";
-import { findPoint, type Target, timeText } from "../backup/archive/points.ts";
-import { type Replay, type Workspace, withReplay, withStoreOf } from "../backup/archive/replay.ts";
-import {
-  applyUndo,
-  type Keys,
-  keysInCluster,
-  keysInStore,
-  planUndo,
-  revisionAt,
-  revisionIfKept,
-} from "../backup/archive/undo.ts";
+import { timeText } from "../backup/archive/overview.ts";
+import type { Target } from "../backup/archive/points.ts";
+import { applyUndo, keysInCluster, type Outcome, planUndo, revisionIfKept } from "../backup/archive/undo.ts";
+import { type Past, type PastOptions, withPast } from "../backup/archive/undo-past.ts";
 import { UndoPlan } from "../backup/archive/undo-plan.ts";
 import { parseFolder } from "../backup/location.ts";
 import { openStore } from "../backup/open-store.ts";
-import { type ClusterAccess, firstResponding, type MemberClient } from "../client/member-client.ts";
-import { bytesOfString } from "../lib/text/go-string.ts";
-import { keyText } from "../lib/text/key-text.ts";
+import { spanOfPrefix } from "../client/key-pages.ts";
+import { firstResponding } from "../client/member-client.ts";
+import { successor } from "../lib/bytes.ts";
+import { keyOfText, keyText } from "../lib/text/key-text.ts";
+import { plainLine } from "../lib/text/plain-text.ts";
 import { clusterOf, targetOf, undoFlags, undoUsage } from "./archive-flags.ts";
 import { serverOf } from "./backup-flags.ts";
 import { type OfflineArguments, OfflineUsageError, readOfflineArguments } from "./offline-flags.ts";
@@ -30,20 +25,9 @@ import { failureOf, inWorkspace, type Terminal } from "./terminal.ts";
 const exitCodes = { done: 0, notConfirmed: 1, keysLeftAlone: 3 } as const;
 const leaseGoneText = "its lease no longer exists";
 
-interface Undo {
+interface Undo extends PastOptions {
   readonly given: OfflineArguments;
   readonly terminal: Terminal;
-  readonly cluster: ClusterAccess;
-  readonly client: MemberClient;
-  readonly prefix: Uint8Array;
-  readonly target: Target;
-  readonly workspace: Workspace;
-}
-
-interface Past {
-  readonly keys: Keys;
-  readonly revision: number;
-  readonly source: string;
 }
 
 /** `argv` holds the arguments after the word "undo". */
@@ -52,13 +36,23 @@ export async function runUndo(argv: readonly string[], terminal: Terminal): Prom
     const given = readOfflineArguments(argv, undoFlags);
     const target = checkedTarget(given);
     const cluster = clusterOf(given, terminal.environment);
-    const prefix = bytesOfString(given.text("prefix"));
+    const key = keyOfText(given.text("key"));
+    const span = given.has("key")
+      ? { start: key, end: successor(key) }
+      : spanOfPrefix(keyOfText(given.text("prefix")));
+    const sources = {
+      archive: given.has("archive")
+        ? new Archive(await openStore(parseFolder(given.text("archive"), serverOf(given))))
+        : undefined,
+      snapshotPath: given.has("snapshot") ? given.text("snapshot") : undefined,
+      allowsOtherCluster: given.isSet("allow-other-cluster"),
+    };
     const identities = identitiesOf(given, terminal.environment);
-    const { client } = await firstResponding(cluster, (one) => revisionIfKept(one, prefix, 0));
+    const { client } = await firstResponding(cluster, (one) => revisionIfKept(one, span, 0));
     try {
       const parent = given.text("scratch-dir") || tmpdir();
       return await inWorkspace({ parent, identities, terminal }, (workspace) =>
-        undo({ given, terminal, cluster, client, prefix, target, workspace }),
+        undo({ given, terminal, cluster, client, span, target, workspace, ...sources }),
       );
     } finally {
       client.close();
@@ -73,7 +67,8 @@ function checkedTarget(given: OfflineArguments): Target {
     throw new OfflineUsageError(text);
   };
   if (given.positionals.length > 0) fail(`accepts 0 arg(s), received ${given.positionals.length}`);
-  if (!given.has("prefix")) fail("--prefix is required");
+  if (given.has("prefix") && given.has("key")) fail("--prefix and --key exclude each other");
+  if (!given.has("prefix") && given.text("key") === "") fail("--prefix is required, or --key with a key");
   if (given.has("archive") && given.has("snapshot")) fail("--archive and --snapshot exclude each other");
   const target = targetOf(given);
   if (target.kind === "latest" && !given.has("snapshot")) fail("--to-time or --to-revision is required");
@@ -111,8 +106,7 @@ async function undo(context: Undo): Promise<CommandResult> {
       if (outcome === "done") workspace.onProgress(`put back ${++done} of ${total} keys`);
       else {
         leftAlone++;
-        const reason = outcome === "leaseGone" ? leaseGoneText : "it has changed since the preview";
-        terminal.write(1, `skip    ${keyText(kv.key)} (${reason})\n`);
+        terminal.write(1, `skip    ${keyText(kv.key)} (${reasonOf(outcome)})\n`);
       }
     }).catch((error: Error) => {
       throw new Error(
@@ -126,67 +120,28 @@ async function undo(context: Undo): Promise<CommandResult> {
   }
 }
 
+function reasonOf(outcome: Exclude<Outcome, "done">): string {
+  if (typeof outcome !== "string") return `it cannot be written: ${plainLine(outcome.details)}`;
+  return outcome === "leaseGone" ? leaseGoneText : "it has changed since the preview";
+}
+
 async function fillPlan(
   plan: UndoPlan,
   past: Past,
-  { client, prefix, terminal, workspace }: Undo,
+  { client, span, terminal, workspace }: Undo,
 ): Promise<void> {
-  const revision = (await revisionIfKept(client, prefix, 0)) ?? 0;
+  const revision = (await revisionIfKept(client, span, 0)) ?? 0;
+  const time = past.timeMs === undefined ? "an unknown time" : `or before ${timeText(past.timeMs)}`;
   terminal.write(
     1,
-    `Comparing revision ${past.revision}, from ${past.source}, with the current revision ${revision}.\n`,
+    `Comparing revision ${past.revision}, from ${past.source}, with the current revision ${revision}.\n` +
+      `Revision ${past.revision} was written at ${time}.\n`,
   );
-  const present = keysInCluster(client, prefix, revision);
-  for await (const step of planUndo({ past: past.keys, present }, client)) {
+  const present = keysInCluster(client, span, revision);
+  for await (const step of planUndo({ past: past.keys, present }, client, past.checkPair)) {
     plan.add(step);
     workspace.onProgress(`compared the keys up to ${keyText(step.kv.key)}`);
   }
-}
-
-/** The cluster's history comes first, unless a timeline is named: the cluster may be on another one. */
-async function withPast(context: Undo, use: (past: Past) => Promise<void>): Promise<void> {
-  const { given, cluster, client, prefix, target, workspace } = context;
-  const revision =
-    target.kind === "time"
-      ? await revisionAt(cluster, target.timeMs)
-      : target.kind === "revision"
-        ? target.revision
-        : undefined;
-  if (
-    revision !== undefined &&
-    target.timeline === undefined &&
-    (await revisionIfKept(client, prefix, revision)) !== undefined
-  ) {
-    return use({ keys: keysInCluster(client, prefix, revision), revision, source: "the cluster's history" });
-  }
-  const inStore = ({ backend }: Replay, at: number, source: string) =>
-    use({ keys: keysInStore(backend, prefix, at), revision: at, source });
-  if (given.has("archive")) {
-    const archive = new Archive(await openStore(parseFolder(given.text("archive"), serverOf(given))));
-    const point = await findPoint(archive, target);
-    const source = `timeline ${point.range.timeline} of the archive`;
-    return withReplay({ archive, point, workspace }, (replay) =>
-      inStore(replay, replay.store.currentRevision, source),
-    );
-  }
-  if (revision === undefined && target.kind === "time") {
-    throw new Error(
-      `no member knows its revision at ${timeText(target.timeMs)}: pass --archive, or --to-revision instead`,
-    );
-  }
-  if (!given.has("snapshot")) {
-    throw new Error(
-      `revision ${revision} is compacted or in the future: pass --archive or --snapshot to read it from a backup`,
-    );
-  }
-  return withStoreOf({ path: given.text("snapshot"), workspace }, (replay) => {
-    const { currentRevision, compactRevision } = replay.store;
-    const at = revision ?? currentRevision;
-    if (at >= compactRevision && at <= currentRevision) return inStore(replay, at, "the snapshot");
-    throw new Error(
-      `the snapshot has the revisions ${Math.max(1, compactRevision)} to ${currentRevision}, not ${at}`,
-    );
-  });
 }
 
 async function isConfirmed({ write }: Terminal): Promise<boolean> {

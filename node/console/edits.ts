@@ -159,7 +159,7 @@ function stepsOf(
 ): AsyncGenerator<Step> {
   let read = 0;
   async function* keysAt(at: number) {
-    for await (const kv of keysInCluster(client, prefix, at)) {
+    for await (const kv of keysInCluster(client, spanOfPrefix(prefix), at)) {
       stop.throwIfAborted();
       if (++read % 1000 === 0) onProgress(`Compared the keys up to ${keyText(kv.key)}`);
       yield kv;

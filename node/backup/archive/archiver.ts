@@ -1,238 +1,256 @@
-// Keeps an archive up to date with a cluster. It has no state of its own: at each start it reads where the archive ends.
-// Three loops run for a range: one gets entries (source.ts), one stores them (range-writer.ts), and one takes base snapshots
-// and applies the retention. Failures of members and of the storage are retried, and show as lag.
+// Keeps an archive up to date with a cluster. It has no state of its own: at each start it reads where the archive ends, and
+// finds the cluster that continues it (choose-cluster.ts). Then it runs a session for that range (session.ts), until no member
+// continues the range any more. Failures of members and of the storage are retried, and show as lag.
 
-import { randomBytes } from "node:crypto";
-import { setTimeout as sleep } from "node:timers/promises";
-import { type ClusterAccess, RequestError } from "../../client/member-client.ts";
 import type { Logger } from "../../lib/log.ts";
-import type { Packing } from "../packing.ts";
-import { type Archive, type Catalog, emptyTailOf, type Range, type Tail } from "./archive.ts";
-import { isBaseDue, takeBase } from "./bases.ts";
-import { ArchiveError, encodeRecord, type LogPosition, names, type RangeRecord } from "./format.ts";
-import { overviewOf, type Recoverable, recoverableOf } from "./points.ts";
-import { RangeWriter } from "./range-writer.ts";
-import { prune } from "./retention.ts";
-import { type Batch, type Break, EntrySource } from "./source.ts";
+import { isRejectedCredentials, type Probe } from "../store.ts";
+import { newRangeOf, type Option, survey } from "./choose-cluster.ts";
+import { encodeRecord, names, type RangeRecord } from "./format.ts";
+import { damageOf, type Overview, overviewOf, type Row, rowsOf } from "./overview.ts";
+import { settleMs } from "./range-writer.ts";
+import { type Part, runSession, type Session, type Settings } from "./session.ts";
+import { type Connection, EntrySource, isRejectedLogin, membersOf } from "./source.ts";
+import type { Depth } from "./spans.ts";
+import { clockToleranceMs, type Offset, offsetOf, sleep } from "./time.ts";
 
 const retryMs = { first: 250, most: 5_000 };
-/** A failed base snapshot is expensive for the member. */
-const baseRetryMs = { first: 1_000, most: 300_000 };
-const reopenMs = 250;
-const pruneEveryMsMax = 3_600_000;
+/** An endpoint that does not respond may be the archived cluster's, so no other cluster takes its place before this time. */
+const patienceMs = 30_000;
 const sameWarningEveryMs = 60_000;
 
-export interface ArchiverOptions {
-  readonly archive: Archive;
-  readonly cluster: ClusterAccess;
-  readonly packing: Packing;
-  /** The recovery window. */
-  readonly windowMs: number;
-  readonly baseIntervalMs: number;
-  readonly segmentIntervalMs: number;
+export interface ArchiverOptions extends Settings {
+  readonly endpoints: readonly string[];
+  readonly connect: (endpoint: string) => Connection;
+  /** The ID of a cluster that may be archived although the location belongs to another. */
+  readonly adoptedCluster: string | undefined;
+  /** Returns 32 random hexadecimal digits. */
+  readonly newId: () => string;
   readonly log: Logger;
-  /** A member or the storage has rejected the credentials. Retrying cannot help, but a new process may get new ones. */
+  /** The members or the storage have rejected the credentials. Retrying cannot help, but a new process may get new ones. */
   readonly onRejected: (error: Error) => void;
 }
 
 export interface ArchiverState {
-  /** Oldest first. */
-  readonly ranges: readonly Recoverable[];
+  /** As of the last check. */
+  readonly overview: Overview;
+  /** What can be restored, oldest first. */
+  readonly rows: readonly Row[];
   /** The range that is being written. */
   readonly current: RangeRecord | undefined;
-  /** Everything that was committed before this time can be restored; undefined if nothing can. */
-  readonly completeMs: number | undefined;
+  /** Whether the newest archived state can be restored. */
+  readonly isRestorable: boolean;
+  /** The age of the newest moment that can be restored. */
+  readonly lagMs: number;
+  /** When damage was last found, in Unix time. */
+  readonly lastDamageMs: number | undefined;
+  /** The ID of the cluster at the endpoints, while it is not archived because the location belongs to another. */
+  readonly foreignCluster: string | undefined;
   /** The failures that are being retried. */
   readonly problems: readonly string[];
-}
-
-type Part = "member" | "storage" | "base snapshot" | "retention";
-
-interface Session {
-  range: Range;
-  readonly writer: RangeWriter;
 }
 
 export class Archiver {
   readonly #options: ArchiverOptions;
   readonly #source: EntrySource;
   readonly #problems = new Map<Part, { readonly text: string; readonly loggedMs: number }>();
-  #ranges: readonly Recoverable[] = [];
+  readonly #startedMs: number;
+  #overview: Overview = { ranges: [], unreadable: [], lastNumber: 0 };
+  #reading: Promise<unknown> = Promise.resolve();
+  #storage: (Probe & { readonly clock: Offset }) | undefined;
   #session: Session | undefined;
-  /** A range that cannot be continued; with `lastIndex`, only as long as it ends there. */
-  #broken: (Break & { readonly rangeId: string; readonly lastIndex?: number }) | undefined;
+  #lastDamageMs: number | undefined;
+  #foreignCluster: string | undefined;
 
   constructor(options: ArchiverOptions) {
     this.#options = options;
-    this.#source = new EntrySource(options.cluster, (error) => this.#note("member", error));
+    this.#startedMs = options.time.nowMs();
+    const onFailure = (error: Error | undefined) => this.#note("member", error);
+    this.#source = new EntrySource({ ...options, storageClock: () => this.#storage?.clock, onFailure });
   }
 
   get state(): ArchiverState {
-    const { range, writer } = this.#session ?? {};
-    const own =
-      range !== undefined && writer !== undefined && range.bases.length > 0
-        ? recoverableOf(range, writer.tail)
-        : undefined;
-    const ranges = [
-      ...this.#ranges.filter(({ record }) => record.id !== range?.record.id),
-      ...(own ? [own] : []),
-    ];
-    const completeMs =
-      own === undefined ? ranges.at(-1)?.last.timeMs : Math.max(own.last.timeMs, writer?.completeMs ?? 0);
+    const overview = this.#overview;
+    const { record, writer } = this.#session ?? {};
+    const range = record
+      ? overview.ranges.find((one) => one.record.id === record.id)
+      : overview.ranges.at(-1);
+    const isRestorable = range?.isRestorable === true;
+    const rows = [...rowsOf(overview.ranges)];
+    const at = rows.findLastIndex((row) => row.range === range);
+    const [row, tail] = [rows[at], writer?.tail];
+    // The writer knows what has been added since the last check.
+    if (isRestorable && row !== undefined && tail?.period?.sequence === row.period.sequence) {
+      const revision = Math.max(row.last.revision, tail.lastMark?.revision ?? 0);
+      const last = { timeMs: Math.max(row.last.timeMs, tail.completeMs), revision };
+      rows[at] = { ...row, last, span: { ...row.span, keyCount: tail.keyCount } };
+    }
+    const lastMs = (rows[at] ?? rows.at(-1))?.last.timeMs;
+    const lagMs = lastMs === undefined ? undefined : this.#source.nowMs - lastMs;
     return {
-      ranges,
-      current: range?.record,
-      completeMs,
+      ...{ overview, rows, current: record, isRestorable, lastDamageMs: this.#lastDamageMs },
+      // A time in the future proves nothing.
+      lagMs:
+        lagMs === undefined || lagMs < -clockToleranceMs
+          ? this.#options.time.nowMs() - this.#startedMs
+          : Math.max(0, lagMs),
+      foreignCluster: this.#foreignCluster,
       problems: [...this.#problems.values()].map(({ text }) => text),
     };
   }
 
-  /** After `stop` is aborted, resolves when the entries in memory are stored. That may be never, so the caller bounds it. */
+  /** After `stop` is aborted, resolves when the last entries are stored. That may be never, so the caller bounds it. */
   async run(stop: AbortSignal): Promise<void> {
+    const { archive, time, newId, log } = this.#options;
     try {
-      await this.#retrying(() => this.#readOverview(), stop);
+      this.#storage = await this.#retrying(async () => {
+        const askedMs = time.nowMs();
+        const probe = await archive.at(`ranges/probe-${newId()}`).probe();
+        return { ...probe, clock: offsetOf(time, probe.modifiedMs, askedMs) };
+      }, stop);
+      const { isExclusive } = this.#storage;
+      if (!isExclusive)
+        log.warn("the storage ignores conditional writes; run only one archiver for this location");
       for (;;) {
-        const now = await this.#source.start(stop);
-        const opened = await this.#retrying(() => this.#open(now), stop);
-        if (opened !== undefined) await this.#follow(opened, stop);
-        await sleep(reopenMs, undefined, { signal: stop });
+        const { range, hello } = await this.#open(stop);
+        await runSession(
+          {
+            ...{ ...this.#options, source: this.#source, isExclusive },
+            overview: () => this.#overview,
+            refresh: (from) => this.#refresh(from),
+            isSuperseded: async (signal) => (await this.#survey(signal)).options[0]?.kind === "continued",
+            note: (part, error) => this.#note(part, error),
+            isConnected: () => !this.#problems.has("member"),
+            retrying: (request) => this.#retrying(request, undefined),
+            onStart: (session) => {
+              const { id, number, timeline } = session.record;
+              const fields = { range: number, timeline, "after-index": session.writer.tail.lastIndex };
+              if (this.#session?.record.id !== id) log.info("archiving", fields);
+              this.#session = session;
+            },
+          },
+          { range, hello },
+          stop,
+        );
+        await sleep(time, retryMs.first, stop);
       }
     } catch (error) {
       if (!stop.aborted) throw error;
     }
   }
 
-  /** Continues the cluster's last range, or starts a new one. Returns undefined if another archiver was faster. */
-  async #open(
-    now: LogPosition & { readonly clusterId: string },
-  ): Promise<{ range: Range; tail: Tail } | undefined> {
-    const { archive, log } = this.#options;
-    const catalog = await archive.catalog();
-    const range = catalog.ranges.findLast(({ record }) => record.clusterId === now.clusterId);
-    let broken: Break | undefined;
-    try {
-      const tail = range && (await archive.tailOf(range));
-      const { rangeId, lastIndex = tail?.lastIndex } = this.#broken ?? {};
-      const isBroken = rangeId === range?.record.id && lastIndex === tail?.lastIndex;
-      if (range !== undefined && tail !== undefined && !isBroken) return { range, tail };
-      broken = range && this.#broken;
-    } catch (error) {
-      if (!(error instanceof ArchiveError)) throw error;
-      broken = { reason: "gap", text: error.message };
+  /** Returns a range and a member that continues it. Starts a new range if the best cluster at the endpoints needs one. */
+  async #open(stop: AbortSignal) {
+    const { time, adoptedCluster, onRejected, endpoints } = this.#options;
+    let waitingSinceMs: number | undefined;
+    for (let attempts = 0; ; attempts++) {
+      const { ranges } = await this.#retrying(() => this.#refresh("base"), stop);
+      const { options, failures } = await this.#survey(stop);
+      const [best] = options;
+      const rejection = failures.find(isRejectedLogin);
+      waitingSinceMs =
+        best === undefined && rejection === undefined ? undefined : (waitingSinceMs ?? time.nowMs());
+      const isPatient = time.nowMs() - (waitingSinceMs ?? 0) < patienceMs;
+      // After the location was emptied, it still belongs to the cluster that was archived.
+      const owner =
+        ranges.length === 0 ? (this.#session?.record.clusterId ?? best?.hello.clusterId) : undefined;
+      const hasConsent = best !== undefined && [adoptedCluster, owner].includes(best.hello.clusterId);
+      const isAllowed = best !== undefined && (best.kind !== "foreign" || hasConsent);
+      const mayWait =
+        failures.length > 0 && isPatient && !hasConsent && !["continued", "gap"].includes(best?.kind ?? "");
+      this.#foreignCluster = isAllowed ? undefined : best?.hello.clusterId;
+      this.#note("cluster", isAllowed ? undefined : best && this.#foreignError(best));
+      this.#note("member", isAllowed && !mayWait ? undefined : (rejection ?? failures[0]));
+      if (
+        !isAllowed &&
+        rejection !== undefined &&
+        (!isPatient || failures.filter(isRejectedLogin).length === endpoints.length)
+      )
+        onRejected(rejection);
+      if (isAllowed && !mayWait) {
+        if (best.range !== undefined && best.obstacle === undefined)
+          return { range: best.range, hello: best.hello };
+        await this.#startRange(best, options, stop);
+        if (attempts < 3) continue;
+      }
+      await sleep(
+        time,
+        Math.min(retryMs.first * 1.5 ** attempts, best === undefined ? 2_000 : retryMs.most),
+        stop,
+      );
     }
-    const record = nextRange(catalog, now, broken?.reason === "gap" ? range?.record : undefined);
-    if (!(await archive.at(names.range(record.number)).write([encodeRecord(record)]))) return undefined;
+  }
+
+  #survey(stop: AbortSignal) {
+    const { endpoints, adoptedCluster: adopted } = this.#options;
+    return survey(this.#source, { endpoints, overview: this.#overview, adopted }, stop);
+  }
+
+  #foreignError({ hello: { endpoint, clusterId, revision } }: Option): Error {
+    const owner = this.#overview.ranges.at(-1)?.record.clusterId ?? this.#session?.record.clusterId;
+    const what =
+      owner === clusterId
+        ? `cluster ${clusterId} has started again empty`
+        : `the location belongs to cluster ${owner}`;
+    return new Error(
+      `not archiving ${endpoint} (cluster ${clusterId}, revision ${revision}): ${what}. Restore the cluster, use another ` +
+        `location, or consent with --adopt-cluster ${clusterId}`,
+    );
+  }
+
+  /** Does nothing if another archiver is faster, or if the storage fails. The caller reads the archive again. */
+  async #startRange(option: Option, others: readonly Option[], stop: AbortSignal): Promise<void> {
+    const { archive, time, newId, log } = this.#options;
+    const peers = others.filter(
+      ({ hello, kind }) => hello.clusterId === option.hello.clusterId && kind === option.kind,
+    );
+    const members = [...new Set(peers.flatMap(({ hello }) => membersOf(hello)))];
+    const record = newRangeOf(option, this.#overview, { id: newId(), startedMs: time.wallMs(), members });
+    const isWritten = await archive
+      .at(names.range(record.number))
+      .write([encodeRecord(record)])
+      .catch((error: Error) => this.#note("storage", error));
+    if (isWritten !== true) return;
     const fields = {
       range: record.number,
       timeline: record.timeline,
-      ...(broken && { reason: broken.text }),
+      cluster: record.clusterId,
+      reason: option.obstacle,
     };
     if (record.reason === "gap")
       log.warn("the archive has a gap; starting a new range with a base snapshot", fields);
-    else log.info("starting a new timeline", fields);
-    await this.#readOverview();
-    return { range: { record, bases: [] }, tail: emptyTailOf(record) };
+    else if (record.reason === "first" || record.parent !== null) log.info("starting a new timeline", fields);
+    else
+      log.warn(
+        "starting a new timeline that is not known to descend from the others, so retention keeps them",
+        fields,
+      );
+    if (this.#storage?.isExclusive === false) await sleep(time, settleMs, stop);
   }
 
-  /** Archives a range until it breaks. */
-  async #follow({ range, tail }: { range: Range; tail: Tail }, stop: AbortSignal): Promise<void> {
-    const { archive, packing, segmentIntervalMs, log } = this.#options;
-    const { record } = range;
-    const retrying = <T>(request: () => Promise<T>) => this.#retrying(request, undefined);
-    const writer = new RangeWriter({ archive, range: record, tail, packing, segmentIntervalMs, retrying });
-    const session: Session = { range, writer };
-    if (this.#session?.range.record.id !== record.id) {
-      log.info("archiving", {
-        range: record.number,
-        timeline: record.timeline,
-        "after-index": tail.lastIndex,
-      });
-    }
-    this.#session = session;
-    const ending = new AbortController();
-    const signal = AbortSignal.any([stop, ending.signal]);
-    const untilAborted = (error: unknown): undefined => {
-      if (!signal.aborted) throw error;
-    };
-    let { lastIndex } = tail;
-    const take = (batch: Batch) => {
-      ({ lastIndex } = batch);
-      return writer.add(batch, signal);
-    };
-    const [broken, isIntact] = await Promise.all([
-      this.#source
-        .follow({ ...tail, clusterId: record.clusterId }, take, signal)
-        .catch(untilAborted)
-        .finally(() => writer.end()),
-      writer.run().finally(() => ending.abort()),
-      this.#takeBases(session, signal).catch(untilAborted),
-      this.#pruneRegularly(session, ending, signal).catch(untilAborted),
-    ]);
-    stop.throwIfAborted();
-    if (!isIntact)
-      this.#broken = {
-        reason: "gap",
-        text: `segment ${writer.tail.sequence + 1} does not continue the range`,
-        rangeId: record.id,
-      };
-    // The break does not count if another archiver has got further.
-    else this.#broken = broken && { ...broken, rangeId: record.id, lastIndex };
-  }
-
-  async #takeBases(session: Session, stop: AbortSignal): Promise<never> {
-    const { archive, packing, baseIntervalMs, windowMs, log } = this.#options;
-    const { writer } = session;
-    // Retention deletes whole bases with their segments, so a short window needs frequent ones.
-    const intervalMs = Math.min(baseIntervalMs, windowMs);
-    for (let failures = 0; ; ) {
-      const { record, bases } = session.range;
-      if (isBaseDue(bases.at(-1), writer.tail, intervalMs)) {
-        const client = this.#source.connect();
-        try {
-          const base = await takeBase({ archive, range: record, writer, client, packing, stop });
-          session.range = { record, bases: [...session.range.bases, base] };
-          log.info("stored a base snapshot", { revision: base.mark.revision, bytes: base.snapshotBytes });
-          this.#note("base snapshot", undefined);
-          failures = 0;
-        } catch (error) {
-          stop.throwIfAborted();
-          this.#note("base snapshot", error as Error);
-          failures++;
-        } finally {
-          client.close();
-        }
+  /** Reads the overview. Reads take turns, so that an older result never replaces a newer one. */
+  #refresh(from: Depth["from"]): Promise<Overview> {
+    const read = async () => {
+      const { archive, time, log } = this.#options;
+      const before = this.#overview;
+      const overview = await overviewOf(archive, from, before);
+      const lost =
+        this.#session && !overview.ranges.some(({ record }) => record.id === this.#session?.record.id);
+      const wasThere = before.ranges.some(({ record }) => record.id === this.#session?.record.id);
+      const known = new Set(damageOf(before));
+      const found = [
+        ...(lost && wasThere ? ["the range that is being written is gone"] : []),
+        ...damageOf(overview).filter((text) => !known.has(text)),
+      ];
+      if (found.length > 0) {
+        this.#lastDamageMs = time.wallMs();
+        log.error("the archive is damaged", { problems: found.slice(0, 10) });
       }
-      await sleep(Math.min(baseRetryMs.first * 2 ** failures, baseRetryMs.most), undefined, { signal: stop });
-    }
-  }
-
-  async #pruneRegularly(session: Session, ending: AbortController, stop: AbortSignal): Promise<void> {
-    const { archive, windowMs, log } = this.#options;
-    const { number, id } = session.range.record;
-    // The first run comes early, so that an archiver that restarts often still deletes.
-    for (let waitMs = Math.min(60_000, windowMs / 4); ; waitMs = Math.min(pruneEveryMsMax, windowMs / 4)) {
-      await sleep(waitMs, undefined, { signal: stop });
-      try {
-        // The window does not move on while nothing is archived, nor with a wrong clock on only one side.
-        const nowMs = Math.min(Date.now(), session.writer.completeMs);
-        const count = await prune(archive, { cutoffMs: nowMs - windowMs, nowMs, current: number, stop });
-        if (count > 0) log.info("deleted files from before the recovery window", { files: count });
-        const known = session.range.bases.length;
-        const stored = (await archive.catalog()).ranges.find(({ record }) => record.id === id);
-        // Somebody has emptied the location.
-        if (stored === undefined) return ending.abort();
-        if (session.range.bases.length === known) session.range = stored;
-        await this.#readOverview();
-        this.#note("retention", undefined);
-      } catch (error) {
-        stop.throwIfAborted();
-        this.#note("retention", error as Error);
-      }
-    }
-  }
-
-  async #readOverview(): Promise<void> {
-    this.#ranges = (await overviewOf(this.#options.archive)).ranges;
+      this.#overview = overview;
+      return overview;
+    };
+    const result = this.#reading.then(read, read);
+    this.#reading = result;
+    return result;
   }
 
   async #retrying<T>(request: () => Promise<T>, stop: AbortSignal | undefined): Promise<T> {
@@ -243,50 +261,22 @@ export class Archiver {
         return result;
       } catch (error) {
         this.#note("storage", error as Error);
-        await sleep(Math.min(retryMs.first * 2 ** failures, retryMs.most), undefined, { signal: stop });
+        await sleep(this.#options.time, Math.min(retryMs.first * 2 ** failures, retryMs.most), stop);
       }
     }
   }
 
   #note(part: Part, error: Error | undefined): void {
-    const { log } = this.#options;
+    const { log, time, onRejected } = this.#options;
     const known = this.#problems.get(part);
     if (error === undefined) {
       if (this.#problems.delete(part)) log.info("recovered from a failure", { part });
       return;
     }
-    if (part !== "retention" && isRejection(error)) this.#options.onRejected(error);
-    const isLogged = known !== undefined && performance.now() - known.loggedMs < sameWarningEveryMs;
+    // A bucket's lock may reject deletions and overwrites.
+    if (part !== "retention" && isRejectedCredentials(error)) onRejected(error);
+    const isLogged = known !== undefined && time.nowMs() - known.loggedMs < sameWarningEveryMs;
     if (!isLogged) log.warn("failed; retrying", { part, error: error.message });
-    this.#problems.set(part, {
-      text: error.message,
-      loggedMs: isLogged ? known.loggedMs : performance.now(),
-    });
+    this.#problems.set(part, { text: error.message, loggedMs: isLogged ? known.loggedMs : time.nowMs() });
   }
-}
-
-function isRejection(error: Error): boolean {
-  if (error instanceof RequestError)
-    return /authentication failed|permission denied|user name is empty/.test(error.details);
-  const { name, $metadata } = Object(error.cause) as {
-    readonly name?: string;
-    readonly $metadata?: { readonly httpStatusCode?: number };
-  };
-  return name === "ExpiredToken" || [401, 403].includes($metadata?.httpStatusCode ?? 0);
-}
-
-/** `before` is the range that has ended with a gap. Without one, a new timeline starts. */
-function nextRange(
-  { ranges, lastNumber }: Catalog,
-  now: LogPosition & { readonly clusterId: string },
-  before: RangeRecord | undefined,
-): RangeRecord {
-  return {
-    number: lastNumber + 1,
-    id: randomBytes(16).toString("hex"),
-    timeline: before?.timeline ?? Math.max(0, ...ranges.map(({ record }) => record.timeline)) + 1,
-    reason: before !== undefined ? "gap" : lastNumber === 0 ? "first" : "restore",
-    startedMs: Date.now(),
-    ...now,
-  };
 }

@@ -5,7 +5,8 @@ import { equalBytes } from "../../lib/bytes.ts";
 import { KeyValueScan } from "../../wire/hot-kv.ts";
 import type { Archive } from "./archive.ts";
 import { ArchiveError, type BaseRecord } from "./format.ts";
-import { overviewOf, rangeFor } from "./points.ts";
+import { overviewOf, rowsOf } from "./overview.ts";
+import { notHeld } from "./points.ts";
 import { type Replayed, type Workspace, withReplay } from "./replay.ts";
 
 export interface Change {
@@ -38,14 +39,21 @@ export async function listChanges(
   onChange: (change: Change) => void,
 ): Promise<void> {
   const overview = await overviewOf(archive);
-  rangeFor(overview, { kind: "latest", timeline });
-  for (const { record, bases, first, last, lastIndex, lastSequence, problem } of overview.ranges) {
-    if ((timeline ?? record.timeline) !== record.timeline || last.timeMs < sinceMs || first.timeMs > untilMs)
+  const ranges = overview.ranges.filter(({ record }) => (timeline ?? record.timeline) === record.timeline);
+  if (rowsOf(ranges).length === 0) throw notHeld(overview, { kind: "latest", timeline });
+  for (const [record, span] of ranges.flatMap((range) =>
+    range.spans.map((one) => [range.record, one] as const),
+  )) {
+    const { bases, times, lastIndex, lastSequence } = span;
+    // After a jump of the clock, the times are not in order.
+    const isInOrder = times.length === 1;
+    if (isInOrder && times.some(({ first, last }) => last.timeMs < sinceMs || first.timeMs > untilMs))
       continue;
-    const base = bases.findLast(({ mark }) => mark.timeMs < sinceMs) ?? (bases[0] as BaseRecord);
+    const base = bases.findLast(({ mark }) => isInOrder && mark.timeMs < sinceMs) ?? (bases[0] as BaseRecord);
     const point = { range: record, base, lastSequence, end: { index: lastIndex } };
     const onRevision = ({ request, store, timeMs }: Replayed): boolean => {
-      if (timeMs !== undefined && (timeMs < sinceMs || timeMs > untilMs)) return timeMs > untilMs;
+      if (timeMs !== undefined && (timeMs < sinceMs || timeMs > untilMs))
+        return isInOrder && timeMs > untilMs;
       const about = {
         timeMs,
         timeline: record.timeline,
@@ -60,8 +68,11 @@ export async function listChanges(
       return false;
     };
     await withReplay({ archive, point, workspace }, () => {}, onRevision);
-    if (problem !== undefined && last.timeMs < untilMs) throw new ArchiveError(problem);
   }
+  const damaged = ranges.filter((range) => (rowsOf([range])[0]?.last.timeMs ?? 0) < untilMs);
+  const lost = damaged.flatMap(({ damage }) => damage.filter(({ sequence }) => sequence !== undefined));
+  if (lost.length > 0)
+    throw new ArchiveError(`changes may be missing: ${lost.map(({ text }) => text).join("; ")}`);
 }
 
 function* lastEventsOf({ history, currentRevision: revision }: Store) {

@@ -27,6 +27,13 @@ export interface LogPosition {
 
 const rangeReasons = ["first", "gap", "restore"] as const;
 
+/** The timeline that a cluster was restored from, and how far it was archived when the restored cluster was first seen. */
+export interface Parent {
+  readonly timeline: number;
+  readonly range: number;
+  readonly coveredMs: number;
+}
+
 /** An unbroken sequence of entries, which begins after `lastIndex`. */
 export interface RangeRecord extends LogPosition {
   readonly number: number;
@@ -37,6 +44,24 @@ export interface RangeRecord extends LogPosition {
   readonly clusterId: string;
   readonly reason: (typeof rangeReasons)[number];
   readonly startedMs: number;
+  /** Of the first range of a timeline. Null if no descent was proven; "unknown" in files of 0.2.0. */
+  readonly parent: Parent | null | "unknown";
+  /** Each is a member ID, or MEMBER:DIRECTORY with the ID of its data directory. */
+  readonly members: readonly string[];
+}
+
+/** A part of a range in which the times come from a clock that ran without a jump. */
+export interface Period {
+  /** Its first segment, and the last index before that. */
+  readonly sequence: number;
+  readonly index: number;
+  /** It is not known when the entries before this moment were committed. */
+  readonly sinceMs: number;
+  readonly revision: number;
+  /** How far the clock was ahead of the archiver's. It is 0 if the archiver's or the storage's clock agreed with it. */
+  readonly skewMs: number;
+  /** When the period before ended. */
+  readonly previousUntilMs: number;
 }
 
 export interface SegmentHeader extends LogPosition, Packed {
@@ -53,8 +78,13 @@ export interface SegmentHeader extends LogPosition, Packed {
   readonly marks: readonly (readonly [number, number, number])[];
   /** The last mark of the range so far. */
   readonly lastMark: TimeMark | null;
-  /** The range can be restored up to this time. It never decreases. */
+  /** The range can be restored up to this time. It never decreases within a period. */
   readonly completeMs: number;
+  readonly period: Period;
+  /** How long the range has been archived so far, by monotonic clocks and without outages. */
+  readonly coveredMs: number;
+  /** After `lastIndex`, if known. */
+  readonly keyCount: number | null;
 }
 
 export interface Segment {
@@ -77,13 +107,29 @@ export interface BaseRecord extends Packed {
   /** Of the stored file, and of the snapshot in it. */
   readonly sha256: string;
   readonly snapshotBytes: number;
+  readonly storedBytes: number | null;
+  /** Tells bases with the same index apart, as an idle cluster has them. It is 0 for the first. */
+  readonly copy: number;
+  /** A copy of the range's record, which is older than any lifecycle rule may allow. */
+  readonly range: RangeRecord | null;
+  /** The period that the mark's time belongs to, and the range's `coveredMs` at about that time. */
+  readonly period: Period;
+  readonly coveredMs: number;
+  /** The name of the record of the base before, by which its loss is noticed. */
+  readonly previousBase: string | null;
+  /** The archiver's settings. */
+  readonly windowMs: number | null;
+  readonly recipients: readonly string[];
 }
 
-/** The only file that is replaced. It says where to look for the last segment, and how long nothing has followed it. */
+/** Says where to look for the last segment, and how long nothing has followed it. */
 export interface HeadRecord {
   readonly rangeId: string;
   readonly sequence: number;
   readonly completeMs: number;
+  readonly coveredMs: number;
+  /** The name of the record of the newest base. */
+  readonly base: string | null;
 }
 
 /** A file of the archive is missing, damaged or misplaced, or cannot be decrypted. The message names it. */
@@ -91,16 +137,22 @@ export class ArchiveError extends Error {
   override readonly name = "ArchiveError";
 }
 
+/** The file is intact, but of a later release. */
+export class LaterFormatError extends ArchiveError {}
+
+type BaseName = Pick<BaseRecord, "mark" | "copy">;
+
 const padded = (value: number, digits: number) => String(value).padStart(digits, "0");
 
 export const names = {
   range: (range: number) => `ranges/${padded(range, 6)}.json`,
   head: (range: number) => `ranges/${padded(range, 6)}.head.json`,
-  base: (range: number, index: number) => `bases/${padded(range, 6)}-${padded(index, 16)}.json`,
-  snapshot: (range: number, index: number, { compression, encryption }: Packed) =>
-    names.base(range, index).replace(/json$/, "db") +
-    (compression === "zstd" ? ".zst" : "") +
-    (encryption === "age" ? ".age" : ""),
+  base: (range: number, { mark, copy }: BaseName) =>
+    `bases/${padded(range, 6)}-${padded(mark.index, 16)}${copy === 0 ? "" : `.${padded(copy, 10)}`}.json`,
+  snapshot: (range: number, base: BaseName & Packed) =>
+    names.base(range, base).replace(/json$/, "db") +
+    (base.compression === "zstd" ? ".zst" : "") +
+    (base.encryption === "age" ? ".age" : ""),
   segments: (range: number) => `segments/${padded(range, 6)}/`,
   folder: (range: number, sequence: number) =>
     `${names.segments(range)}${padded(Math.floor(sequence / segmentsPerFolder), 7)}/`,
@@ -109,6 +161,16 @@ export const names = {
 
 export function isArchiveFile(name: string): boolean {
   return /(?:^|\/)(?:ranges\/\d{6}\.|bases\/\d{6}-\d{16}\.|segments\/\d{6}\/\d{7}\/)[^/]+$/.test(name);
+}
+
+/** Returns the part of the name that a base's record and snapshot share. It sorts as the bases were taken. */
+export function stemOf(name: string): string {
+  return name.replace(/\.(json|db.*)$/, "");
+}
+
+/** Returns the number of the range that a file belongs to. */
+export function rangeNumberOf(name: string): number {
+  return Number(/\d+/.exec(name)?.[0]);
 }
 
 /** Returns the sequence number in the name of a segment, or undefined for another file. */
@@ -141,6 +203,16 @@ const having =
   (value) =>
     invalidField(Object(value), checks) === undefined;
 
+const listOf =
+  (pattern: RegExp): Check =>
+  (value) =>
+    Array.isArray(value) && value.every((one) => typeof one === "string" && pattern.test(one));
+const isBaseName: Check = (value) => listOf(/^bases\/[\d.-]+\.json$/)([value]);
+const isParent = having<Parent>({ timeline: isCount, range: isCount, coveredMs: isCount });
+const isPeriod = having<Period>({
+  ...{ sequence: isCount, index: isCount, sinceMs: isTime, revision: isCount },
+  ...{ skewMs: Number.isSafeInteger, previousUntilMs: isTime },
+});
 const isMark = having<TimeMark>({ timeMs: isTime, index: isCount, revision: isCount });
 const position = {
   lastIndex: isCount,
@@ -152,22 +224,38 @@ const rangeChecks: Checks<RangeRecord> = {
   ...position,
   ...{ number: isCount, id: isHex, timeline: isCount, clusterId: isHex },
   ...{ reason: oneOf(rangeReasons), startedMs: isTime },
+  parent: (parent) => parent === null || parent === "unknown" || isParent(parent),
+  members: listOf(/^[0-9a-f:]{1,64}$/),
 };
-const headChecks: Checks<HeadRecord> = { rangeId: isHex, sequence: isCount, completeMs: isTime };
+const headChecks: Checks<HeadRecord> = {
+  ...{ rangeId: isHex, sequence: isCount, completeMs: isTime },
+  ...{ coveredMs: isCount, base: orNull(isBaseName) },
+};
 const baseChecks: Checks<BaseRecord> = {
   ...packed,
   ...{ rangeId: isHex, mark: isMark, sequence: isCount, previous: isHex, totalBytes: isCount },
   ...{ minLeaseTtlSeconds: isCount, sha256: isHex, snapshotBytes: isCount },
+  ...{ storedBytes: orNull(isCount), copy: isCount, range: orNull(having(rangeChecks)) },
+  ...{ period: isPeriod, coveredMs: isCount, previousBase: orNull(isBaseName) },
+  ...{ windowMs: orNull(isCount), recipients: listOf(/^age1/i) },
 };
 const segmentChecks: Checks<SegmentHeader> = {
   ...position,
   ...packed,
   ...{ rangeId: isHex, sequence: isCount, previous: isHex, firstIndex: isCount },
   ...{ entryBytes: isCount, totalBytes: isCount, lastMark: orNull(isMark), completeMs: isTime },
+  ...{ period: isPeriod, coveredMs: isCount, keyCount: orNull(isCount) },
   marks: (marks) =>
     Array.isArray(marks) &&
     marks.every((mark) => Array.isArray(mark) && mark.length === 3 && mark.every(isTime)),
 };
+
+/** The values of the fields that 0.2.0 did not write. */
+export const absentFields = {
+  ...{ parent: "unknown", members: [], coveredMs: 0, keyCount: null, base: null, storedBytes: null },
+  ...{ copy: 0, range: null, previousBase: null, windowMs: null, recipients: [] },
+  period: { sequence: 1, index: 0, sinceMs: 0, revision: 0, skewMs: 0, previousUntilMs: 0 },
+} as const;
 
 /** Returns one line of JSON. */
 export function encodeRecord(record: RangeRecord | HeadRecord | BaseRecord | SegmentHeader): Uint8Array {
@@ -204,19 +292,23 @@ export function decodeSegment(bytes: Uint8Array, name: string): Segment {
 function decodeRecord<T>(bytes: Uint8Array, name: string, checks: Checks<T>): T {
   let fields: Readonly<Record<string, unknown>>;
   try {
-    fields = Object(JSON.parse(textOf(bytes)));
+    fields = { ...absentFields, ...Object(JSON.parse(textOf(bytes))) };
   } catch (cause) {
     throw new ArchiveError(`${name} is damaged: it is not JSON`, { cause });
   }
   const shown = (field: string) => String(JSON.stringify(fields[field])).slice(0, 100);
   if (fields["format"] !== format) {
-    throw new ArchiveError(`${name} has format ${shown("format")}, expected ${format}`);
+    const kind = Number(fields["format"]) > format ? LaterFormatError : ArchiveError;
+    throw new kind(`${name} has format ${shown("format")}, expected ${format}`);
   }
   const invalid = invalidField(fields, checks);
   if (invalid !== undefined) throw new ArchiveError(`${name} has an invalid ${invalid}: ${shown(invalid)}`);
-  return Object.fromEntries(Object.keys(checks).map((field) => [field, fields[field]])) as T;
+  const record: Record<string, unknown> = {};
+  for (const field in checks) record[field] = fields[field];
+  return record as T;
 }
 
 function invalidField<T>(fields: Readonly<Record<string, unknown>>, checks: Checks<T>): string | undefined {
-  return Object.entries<Check>(checks).find(([field, isValid]) => !isValid(fields[field]))?.[0];
+  for (const field in checks) if (!checks[field](fields[field])) return field;
+  return undefined;
 }

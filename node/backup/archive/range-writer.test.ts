@@ -1,13 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
+import { setImmediate, setTimeout as sleep } from "node:timers/promises";
 import { SeededRandom } from "../../lib/random.ts";
 import { scratchFolder } from "../../lib/testing/scratch.ts";
+import { realClock } from "../../observe/real-clock.ts";
 import { packEntries, unpackEntries } from "../../wire/packed-entries.ts";
 import type { Entry } from "../../wire/raft.ts";
 import { FileStore } from "../file-store.ts";
 import { Archive, checkFollows, emptyTailOf, entriesOf } from "./archive.ts";
-import type { RangeRecord } from "./format.ts";
+import { names, type RangeRecord } from "./format.ts";
 import { RangeWriter, type RangeWriterOptions } from "./range-writer.ts";
 import type { Batch } from "./source.ts";
 
@@ -20,13 +21,24 @@ const range: RangeRecord = {
   startedMs: 0,
   lastIndex: 0,
   anchor: null,
+  parent: null,
+  members: [],
 };
-const never = new AbortController().signal;
 
 function batchOf(entries: readonly Entry[]): Batch {
   const lastIndex = entries.at(-1)?.index ?? 0;
   const marks = [{ timeMs: lastIndex, index: lastIndex, revision: lastIndex }];
-  return { entries: packEntries(entries), marks, completeMs: 0, lastIndex, anchor: null };
+  const clock = { sent: { timeMs: 0, revision: 0 }, skewMs: 0, isAfterJump: false, oldestMark: undefined };
+  return {
+    entries: packEntries(entries),
+    marks,
+    completeMs: 0,
+    lastIndex,
+    anchor: null,
+    coveredMs: 0,
+    keyCount: null,
+    ...clock,
+  };
 }
 
 function writerOn(archive: Archive, retrying: RangeWriterOptions["retrying"]): RangeWriter {
@@ -37,14 +49,21 @@ function writerOn(archive: Archive, retrying: RangeWriterOptions["retrying"]): R
     tail: emptyTailOf(range),
     packing,
     segmentIntervalMs: 0,
+    headIntervalMs: 60_000,
+    isExclusive: true,
+    time: { ...realClock, wallMs: Date.now },
+    newestBase: () => null,
     retrying,
   });
 }
 
 async function storedEntries(archive: Archive): Promise<readonly Entry[]> {
   const entries: Entry[] = [];
-  const tail = await archive.tailOf({ record: range, bases: [] });
-  for (let sequence = 1, previous = range.id; sequence <= tail.sequence; sequence++) {
+  for (
+    let sequence = 1, previous = range.id;
+    await archive.at(names.segment(1, sequence)).exists();
+    sequence++
+  ) {
     const segment = await archive.segment(range, sequence);
     checkFollows(range, segment, previous);
     previous = segment.checksum;
@@ -73,11 +92,11 @@ test("writers with other batches and with lost responses store each entry once",
     const running = writer.run();
     for (let at = 0; at < log.length; await sleep(random.below(30))) {
       const entries = log.slice(at, at + 1 + random.below(12));
-      await writer.add(batchOf(entries), never);
+      await writer.add(batchOf(entries));
       at += entries.length;
     }
     writer.end();
-    assert.equal(await running, true);
+    await running;
   };
   await Promise.all([1, 2, 3].map(write));
   assert.deepEqual(await storedEntries(archive), log);
@@ -90,10 +109,11 @@ test("while the storage is unreachable, a writer takes a bounded amount, and los
   const running = writer.run();
   const data = new Uint8Array(1 << 20);
   let count = 0;
-  await assert.rejects(async () => {
-    while (++count < 100)
-      await writer.add(batchOf([{ type: "EntryNormal", term: 1, index: count, data }]), AbortSignal.abort());
-  }, /aborted/);
+  const isTaken = (adding: Promise<void>) => Promise.race([adding.then(() => true), setImmediate(false)]);
+  while (
+    ++count < 100 &&
+    (await isTaken(writer.add(batchOf([{ type: "EntryNormal", term: 1, index: count, data }]))))
+  );
   assert.ok(count >= 8 && count <= 64, `${count} MiB`);
   outage.resolve();
   writer.end();

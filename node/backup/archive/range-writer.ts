@@ -1,31 +1,33 @@
 // Collects entries and writes them as the segments of one range.
 //
 // A segment is named by its sequence number and is created only if no such file exists. So of two archivers, exactly one
-// writes each segment, and the other reads it and goes on after it.
+// writes each segment, and the other reads it and goes on after it. On storage that ignores that condition, the later write
+// wins, so each archiver reads its last segment back before it writes the next.
 
-import { setTimeout as sleep } from "node:timers/promises";
 import { GarbageLimit } from "../../lib/memory/garbage.ts";
 import { fitToMemory, mebibyte } from "../../lib/memory-limit.ts";
 import { packedBytesOf, unpackEntries } from "../../wire/packed-entries.ts";
 import { type Packing, pack, packedBy } from "../packing.ts";
-import { type Archive, checkFollows, type Tail, tailAfter } from "./archive.ts";
+import { type Archive, faultOf, type Tail, tailAfter } from "./archive.ts";
 import {
   ArchiveError,
   encodeRecord,
   encodeSegment,
   names,
+  type Period,
   type RangeRecord,
   type Segment,
   type SegmentHeader,
 } from "./format.ts";
 import type { Batch } from "./source.ts";
+import { clockToleranceMs, sleep, type Time } from "./time.ts";
 
 const segmentBytesMax = 8 * mebibyte;
 /** While the storage is unreachable, this much waits in memory. After that, the entries wait in the members' WALs. */
 const queueBytesMax = Math.min(64 * mebibyte, fitToMemory(128 * mebibyte));
 const queueCountMax = 100_000;
-const headEveryMs = 60_000;
-const pollMs = 50;
+/** Without conditional writes, a competing write is expected to arrive within this time. */
+export const settleMs = 1_000;
 
 export interface RangeWriterOptions {
   readonly archive: Archive;
@@ -33,148 +35,245 @@ export interface RangeWriterOptions {
   readonly tail: Tail;
   readonly packing: Packing;
   readonly segmentIntervalMs: number;
+  readonly headIntervalMs: number;
+  /** As in Probe. */
+  readonly isExclusive: boolean;
+  readonly time: Time;
+  /** Returns the value of HeadRecord.base. */
+  readonly newestBase: () => string | null;
   /** Runs a request to the storage until it succeeds. */
   readonly retrying: <T>(request: () => Promise<T>) => Promise<T>;
 }
 
+/** A batch stays queued until its segment is stored. An urgent one is stored at once, even without entries. */
+type Queued = Batch & { readonly arrivedMs: number; readonly isUrgent: boolean };
+
 export class RangeWriter {
   readonly #options: RangeWriterOptions;
-  /** A batch stays here until its segment is stored. */
-  #queue: (Batch & { readonly arrivedMs: number })[] = [];
   readonly #garbage = new GarbageLimit();
+  #queue: Queued[] = [];
   #queueBytes = 0;
   #tail: Tail;
-  #completeMs: number;
+  /** As of the last confirmation without entries, which only the head record stores. */
+  #idle = { completeMs: 0, coveredMs: 0 };
   #headMs = Number.NEGATIVE_INFINITY;
+  #writtenMs = Number.NEGATIVE_INFINITY;
+  #isNextUrgent = false;
   #isEnding = false;
+  #changed = Promise.withResolvers<void>();
 
   constructor(options: RangeWriterOptions) {
     this.#options = options;
     this.#tail = options.tail;
-    this.#completeMs = options.tail.completeMs;
   }
 
-  /** What the storage has. */
+  /** The end of the range. Everything that was committed before its `completeMs` is stored. */
   get tail(): Tail {
-    return this.#tail;
+    const completeMs = Math.max(this.#tail.completeMs, this.#idle.completeMs);
+    const coveredMs = coveredAfter(this.#tail, this.#idle.coveredMs, completeMs - this.#tail.completeMs);
+    return { ...this.#tail, completeMs, coveredMs };
   }
 
-  /** Everything that was committed before this time is stored. In an idle cluster, the tail records it only once a minute. */
-  get completeMs(): number {
-    return this.#completeMs;
-  }
-
-  /** Resolves when there is space for the next batch. */
-  async add(batch: Batch, stop: AbortSignal): Promise<void> {
+  /** Resolves when there is space for the next batch. Rejects after `end`. */
+  async add(batch: Batch): Promise<void> {
     const last = this.#queue.at(-1);
     const rest = after(batch, this.#tail.lastIndex);
-    if (rest.entries.length > 0) this.#queue.push({ ...rest, arrivedMs: performance.now() });
-    else if (last === undefined) this.#completeMs = Math.max(this.#completeMs, batch.completeMs);
-    else
+    const { completeMs, coveredMs } = batch;
+    const isForced = this.#isNextUrgent && completeMs > 0;
+    const isBreak =
+      last === undefined
+        ? periodOf(this.tail, rest) !== this.#tail.period
+        : last.skewMs !== rest.skewMs || rest.isAfterJump;
+    // Another archiver may have stored more.
+    if (batch.lastIndex < this.#tail.lastIndex) return;
+    if (isForced) this.#isNextUrgent = false;
+    if (rest.entries.length > 0 || isForced || isBreak)
+      this.#queue.push({ ...rest, arrivedMs: this.#options.time.nowMs(), isUrgent: isForced || isBreak });
+    else if (last !== undefined)
       this.#queue[this.#queue.length - 1] = {
         ...last,
-        completeMs: Math.max(last.completeMs, batch.completeMs),
+        completeMs: Math.max(last.completeMs, completeMs),
+        coveredMs,
       };
+    else if (completeMs > 0) this.#idle = { completeMs, coveredMs };
     this.#queueBytes += rest.entries.length;
-    while (this.#queueBytes > queueBytesMax || this.#queue.length > queueCountMax) {
-      await sleep(pollMs, undefined, { signal: stop });
-    }
+    this.#notify();
+    await this.#until(() => this.#queueBytes <= queueBytesMax && this.#queue.length <= queueCountMax);
+  }
+
+  /** Waits for the next confirmation, and stores it in a segment. Resolves with the tail. Rejects after `end`. */
+  async flush(): Promise<Tail> {
+    this.#isNextUrgent = true;
+    await this.#until(() => !this.#isNextUrgent && !this.#queue.some(({ isUrgent }) => isUrgent));
+    return this.tail;
   }
 
   /** Makes `run` store what is left, and return. */
   end(): void {
     this.#isEnding = true;
+    this.#notify();
   }
 
-  /** Resolves with false if the place of the next segment holds a file that does not continue the range. */
-  async run(): Promise<boolean> {
+  /** Returns early if the storage no longer has the tail, or has a next segment that does not follow it. */
+  async run(): Promise<void> {
+    const { time, segmentIntervalMs, headIntervalMs } = this.#options;
     for (;;) {
       const [first] = this.#queue;
-      const isDue =
-        first !== undefined &&
-        (this.#isEnding ||
-          this.#queueBytes >= segmentBytesMax ||
-          performance.now() - first.arrivedMs >= this.#options.segmentIntervalMs);
-      if (isDue && !(await this.#writeSegment())) return false;
-      this.#garbage.check();
+      const isPressing =
+        this.#isEnding || this.#queueBytes >= segmentBytesMax || this.#queue.some(({ isUrgent }) => isUrgent);
+      const waitMs =
+        first && (isPressing ? 0 : Math.round(first.arrivedMs + segmentIntervalMs - time.nowMs()));
+      const isDue = waitMs !== undefined && waitMs <= 0;
+      if (isDue && !(await this.#writeSegment())) return;
+      if (isDue) this.#notify();
       const isLast = this.#isEnding && this.#queue.length === 0;
-      const isNews = this.#completeMs > this.#tail.completeMs || isDue;
-      if (isLast || (isNews && performance.now() - this.#headMs >= headEveryMs)) await this.#writeHead();
-      if (isLast) return true;
-      if (!isDue) await sleep(pollMs);
+      const isNews = isDue || this.#idle.completeMs > this.#tail.completeMs;
+      if (isLast || (isNews && time.nowMs() - this.#headMs >= headIntervalMs)) await this.#writeHead();
+      else if (!isDue) {
+        const timer = waitMs === undefined ? undefined : time.after(waitMs, () => this.#notify());
+        await this.#changed.promise;
+        timer?.cancel();
+      }
+      if (isLast) return;
+    }
+  }
+
+  #notify(): void {
+    this.#changed.resolve();
+    this.#changed = Promise.withResolvers();
+  }
+
+  async #until(isReached: () => boolean): Promise<void> {
+    while (!isReached()) {
+      if (this.#isEnding) throw new Error("the range is no longer written");
+      await this.#changed.promise;
     }
   }
 
   async #writeSegment(): Promise<boolean> {
-    const { archive, range, packing, retrying } = this.#options;
-    let entryBytes = 0;
-    const beyond = this.#queue.findIndex(({ entries }) => {
-      if (entryBytes >= segmentBytesMax) return true;
-      entryBytes += entries.length;
-      return false;
-    });
-    const batches = this.#queue.slice(0, beyond < 0 ? undefined : beyond);
-    const header = this.#headerOf(batches, entryBytes);
+    const { archive, range, packing, retrying, time, isExclusive } = this.#options;
+    if (!isExclusive && this.#tail.sequence > 0) {
+      await sleep(time, this.#writtenMs + settleMs - time.nowMs());
+      if ((await this.#read(this.#tail.sequence))?.checksum !== this.#tail.checksum) return false;
+    }
+    const { header, count } = this.#nextHeader();
     const body: Uint8Array[] = [];
-    const entries = batches.map((batch) => batch.entries);
+    const entries = this.#queue.slice(0, count).map((batch) => batch.entries);
     for await (const piece of pack(entries, packing)) body.push(piece);
     const { bytes, checksum } = encodeSegment(header, body);
     const file = archive.at(names.segment(range.number, header.sequence));
     // The file that is there may also be from an earlier attempt whose response was lost.
     const stored = (await retrying(() => file.write([bytes])))
       ? { header, checksum }
-      : await retrying(() => this.#readNext());
-    if (stored === undefined) return false;
+      : await this.#read(header.sequence);
+    if (stored?.header.previous !== this.#tail.checksum) return false;
+    this.#writtenMs = time.nowMs();
     this.#tail = tailAfter(stored);
-    this.#completeMs = Math.max(this.#completeMs, this.#tail.completeMs);
+    this.#idle = { completeMs: 0, coveredMs: 0 };
     this.#queue = this.#queue
+      .slice(stored.checksum === checksum ? count : 0)
       .map((batch) => after(batch, this.#tail.lastIndex))
-      .filter((batch) => batch.entries.length > 0);
+      .filter(
+        (batch) => batch.entries.length > 0 || (batch.isUrgent && batch.lastIndex === this.#tail.lastIndex),
+      );
     this.#queueBytes = this.#queue.reduce((sum, batch) => sum + batch.entries.length, 0);
+    if (bytes.length > mebibyte || header.sequence % 16 === 0) this.#garbage.check();
     return true;
   }
 
-  async #readNext(): Promise<Segment | undefined> {
-    const { archive, range } = this.#options;
-    try {
-      const segment = await archive.segment(range, this.#tail.sequence + 1);
-      checkFollows(range, segment, this.#tail.checksum);
-      return segment;
-    } catch (error) {
-      if (error instanceof ArchiveError) return undefined;
-      throw error;
-    }
+  async #read(sequence: number): Promise<Segment | undefined> {
+    const { archive, range, retrying } = this.#options;
+    const segment = await retrying(() => archive.segment(range, sequence).catch(faultOf));
+    return segment instanceof ArchiveError ? undefined : segment;
   }
 
-  #headerOf(batches: readonly Batch[], entryBytes: number): SegmentHeader {
+  /** Returns the header of the next segment, and how many batches it holds. A new period begins with a new segment. */
+  #nextHeader(): { readonly header: SegmentHeader; readonly count: number } {
     const { range, packing } = this.#options;
-    const tail = this.#tail;
-    const { lastIndex, anchor } = batches.at(-1) as Batch;
-    const marks = batches.flatMap((batch) => batch.marks);
-    const times = [...batches.map((batch) => batch.completeMs), ...marks.map((mark) => mark.timeMs)];
-    return {
-      rangeId: range.id,
-      sequence: tail.sequence + 1,
-      previous: tail.checksum,
-      firstIndex: tail.lastIndex + 1,
-      lastIndex,
-      anchor,
-      ...packedBy(packing),
-      entryBytes,
-      totalBytes: tail.totalBytes + entryBytes,
-      completeMs: times.reduce((a, b) => Math.max(a, b), this.#completeMs),
-      lastMark: marks.at(-1) ?? tail.lastMark,
-      marks: marks.map(({ timeMs, index, revision }) => [timeMs, index, revision]),
+    const before = this.tail;
+    const period = periodOf(before, this.#queue[0] as Batch);
+    let tail = { ...before, period, completeMs: period === before.period ? before.completeMs : 0 };
+    const marks: SegmentHeader["marks"][number][] = [];
+    let count = 0;
+    for (const batch of this.#queue) {
+      if (
+        count > 0 &&
+        (tail.totalBytes - before.totalBytes >= segmentBytesMax || periodOf(tail, batch) !== period)
+      )
+        break;
+      count++;
+      for (const { timeMs, index, revision } of batch.marks) marks.push([timeMs, index, revision]);
+      tail = {
+        ...{ ...tail, lastIndex: batch.lastIndex, anchor: batch.anchor, keyCount: batch.keyCount },
+        totalBytes: tail.totalBytes + batch.entries.length,
+        lastMark: batch.marks.at(-1) ?? tail.lastMark,
+        completeMs: batch.marks.reduce(
+          (most, { timeMs }) => Math.max(most, timeMs),
+          Math.max(tail.completeMs, batch.completeMs),
+        ),
+        coveredMs: batch.coveredMs,
+      };
+    }
+    const { lastIndex, anchor, totalBytes, completeMs, keyCount, lastMark } = tail;
+    const coveredMs = coveredAfter(
+      before,
+      tail.coveredMs,
+      completeMs - (period === before.period ? before.completeMs : period.sinceMs),
+    );
+    const header = {
+      ...{
+        rangeId: range.id,
+        sequence: before.sequence + 1,
+        previous: before.checksum,
+        firstIndex: before.lastIndex + 1,
+      },
+      ...{ lastIndex, anchor, ...packedBy(packing), entryBytes: totalBytes - before.totalBytes, totalBytes },
+      ...{ completeMs, period, coveredMs, keyCount, lastMark, marks },
     };
+    return { header, count };
   }
 
   async #writeHead(): Promise<void> {
-    const { archive, range, retrying } = this.#options;
-    const head = { rangeId: range.id, sequence: this.#tail.sequence, completeMs: this.#completeMs };
-    await retrying(() => archive.at(names.head(range.number)).replace(encodeRecord(head)));
-    this.#tail = { ...this.#tail, completeMs: head.completeMs };
-    this.#headMs = performance.now();
+    const { archive, range, time, newestBase } = this.#options;
+    const { tail } = this;
+    const { sequence, completeMs, coveredMs } = tail;
+    const head = encodeRecord({ rangeId: range.id, sequence, completeMs, coveredMs, base: newestBase() });
+    this.#headMs = time.nowMs();
+    await archive
+      .at(names.head(range.number))
+      .replace(head)
+      // Some bucket locks forbid overwriting. A segment without entries says the same, and its failure is reported.
+      .catch(() => {
+        this.#isNextUrgent ||= completeMs > this.#tail.completeMs;
+      });
   }
+}
+
+/** Two archivers count separately, so one's count must not raise the other's by more than the time that has passed. */
+function coveredAfter({ coveredMs }: Tail, countedMs: number, passedMs: number): number {
+  return Math.max(coveredMs, Math.min(countedMs, coveredMs + passedMs));
+}
+
+/** Returns the period that a batch after `tail` belongs to: the tail's own, or a new one. */
+function periodOf(tail: Tail, { sent, skewMs, isAfterJump, oldestMark }: Batch): Period {
+  const { period, lastIndex, lastMark } = tail;
+  const isUntimed =
+    oldestMark !== undefined &&
+    oldestMark.index > lastIndex &&
+    oldestMark.revision > (lastMark?.revision ?? period?.revision ?? 0) &&
+    oldestMark.timeMs > (period?.sinceMs ?? 0);
+  const isSameClock =
+    period !== undefined && !isAfterJump && Math.abs(skewMs - period.skewMs) <= clockToleranceMs;
+  if (isSameClock && !isUntimed) return period;
+  const { timeMs, revision } = isUntimed ? oldestMark : sent;
+  return {
+    sequence: tail.sequence + 1,
+    index: lastIndex,
+    sinceMs: timeMs,
+    revision,
+    skewMs,
+    previousUntilMs: tail.completeMs,
+  };
 }
 
 /** Returns the batch without the entries up to `index`. */

@@ -8,7 +8,8 @@ import { services } from "../../wire/services.ts";
 import type { Content } from "../verify.ts";
 import type { Archive } from "./archive.ts";
 import { ArchiveError } from "./format.ts";
-import { findPoint, overviewOf } from "./points.ts";
+import { overviewOf } from "./overview.ts";
+import { findPoint } from "./points.ts";
 import type { Workspace } from "./replay.ts";
 import { type Reached, restoreOnTrial } from "./restore.ts";
 
@@ -49,10 +50,13 @@ async function untilArchived(
   { onProgress }: Workspace,
 ): Promise<number> {
   for (let seconds = 0; ; seconds += 2) {
-    const range = (await overviewOf(archive)).ranges.findLast(({ record }) => record.clusterId === clusterId);
-    if (range !== undefined && range.last.revision >= revision) return range.record.timeline;
+    const range = (await overviewOf(archive, "end")).ranges.findLast(
+      ({ record }) => record.clusterId === clusterId,
+    );
+    const last = range?.spans.at(-1)?.lastRevision;
+    if (range !== undefined && (last ?? 0) >= revision) return range.record.timeline;
     if (seconds >= waitSecondsMax) {
-      const has = range === undefined ? "nothing" : `revision ${range.last.revision}`;
+      const has = last === undefined ? "nothing" : `revision ${last}`;
       throw new ArchiveError(
         `cluster ${clusterId} was at revision ${revision} ${seconds} s ago, but the archive has ${has} of it: is the archiver running?`,
       );

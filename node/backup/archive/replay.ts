@@ -71,7 +71,7 @@ export async function withReplay<T>(
   return withStoreOf({ path, workspace, minTtlSeconds: base.minLeaseTtlSeconds }, async (replay) => {
     await rm(path);
     if (replay.index !== base.mark.index) {
-      const name = names.snapshot(range.number, base.mark.index, base);
+      const name = names.snapshot(range.number, base);
       throw new ArchiveError(`${name} is misplaced: it holds the snapshot at index ${replay.index}`);
     }
     const isAtEnd = () =>

@@ -2,7 +2,7 @@
 
 import { createHash } from "node:crypto";
 import { createReadStream } from "node:fs";
-import { appendFile } from "node:fs/promises";
+import { appendFile, mkdtemp, rm } from "node:fs/promises";
 import { join } from "node:path";
 import type { HashKv } from "../../core/mvcc/hash-kv.ts";
 import type { Store } from "../../core/mvcc/store.ts";
@@ -10,9 +10,12 @@ import { assert, must } from "../../lib/assert.ts";
 import { writeBuckets } from "../../migrate/export-data-dir.ts";
 import { nodeDisk } from "../../storage/disk.ts";
 import type { Content } from "../verify.ts";
-import type { Archive } from "./archive.ts";
+import { type Archive, faultOf } from "./archive.ts";
 import type { Point } from "./points.ts";
 import { type Replay, type Workspace, withReplay } from "./replay.ts";
+
+const countedBytesMax = 256 << 20;
+const countedSegmentsMax = 1_000;
 
 export interface Restoring {
   readonly archive: Archive;
@@ -64,6 +67,23 @@ export function restoreOnTrial(restoring: Restoring, compactRevision = -1): Prom
     const content = { hash, compactRevision: store.compactRevision, totalKeys, storageVersion };
     return { ...reachedBy(replay, restoring.point), ...content };
   });
+}
+
+/** Returns the number of keys at a point. Returns undefined if a replay would take long, or if it fails. */
+export async function countKeys({ archive, point, workspace }: Restoring): Promise<number | undefined> {
+  const { range, base, lastSequence } = point;
+  const directory = await mkdtemp(join(workspace.directory, "count-"));
+  try {
+    const last = lastSequence < base.sequence ? base : (await archive.segment(range, lastSequence)).header;
+    const isLong = base.snapshotBytes + last.totalBytes - base.totalBytes > countedBytesMax;
+    if (isLong || lastSequence - base.sequence > countedSegmentsMax) return undefined;
+    return (await restoreOnTrial({ archive, point, workspace: { ...workspace, directory } })).totalKeys;
+  } catch (error) {
+    faultOf(error);
+    return undefined;
+  } finally {
+    await rm(directory, { recursive: true, force: true });
+  }
 }
 
 function reachedBy({ store, index }: Replay, { range }: Point): Reached {

@@ -1,6 +1,6 @@
 // Random archives of several ranges, held against a list of all their marks. The entries are never replayed here.
 import assert from "node:assert/strict";
-import { mkdirSync, writeFileSync } from "node:fs";
+import { globSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { test } from "node:test";
 import { SeededRandom } from "../../lib/random.ts";
@@ -8,7 +8,15 @@ import { scratchFolder } from "../../lib/testing/scratch.ts";
 import type { TimeMark } from "../../wire/rpc.ts";
 import { FileStore } from "../file-store.ts";
 import { Archive, emptyTailOf, type Tail, tailAfter } from "./archive.ts";
-import { encodeRecord, encodeSegment, names, type RangeRecord, type SegmentHeader } from "./format.ts";
+import {
+  absentFields,
+  encodeRecord,
+  encodeSegment,
+  names,
+  type RangeRecord,
+  type SegmentHeader,
+} from "./format.ts";
+import { overviewOf } from "./overview.ts";
 import { findPoint } from "./points.ts";
 import { prune } from "./retention.ts";
 
@@ -34,7 +42,7 @@ function writeArchive(folder: string, random: SeededRandom): readonly (readonly 
     const marks = [nextMark()];
     const range: RangeRecord = {
       ...{ number: i + 1, id: `a${i}`, timeline: 1, clusterId: "c", reason: "gap" },
-      ...{ startedMs: mark.timeMs, lastIndex: mark.index, anchor: null },
+      ...{ startedMs: mark.timeMs, lastIndex: mark.index, anchor: null, parent: null, members: [] },
     };
     write(names.range(range.number), encodeRecord(range));
     let tail: Tail = { ...emptyTailOf(range), sequence: 995 };
@@ -44,13 +52,15 @@ function writeArchive(folder: string, random: SeededRandom): readonly (readonly 
         sequence: tail.sequence + 1,
         previous: tail.checksum,
         totalBytes: 0,
+        period: absentFields.period,
         ...plain,
       };
       if (count === 0 || random.below(4) === 0) {
-        write(names.snapshot(range.number, mark.index, plain), Uint8Array.of(1));
+        const base = { ...absentFields, ...link, mark, coveredMs: mark.timeMs };
+        write(names.snapshot(range.number, base), Uint8Array.of(1));
         write(
-          names.base(range.number, mark.index),
-          encodeRecord({ ...link, mark, sha256: "0", snapshotBytes: 1, minLeaseTtlSeconds: 2 }),
+          names.base(range.number, base),
+          encodeRecord({ ...base, sha256: "0", snapshotBytes: 1, minLeaseTtlSeconds: 2 }),
         );
       }
       const own = Array.from({ length: 1 + random.below(3) }, nextMark);
@@ -61,6 +71,8 @@ function writeArchive(folder: string, random: SeededRandom): readonly (readonly 
           marks: own.map(({ timeMs, index, revision }) => [timeMs, index, revision]),
           lastMark: mark,
           completeMs: mark.timeMs,
+          coveredMs: mark.timeMs,
+          keyCount: null,
         },
       };
       const { bytes, checksum } = encodeSegment(header, []);
@@ -71,6 +83,12 @@ function writeArchive(folder: string, random: SeededRandom): readonly (readonly 
   });
 }
 
+async function pruneWith(archive: Archive, windowMs: number): Promise<number> {
+  const overview = await overviewOf(archive);
+  const current = overview.ranges.at(-1) ?? assert.fail("there is no range");
+  return prune(archive, overview, { current, windowMs, stop: new AbortController().signal });
+}
+
 test("after a retention run every time in the window finds its entry and its files, and older ranges are gone", async (t) => {
   let deletedCount = 0;
   for (let seed = 0; seed < 12; seed++) {
@@ -78,13 +96,18 @@ test("after a retention run every time in the window finds its entry and its fil
     const random = new SeededRandom(seed);
     const ranges = writeArchive(folder, random);
     const archive = new Archive(new FileStore(`${folder}/`));
-    const endMs = ranges.flat().at(-1)?.timeMs ?? 0;
-    const cutoffMs = random.below(endMs);
-    const retention = { cutoffMs, nowMs: endMs, current: rangeCount, stop: new AbortController().signal };
-    deletedCount += await prune(archive, retention);
-    assert.equal(await prune(archive, retention), 0);
+    // The window is counted back from the end, without the gaps between the ranges.
+    const boundsOf = (marks: readonly TimeMark[]) =>
+      [marks[0]?.timeMs ?? 0, marks.at(-1)?.timeMs ?? 0] as const;
+    const [startMs, endMs] = boundsOf(ranges[random.below(rangeCount)] ?? []);
+    const cutoffMs = startMs + random.below(endMs - startMs);
+    const windowMs = ranges
+      .map(boundsOf)
+      .reduce((sum, [first, last]) => sum + Math.max(0, last - Math.max(first, cutoffMs)), 0);
+    deletedCount += await pruneWith(archive, windowMs);
+    assert.equal(await pruneWith(archive, windowMs), 0);
     const alive = ranges.filter((marks) => (marks.at(-1)?.timeMs ?? 0) >= cutoffMs);
-    const left = (await archive.catalog()).ranges;
+    const left = (await overviewOf(archive)).ranges;
     assert.equal(left.length, alive.length, `seed ${seed}`);
     assert.ok(left.every(({ bases }) => bases.filter(({ mark }) => mark.timeMs <= cutoffMs).length <= 1));
     for (const marks of alive) {
@@ -100,7 +123,7 @@ test("after a retention run every time in the window finds its entry and its fil
           marks.findLast((mark) => mark.timeMs <= timeMs)?.index,
           `seed ${seed} at ${timeMs}`,
         );
-        assert.ok(await archive.at(names.snapshot(range.number, base.mark.index, base)).exists());
+        assert.ok(await archive.at(names.snapshot(range.number, base)).exists());
         let reached = 0;
         for await (const { header } of archive.segmentsAfter(range, base, lastSequence))
           reached = header.lastIndex;
@@ -111,14 +134,9 @@ test("after a retention run every time in the window finds its entry and its fil
   assert.ok(deletedCount > 50);
 });
 
-test("nothing is deleted before the current range has a base snapshot", async (t) => {
+test("nothing is deleted while the current range has no base snapshot", async (t) => {
   const folder = scratchFolder(t);
   writeArchive(folder, new SeededRandom(1));
-  const retention = {
-    cutoffMs: 1e9,
-    nowMs: 1e9,
-    current: rangeCount + 1,
-    stop: new AbortController().signal,
-  };
-  assert.equal(await prune(new Archive(new FileStore(`${folder}/`)), retention), 0);
+  for (const name of globSync(`${folder}/bases/00000${rangeCount}-*.db`)) rmSync(name);
+  assert.equal(await pruneWith(new Archive(new FileStore(`${folder}/`)), 1), 0);
 });

@@ -1,83 +1,104 @@
-// Deletes what no restore inside the recovery window needs. Records go before the files that they describe, so an
-// interrupted run promises nothing that is gone, and the next run removes the rest.
+// Deletes files. Retention deletes only what lies before a whole window of the current range and its ancestors (lineage.ts); any
+// other history needs `deleteRanges`. Records go before the files that they describe, so an interrupted run promises nothing
+// that is gone, and the next run removes the rest.
 
-import type { Archive, Range } from "./archive.ts";
-import { ArchiveError, type BaseRecord, names, segmentsPerFolder, sequenceOf } from "./format.ts";
+import { unfinishedMsMax } from "../store.ts";
+import type { Archive } from "./archive.ts";
+import { type BaseRecord, names, segmentsPerFolder, sequenceOf, stemOf } from "./format.ts";
+import { windowStartOf } from "./lineage.ts";
+import type { Overview } from "./overview.ts";
+import type { RangeState } from "./spans.ts";
 
-/** A snapshot without a record may be one that another archiver is about to complete. */
-const unrecordedMsMax = 24 * 3_600_000;
-
-export interface Retention {
-  /** The window begins here, in Unix time. */
-  readonly cutoffMs: number;
-  readonly nowMs: number;
-  /** The number of the range that is being written. It always keeps its newest base. */
-  readonly current: number;
-  readonly stop: AbortSignal;
+/** Returns the number of deleted files. Deletes nothing while the newest state of `current` cannot be restored. */
+export async function prune(
+  archive: Archive,
+  { ranges }: Overview,
+  {
+    current,
+    windowMs,
+    stop,
+  }: { readonly current: RangeState; readonly windowMs: number; readonly stop: AbortSignal },
+): Promise<number> {
+  if (!current.isRestorable) return 0;
+  const start = windowStartOf(ranges, current, windowMs);
+  let count = await deleteRanges(archive, start?.expired ?? [], stop);
+  if (start !== undefined) count += await deleteBefore(archive, start.range, start.base, stop);
+  // A snapshot without a record may be one that another archiver is about to complete. Only the storage's clock is compared.
+  const newestMs = Math.max(...current.baseFiles.map(({ modifiedMs }) => modifiedMs));
+  const stems = new Set(
+    current.baseFiles
+      .map(({ name }) => name)
+      .filter(isRecord)
+      .map(stemOf),
+  );
+  const unrecorded = current.baseFiles.filter(
+    ({ name, modifiedMs }) => !stems.has(stemOf(name)) && modifiedMs < newestMs - unfinishedMsMax,
+  );
+  for (const { name } of unrecorded) await archive.at(name).remove();
+  return count + unrecorded.length;
 }
 
-/** Returns the number of deleted files. Deletes nothing while a record is damaged or the current range has no base. */
-export async function prune(archive: Archive, retention: Retention): Promise<number> {
-  const { cutoffMs, nowMs, current, stop } = retention;
-  const { ranges, problems } = await archive.catalog();
-  if (problems.length > 0) throw new ArchiveError(problems.join("; "));
-  if (!ranges.some(({ record, bases }) => record.number === current && bases.length > 0)) return 0;
+/** Deletes whole ranges in the given order. Returns the number of deleted files. */
+export async function deleteRanges(
+  archive: Archive,
+  ranges: readonly RangeState[],
+  stop?: AbortSignal,
+): Promise<number> {
   let count = 0;
-  const remove = async (name: string): Promise<void> => {
-    stop.throwIfAborted();
-    await archive.at(name).remove();
-    count++;
-  };
-  const keptSnapshots = new Set<string>();
   for (const range of ranges) {
     const { number } = range.record;
-    const isExpired = number !== current && (await endMsOf(archive, range)) < cutoffMs;
-    const kept = isExpired ? [] : neededBases(range.bases, cutoffMs);
-    for (const base of range.bases) {
-      const snapshot = names.snapshot(number, base.mark.index, base);
-      if (kept.includes(base)) keptSnapshots.add(snapshot);
-      else for (const name of [names.base(number, base.mark.index), snapshot]) await remove(name);
-    }
-    // The segment before the first needed one stays, because it may be the end of the range.
-    const firstKept = isExpired
-      ? Number.POSITIVE_INFINITY
-      : Math.min(...kept.map(({ sequence }) => sequence - 1));
-    if (!isExpired && kept.length === 0) continue;
-    const folders = new Set<string>();
-    for await (const { name } of archive.files(names.segments(number))) {
-      const sequence = sequenceOf(name) ?? Number.POSITIVE_INFINITY;
-      if (sequence >= firstKept) continue;
-      await remove(name);
-      if (sequence - (sequence % segmentsPerFolder) + segmentsPerFolder <= firstKept)
-        folders.add(names.folder(number, sequence));
-    }
-    for (const folder of [...folders, ...(isExpired ? [names.segments(number)] : [])])
-      await archive.at(folder).remove();
-    if (isExpired) for (const name of [names.head(number), names.range(number)]) await remove(name);
-  }
-  for await (const { name, modifiedMs } of archive.files("bases/")) {
-    const isSnapshot = /^bases\/\d{6}-\d{16}\.db(\.zst)?(\.age)?$/.test(name);
-    if (isSnapshot && !keptSnapshots.has(name) && modifiedMs < nowMs - unrecordedMsMax) await remove(name);
+    count += (await deleteBefore(archive, range, undefined, stop)) + 2;
+    for (const name of [names.segments(number), names.head(number), names.range(number)])
+      await archive.at(name).remove();
   }
   return count;
 }
 
-/** A restore to the beginning of the window starts from the last base before it. */
-function neededBases(bases: readonly BaseRecord[], cutoffMs: number): readonly BaseRecord[] {
-  const later = bases.findIndex(({ mark }) => mark.timeMs > cutoffMs);
-  return bases.slice(Math.max(0, (later < 0 ? bases.length : later) - 1));
-}
+const isRecord = (name: string) => name.endsWith(".json");
 
-/** If the last segment is gone, the time of the newest remaining file stands in for its time. */
-async function endMsOf(archive: Archive, range: Range): Promise<number> {
-  const known = Math.max(range.record.startedMs, ...range.bases.map(({ mark }) => mark.timeMs));
-  try {
-    return Math.max(known, (await archive.tailOf(range)).completeMs);
-  } catch (error) {
-    if (!(error instanceof ArchiveError)) throw error;
-    let newestMs = known;
-    for await (const file of archive.files(names.segments(range.record.number)))
-      newestMs = Math.max(newestMs, file.modifiedMs);
-    return newestMs;
+/** Deletes what a range has before a base, or all of its bases and segments. */
+async function deleteBefore(
+  archive: Archive,
+  { record: { number }, bases, baseFiles }: RangeState,
+  first: BaseRecord | undefined,
+  stop: AbortSignal | undefined,
+): Promise<number> {
+  let count = 0;
+  const remove = async (name: string): Promise<void> => {
+    stop?.throwIfAborted();
+    await archive.at(name).remove();
+    count++;
+  };
+  const stemOfBase = (base: BaseRecord) => stemOf(names.base(number, base));
+  const isKept = new Map(
+    bases.map((base, i) => [stemOfBase(base), first !== undefined && i >= bases.indexOf(first)]),
+  );
+  const older = baseFiles
+    .map(({ name }) => name)
+    .filter((name) => first === undefined || !(isKept.get(stemOf(name)) ?? stemOf(name) > stemOfBase(first)))
+    .sort();
+  for (const name of [...older.filter(isRecord), ...older.filter((one) => !isRecord(one))])
+    await remove(name);
+  // Most runs find no older base, and a listing of all segments is expensive.
+  if (
+    first !== undefined &&
+    older.length === 0 &&
+    !(await archive.at(names.segment(number, first.sequence - 2)).exists())
+  )
+    return count;
+  // The segment before the first needed one stays, because it may be the end of the range.
+  const firstKept = first === undefined ? Number.POSITIVE_INFINITY : first.sequence - 1;
+  const sequences: number[] = [];
+  for await (const { name } of archive.files(names.segments(number))) {
+    const sequence = sequenceOf(name) ?? firstKept;
+    if (sequence < firstKept) sequences.push(sequence);
   }
+  const folders = new Set<string>();
+  for (const sequence of sequences.sort((a, b) => a - b)) {
+    await remove(names.segment(number, sequence));
+    if (sequence - (sequence % segmentsPerFolder) + segmentsPerFolder <= firstKept)
+      folders.add(names.folder(number, sequence));
+  }
+  for (const folder of folders) await archive.at(folder).remove();
+  return count;
 }

@@ -4,21 +4,76 @@ import { once } from "node:events";
 import { Gauge, Registry } from "prom-client";
 import { createServer } from "../../lib/net/node-http.ts";
 import type { ArchiverState } from "./archiver.ts";
-import { timeText } from "./points.ts";
+import { damageOf, parentTimelineOf, timeText } from "./overview.ts";
+import type { Moment } from "./spans.ts";
 
 const idleTimeoutMs = 10_000;
+const listedMax = 32;
 
-function summaryOf({ ranges, current, completeMs, problems }: ArchiverState, startedMs: number) {
-  const records = [...ranges.map(({ record }) => record), ...(current === undefined ? [] : [current])];
-  return {
-    first: ranges[0]?.first,
-    last: ranges.at(-1)?.last,
-    completeMs,
-    timeline: current?.timeline,
-    lagSeconds: Math.max(0, Date.now() - (completeMs ?? startedMs)) / 1000,
-    lastGapMs: records.findLast(({ reason }) => reason === "gap")?.startedMs,
-    problems,
-  };
+const lastGapMsOf = ({ overview }: ArchiverState) =>
+  overview.ranges.findLast(({ record }) => record.reason === "gap")?.record.startedMs;
+/** The end of the range that is being written, or of the archive. */
+const lastOf = ({ rows, current }: ArchiverState) =>
+  (rows.findLast(({ range }) => range.record.id === current?.id) ?? rows.at(-1))?.last;
+
+const gauges: readonly (readonly [name: string, help: string, value: (state: ArchiverState) => number])[] = [
+  ["lag_seconds", "Age of the newest moment that can be restored.", ({ lagMs }) => lagMs / 1000],
+  [
+    "restorable",
+    "1 if the newest archived state can be restored, otherwise 0.",
+    (state) => Number(state.isRestorable),
+  ],
+  [
+    "first_recoverable_timestamp_seconds",
+    "First recoverable time, or 0.",
+    ({ rows }) => (rows[0]?.first.timeMs ?? 0) / 1000,
+  ],
+  [
+    "last_recoverable_timestamp_seconds",
+    "Last recoverable time, or 0.",
+    (state) => (lastOf(state)?.timeMs ?? 0) / 1000,
+  ],
+  [
+    "last_gap_timestamp_seconds",
+    "Time when the last gap was found, or 0.",
+    (state) => (lastGapMsOf(state) ?? 0) / 1000,
+  ],
+  [
+    "last_damage_timestamp_seconds",
+    "Time when a missing or damaged file was last found, or 0.",
+    (state) => (state.lastDamageMs ?? 0) / 1000,
+  ],
+];
+
+function statusText(state: ArchiverState): string {
+  const { overview, rows, current, isRestorable, lagMs, lastDamageMs, foreignCluster, problems } = state;
+  const time = (timeMs: number | undefined) => (timeMs === undefined ? undefined : timeText(timeMs));
+  const moment = (one: Moment | undefined) => one && { time: timeText(one.timeMs), revision: one.revision };
+  const recipients = overview.ranges.flatMap(({ bases }) => bases.map((base) => base.recipients));
+  return JSON.stringify({
+    ...{
+      first: moment(rows[0]?.first),
+      last: moment(lastOf(state)),
+      completeAt: time(lastOf(state)?.timeMs),
+    },
+    ...{ timeline: current?.timeline, lagSeconds: lagMs / 1000, isRestorable, foreignCluster, problems },
+    ...{
+      lastGapAt: time(lastGapMsOf(state)),
+      lastDamageAt: time(lastDamageMs),
+      damage: damageOf(overview).slice(-listedMax),
+    },
+    ranges: rows.slice(-listedMax).map(({ range: { record }, span, first, last }) => ({
+      ...{
+        timeline: record.timeline,
+        clusterId: record.clusterId,
+        parentTimeline: parentTimelineOf(overview.ranges, record),
+      },
+      ...{ first: moment(first), last: moment(last), keyCount: span.keyCount ?? undefined },
+    })),
+    recipients: [
+      ...new Map(recipients.filter((set) => set.length > 0).map((set) => [`${set}`, set])).values(),
+    ],
+  });
 }
 
 /** Resolves when the server listens. It does not keep the process alive. Rejects if the address cannot be bound. */
@@ -26,42 +81,20 @@ export async function serveStatus(
   address: { readonly host: string | undefined; readonly port: number },
   state: () => ArchiverState,
 ): Promise<void> {
-  const startedMs = Date.now();
-  const summary = () => summaryOf(state(), startedMs);
   const registry = new Registry();
-  const gauge = (name: string, help: string, value: () => number) =>
+  for (const [name, help, value] of gauges) {
     new Gauge({
       name: `etcdlike_archive_${name}`,
       help,
       registers: [registry],
       collect() {
-        this.set(value());
+        this.set(value(state()));
       },
     });
-  const seconds = (timeMs: number | undefined) => (timeMs ?? 0) / 1000;
-  gauge("lag_seconds", "Age of the newest moment that is archived completely.", () => summary().lagSeconds);
-  gauge("first_recoverable_timestamp_seconds", "First recoverable time, or 0.", () =>
-    seconds(summary().first?.timeMs),
-  );
-  gauge("last_recoverable_timestamp_seconds", "Last recoverable time, or 0.", () =>
-    seconds(summary().last?.timeMs),
-  );
-  gauge("last_gap_timestamp_seconds", "Time when the last gap was found, or 0.", () =>
-    seconds(summary().lastGapMs),
-  );
-  const statusText = () => {
-    const { first, last, completeMs, lastGapMs, ...rest } = summary();
-    const moment = (one: typeof first) => one && { time: timeText(one.timeMs), revision: one.revision };
-    return JSON.stringify({
-      first: moment(first),
-      last: moment(last),
-      completeAt: completeMs && timeText(completeMs),
-      lastGapAt: lastGapMs && timeText(lastGapMs),
-      ...rest,
-    });
-  };
+  }
   const server = createServer(async ({ url }, response) => {
-    if (url === "/status") response.writeHead(200, { "content-type": "application/json" }).end(statusText());
+    if (url === "/status")
+      response.writeHead(200, { "content-type": "application/json" }).end(statusText(state()));
     else if (url !== "/metrics") response.writeHead(404).end();
     else response.writeHead(200, { "content-type": registry.contentType }).end(await registry.metrics());
   });

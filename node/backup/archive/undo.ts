@@ -1,9 +1,9 @@
-// Puts the keys below a prefix back as they were, with ordinary writes to a running cluster of etcdlike or etcd.
+// Puts a span of keys back as they were, with ordinary writes to a running cluster of etcdlike or etcd.
 //
 // A plan compares the past with the cluster at one revision. Each write is conditional on the key's revision in the plan, so a
 // key that has changed since is left alone. Keys that are as they were need no write, so an undo can be repeated.
 
-import { pagesOf, rangeOf, spanOfPrefix } from "../../client/key-pages.ts";
+import { pagesOf, rangeOf, type Span } from "../../client/key-pages.ts";
 import { type ClusterAccess, MemberClient, RequestError } from "../../client/member-client.ts";
 import { VersionWalk } from "../../core/mvcc/index/version-walk.ts";
 import { recordAt } from "../../core/mvcc/records.ts";
@@ -18,8 +18,10 @@ import {
   type KeyValue,
   type RangeRequest,
   type RequestOp,
+  type RevisionAtResponse,
 } from "../../wire/rpc.ts";
 import { services } from "../../wire/services.ts";
+import { clockToleranceMs } from "./time.ts";
 
 const requestTimeoutMs = 60_000;
 const pageBytes = 4 << 20;
@@ -38,17 +40,18 @@ export interface Step {
 /** In key order. */
 export type Keys = AsyncIterable<KeyValue> | Iterable<KeyValue>;
 
-export type Outcome = "done" | "changedMeanwhile" | "leaseGone";
+/** A RequestError says why the cluster has rejected the write of this key. */
+export type Outcome = "done" | "changedMeanwhile" | "leaseGone" | RequestError;
 
 /** Returns the current revision if the cluster can be read at `revision`, where 0 is now. Rejects with a RequestError. */
 export async function revisionIfKept(
   client: MemberClient,
-  prefix: Uint8Array,
+  span: Span,
   revision: number,
 ): Promise<number | undefined> {
-  // One key of the prefix, because the user may have no permission for others.
+  // One key of the span, because the user may have no permission for others.
   const request = codecs.RangeRequest.create({
-    key: rangeOf(spanOfPrefix(prefix)).key,
+    key: rangeOf(span).key,
     revision,
     keysOnly: true,
   });
@@ -60,41 +63,50 @@ export async function revisionIfKept(
   }
 }
 
-/** Returns the revision at a time, if any member remembers it. etcd never does. A member that was behind has a lower one. */
-export async function revisionAt(
+/**
+ * Returns what the members say about a time or a revision. Leaves out members that do not remember it, as etcd never does, and
+ * members whose clock differs from this machine's.
+ */
+export async function askMembers(
   { endpoints, access }: ClusterAccess,
-  timeMs: number,
-): Promise<number | undefined> {
-  const revisions = await Promise.all(
+  { timeMs = 0, revision = 0 }: { readonly timeMs?: number; readonly revision?: number },
+): Promise<readonly RevisionAtResponse[]> {
+  const responses = await Promise.all(
     endpoints.map(async (endpoint) => {
       const client = new MemberClient(endpoint, access);
+      const askedMs = Date.now();
       const response = await client
-        .call(services.archive.revisionAt, { timeMs, revision: 0 })
+        .call(services.archive.revisionAt, { timeMs, revision })
         .catch(() => undefined);
       client.close();
-      return response?.revision ?? 0;
+      const nowMs = response?.nowMs || askedMs;
+      const isWrong = nowMs < askedMs - clockToleranceMs || nowMs > Date.now() + clockToleranceMs;
+      return response === undefined || (isWrong && revision === 0) ? [] : [response];
     }),
   );
-  return Math.max(...revisions) || undefined;
+  return responses.flat();
 }
 
-/** Yields the keys of a prefix in a running cluster. Rejects with a RequestError, such as for a compacted revision. */
+/** Returns the revision at a time, if the members know it and belong to one cluster. A member that was behind has a lower one. */
+export async function revisionAt(cluster: ClusterAccess, timeMs: number): Promise<number | undefined> {
+  const responses = await askMembers(cluster, { timeMs });
+  const isOneCluster = new Set(responses.map(({ header }) => header?.clusterId)).size === 1;
+  return isOneCluster ? Math.max(...responses.map(({ revision }) => revision)) : undefined;
+}
+
+/** Yields the keys of a span in a running cluster. Rejects with a RequestError, such as for a compacted revision. */
 export async function* keysInCluster(
   client: MemberClient,
-  prefix: Uint8Array,
+  span: Span,
   revision: number,
 ): AsyncGenerator<KeyValue> {
   const read = (request: RangeRequest) => client.call(services.kv.range, request, requestTimeoutMs);
-  for await (const { kvs } of pagesOf(read, spanOfPrefix(prefix), { revision })) yield* kvs;
+  for await (const { kvs } of pagesOf(read, span, { revision })) yield* kvs;
 }
 
-/** Yields the keys of a prefix in a store that nobody writes to. The revision must not be compacted. */
-export function* keysInStore(
-  reader: BackendReader,
-  prefix: Uint8Array,
-  revision: number,
-): Generator<KeyValue> {
-  const walk = new VersionWalk(reader, { ...spanOfPrefix(prefix), revision });
+/** Yields the keys of a span in a store that nobody writes to. The revision must not be compacted. */
+export function* keysInStore(reader: BackendReader, span: Span, revision: number): Generator<KeyValue> {
+  const walk = new VersionWalk(reader, { ...span, revision });
   while (!walk.isDone) {
     const page: Uint8Array[] = [];
     for (let bytes = 0; bytes < pageBytes && page.length < pageKeysMax && walk.next(); ) {
@@ -108,10 +120,14 @@ export function* keysInStore(
   }
 }
 
-/** Yields the steps that turn `present` into `past`, in key order. `client` is asked which leases exist. */
+/**
+ * Yields the steps that turn `present` into `past`, in key order. `client` is asked which leases exist. `onPair` gets each
+ * present key with its past version, if it had one.
+ */
 export async function* planUndo(
   { past, present }: { readonly past: Keys; readonly present: AsyncIterator<KeyValue> },
   client: MemberClient,
+  onPair: (now: KeyValue, was: KeyValue | undefined) => void = () => {},
 ): AsyncGenerator<Step> {
   const leases = new Map<LeaseId, boolean>();
   const isAlive = async (ID: LeaseId): Promise<boolean> => {
@@ -123,16 +139,19 @@ export async function* planUndo(
     return known;
   };
   const advance = async (): Promise<KeyValue | undefined> => (await present.next()).value;
-  const deletion = ({ key, modRevision }: KeyValue): Step => ({
-    action: "delete",
-    kv: codecs.KeyValue.create({ key, modRevision }),
-  });
+  const deletion = (kv: KeyValue): Step => {
+    onPair(kv, undefined);
+    return { action: "delete", kv: codecs.KeyValue.create({ key: kv.key, modRevision: kv.modRevision }) };
+  };
   let now = await advance();
   for await (const was of past) {
     for (; now !== undefined && compareBytes(now.key, was.key) < 0; now = await advance())
       yield deletion(now);
     const same = now !== undefined && equalBytes(now.key, was.key) ? now : undefined;
-    if (same !== undefined) now = await advance();
+    if (same !== undefined) {
+      onPair(same, was);
+      now = await advance();
+    }
     if (same?.lease === was.lease && compareBytes(same.value, was.value) === 0) continue;
     const action = !(await isAlive(was.lease)) ? "leaseGone" : same === undefined ? "create" : "change";
     yield { action, kv: { ...was, modRevision: same?.modRevision ?? 0 } };
@@ -163,7 +182,8 @@ export async function applyUndo(
 }
 
 /** These errors reject a whole request without any effect, although each of its steps alone may succeed. */
-const batchErrors = /requested lease not found|too many operations|request is too large|larger than max/;
+const batchErrors =
+  /requested lease not found|too many operations|request is too large|larger than max|permission denied/;
 
 async function applyBatch(
   steps: readonly Step[],
@@ -185,8 +205,7 @@ async function applyBatch(
   } catch (error) {
     if (!(error instanceof RequestError) || !batchErrors.test(error.details)) throw error;
     if (others.length > 0) for (const step of steps) await applyBatch([step], client, onOutcome);
-    else if (error.details.includes("lease")) onOutcome(only, "leaseGone");
-    else throw error;
+    else onOutcome(only, error.details.includes("lease") ? "leaseGone" : error);
   }
 }
 

@@ -1,9 +1,13 @@
 // Reads every file that a restore could need, and checks checksums and the chain of segments. With the private key, it also
-// decrypts them.
+// decrypts them. Files that retention deletes meanwhile are skipped.
 
-import { type Archive, checkFollows, entriesOf, type Range } from "./archive.ts";
-import { ArchiveError } from "./format.ts";
+import { type Archive, checkFollows, entriesOf, faultOf } from "./archive.ts";
+import { catalogOf } from "./catalog.ts";
+import { type BaseRecord, names } from "./format.ts";
+import { damageOf, type Overview, overviewOf } from "./overview.ts";
+import { noArchiveText } from "./points.ts";
 import type { Workspace } from "./replay.ts";
+import type { RangeState } from "./spans.ts";
 
 const problemsMax = 100;
 
@@ -17,54 +21,88 @@ export interface Verified {
 /** Rejects with the store's error if the archive cannot be reached. */
 export async function verifyArchive(
   archive: Archive,
-  options: Omit<Workspace, "directory">,
+  { identities, onProgress }: Omit<Workspace, "directory">,
 ): Promise<Verified> {
-  const catalog = await archive.catalog();
-  const found = { baseCount: 0, segmentCount: 0, problems: [...catalog.problems] };
-  const ranges = catalog.ranges.filter(({ bases }) => bases.length > 0);
-  if (ranges.length === 0) found.problems.push("there is no archive with a base snapshot at this location");
-  const check = async <T>(work: () => Promise<T>): Promise<T | undefined> => {
-    try {
-      return await work();
-    } catch (error) {
-      if (!(error instanceof ArchiveError)) throw error;
-      found.problems.push(error.message);
-      return undefined;
-    }
-  };
-  const verifyRange = async (range: Range): Promise<void> => {
-    const { record, bases } = range;
-    const { identities, onProgress } = options;
+  const counts = { baseCount: 0, segmentCount: 0 };
+  const problems: string[] = [];
+  const verifyRange = async ({ record, bases, spans }: RangeState): Promise<void> => {
+    let kept = bases;
+    /** Returns undefined for a fault. It counts unless retention has deleted the bases that need the file. */
+    const check = async <T>(isNeeded: () => boolean, work: () => Promise<T>): Promise<T | undefined> => {
+      if (!isNeeded() || problems.length >= problemsMax) return undefined;
+      try {
+        return await work();
+      } catch (error) {
+        const { message } = faultOf(error);
+        const stored =
+          (await catalogOf(archive)).ranges.find((one) => one.record.id === record.id)?.baseFiles ?? [];
+        kept = kept.filter((base) => stored.some(({ name }) => name === names.base(record.number, base)));
+        if (isNeeded()) problems.push(message);
+        return undefined;
+      }
+    };
     for (const base of bases) {
       onProgress(`checking the base snapshot of revision ${base.mark.revision}`);
-      await check(async () => {
-        for await (const _ of archive.snapshot(
-          record,
-          base,
-          identities.length === 0 ? undefined : identities,
-        ));
-      });
-      found.baseCount++;
+      await check(
+        () => kept.includes(base),
+        async () => {
+          for await (const _ of archive.snapshot(
+            record,
+            base,
+            identities.length === 0 ? undefined : identities,
+          ));
+          counts.baseCount++;
+        },
+      );
     }
-    const head = await check(() => archive.headOf(record));
-    const last = (await check(() => archive.lastSequenceOf(range, head))) ?? 0;
-    let previous = bases[0]?.previous;
-    for (
-      let sequence = bases[0]?.sequence ?? 1;
-      sequence <= last && found.problems.length < problemsMax;
-      sequence++
-    ) {
-      onProgress(`checking segment ${sequence} of ${last} in range ${record.number}`);
-      previous = await check(async () => {
-        const segment = await archive.segment(record, sequence);
-        if (previous !== undefined) checkFollows(record, segment, previous);
-        if (identities.length > 0 || segment.header.encryption === "none")
-          await entriesOf(record, segment, identities);
-        return segment.checksum;
-      });
-      found.segmentCount++;
+    for (const span of spans) {
+      const first = span.bases[0] as BaseRecord;
+      let previous: string | undefined;
+      for (let sequence = first.sequence; sequence <= span.lastSequence; sequence++) {
+        onProgress(`checking segment ${sequence} of ${span.lastSequence} in range ${record.number}`);
+        const expected = [
+          previous,
+          ...span.bases.filter((base) => base.sequence === sequence).map((base) => base.previous),
+        ];
+        previous = await check(
+          () => kept.some((base) => base.sequence <= sequence),
+          async () => {
+            const segment = await archive.segment(record, sequence);
+            for (const one of expected) if (one !== undefined) checkFollows(record, segment, one);
+            if (identities.length > 0 || segment.header.encryption === "none")
+              await entriesOf(record, segment, identities);
+            counts.segmentCount++;
+            return segment.checksum;
+          },
+        );
+      }
     }
   };
-  for (const range of ranges) await verifyRange(range);
-  return found;
+  for (const range of (await overviewOf(archive)).ranges) await verifyRange(range);
+  // This tells what retention has deleted from what is lost.
+  const overview = await overviewOf(archive);
+  const none = overview.ranges.some(({ bases }) => bases.length > 0) ? [] : [noArchiveText];
+  return {
+    ...counts,
+    problems: [...new Set([...damageOf(overview), ...problems, ...none])].slice(0, problemsMax),
+  };
+}
+
+/** Returns the problem of each base that the private keys cannot decrypt. Reads only the beginning of each. */
+export async function checkKeys(
+  archive: Archive,
+  { ranges }: Overview,
+  identities: readonly string[],
+): Promise<readonly string[]> {
+  const problems: string[] = [];
+  for (const { record, bases } of ranges) {
+    for (const base of bases.filter(({ encryption }) => encryption !== "none")) {
+      try {
+        for await (const _ of archive.snapshot(record, base, identities)) break;
+      } catch (error) {
+        problems.push(faultOf(error).message);
+      }
+    }
+  }
+  return problems;
 }

@@ -1,0 +1,116 @@
+// What an archive can be restored to, and what is wrong with it. The commands, retention and the archiver's health all use this
+// one view, so they cannot disagree.
+
+import type { Archive } from "./archive.ts";
+import { type Catalog, catalogOf, type Damage } from "./catalog.ts";
+import { names, type RangeRecord, rangeNumberOf } from "./format.ts";
+import { windowStartOf } from "./lineage.ts";
+import { type Depth, type RangeState, type Span, stateOf, type Times } from "./spans.ts";
+
+export interface Overview extends Pick<Catalog, "unreadable" | "lastNumber"> {
+  /** In the order of their numbers. Their damage leaves out what is older than the recovery window. */
+  readonly ranges: readonly RangeState[];
+}
+
+/** Times that can be restored without a gap. */
+export interface Row extends Times {
+  readonly range: RangeState;
+  readonly span: Span;
+}
+
+/** Rejects with the store's error if the archive cannot be reached. */
+export async function overviewOf(
+  archive: Archive,
+  from: Depth["from"] = "start",
+  before?: Overview,
+): Promise<Overview> {
+  const { ranges: stored, ...rest } = await catalogOf(archive);
+  const ranges: RangeState[] = [];
+  for (const range of stored) {
+    const known = before?.ranges.find(({ record }) => record.id === range.record.id);
+    ranges.push(await stateOf(archive, range, { from, before: known }));
+  }
+  const overview = { ...rest, ranges: withoutExpiredDamage(ranges) };
+  return damageOf(overview).length === 0 ? overview : withoutPrunedDamage(archive, overview);
+}
+
+/** Retention may have overtaken the reading. It deletes a base's record before the segments that the base needs. */
+async function withoutPrunedDamage(archive: Archive, overview: Overview): Promise<Overview> {
+  const left = new Set<string>();
+  for (const folder of ["bases/", "ranges/"])
+    for await (const { name } of archive.files(folder)) left.add(name);
+  const ranges = overview.ranges.map((range) => {
+    const { record, bases, baseFiles, damage } = range;
+    if (baseFiles.every(({ name }) => left.has(name))) return range;
+    const first = bases.find((base) => left.has(names.base(record.number, base)));
+    return {
+      ...range,
+      damage: damage.filter(
+        ({ sequence }) => first !== undefined && (sequence ?? first.sequence) >= first.sequence,
+      ),
+    };
+  });
+  const numbers = new Set([...left].map(rangeNumberOf));
+  return { ...overview, ranges, unreadable: overview.unreadable.filter(({ number }) => numbers.has(number)) };
+}
+
+export function rowsOf(ranges: readonly RangeState[]): readonly Row[] {
+  return ranges.flatMap((range) =>
+    range.spans.flatMap((span) => span.times.map((times) => ({ ...times, range, span }))),
+  );
+}
+
+/** Returns the missing and damaged files. Each text names one. */
+export function damageOf({ ranges, unreadable }: Overview): readonly string[] {
+  return [...unreadable, ...ranges.flatMap(({ damage }) => damage)].map(({ text }) => text);
+}
+
+/** Whether no base was taken after the damage. */
+export function isUnhealed({ bases }: RangeState, { sequence }: Damage): boolean {
+  return sequence === undefined || sequence >= (bases.at(-1)?.sequence ?? 0);
+}
+
+/** Returns the highest revision on any timeline, or 0. */
+export function highestRevisionOf({ ranges }: Overview): number {
+  return Math.max(
+    0,
+    ...ranges.flatMap(({ tail, spans }) => [tail?.lastMark?.revision ?? 0, spans.at(-1)?.lastRevision ?? 0]),
+  );
+}
+
+export function parentTimelineOf(
+  ranges: readonly RangeState[],
+  { timeline }: Pick<RangeRecord, "timeline">,
+): number | undefined {
+  const parent = ranges.find(({ record }) => record.timeline === timeline)?.record.parent;
+  return typeof parent === "object" ? parent?.timeline : undefined;
+}
+
+export function timeText(timeMs: number): string {
+  return new Date(timeMs).toISOString();
+}
+
+/** Retention and lifecycle rules delete files one by one, so some are always missing before the window. */
+function withoutExpiredDamage(ranges: readonly RangeState[]): readonly RangeState[] {
+  const newest = ranges.findLast(({ bases }) => bases.length > 0);
+  const windowMs = newest?.bases.at(-1)?.windowMs ?? undefined;
+  if (newest === undefined || windowMs === undefined) return ranges;
+  const start = windowStartOf(ranges, newest, windowMs);
+  const endMs = rowsOf([newest]).at(-1)?.last.timeMs ?? 0;
+  return ranges.map((range) => {
+    const isExpired = ({ sequence = Number.POSITIVE_INFINITY }: Damage): boolean => {
+      if (start?.expired.includes(range) || (start?.range === range && sequence < start.base.sequence))
+        return true;
+      const next = range.bases.find((base) => base.sequence > sequence);
+      if (next !== undefined)
+        return next.mark.timeMs <= endMs - Math.min(windowMs, next.windowMs ?? windowMs);
+      return range.record.number < newest.record.number && lastMsOf(range) <= endMs - windowMs;
+    };
+    return { ...range, damage: range.damage.filter((one) => !isExpired(one)) };
+  });
+}
+
+function lastMsOf({ record, head, tail, bases }: RangeState): number {
+  const headMs = head instanceof Error ? 0 : (head?.completeMs ?? 0);
+  return Math.max(record.startedMs, headMs, tail?.completeMs ?? 0, bases.at(-1)?.mark.timeMs ?? 0);
+}

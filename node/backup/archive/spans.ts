@@ -1,0 +1,209 @@
+// Finds out which parts of one range can be restored, from a listing of its segments and a few of their headers.
+
+import { type Archive, emptyTailOf, faultOf, type Tail, tailAfter } from "./archive.ts";
+import type { Damage, Range } from "./catalog.ts";
+import {
+  ArchiveError,
+  type BaseRecord,
+  names,
+  type Period,
+  segmentsPerFolder,
+  sequenceOf,
+} from "./format.ts";
+
+/** A damaged end is searched backwards this far for an intact segment. */
+const damagedSegmentsMax = 100;
+/** The times before the newest periods are not listed, because each costs a request. */
+const periodsMax = 1_000;
+/** Bounds the listings for a record with an absurd sequence number. */
+const emptyFoldersMax = 1_000;
+
+export interface Moment {
+  readonly timeMs: number;
+  readonly revision: number;
+}
+
+/** The part of a period that a span holds. */
+export interface Times {
+  readonly period: Period;
+  readonly first: Moment;
+  readonly last: Moment;
+  readonly lastSequence: number;
+}
+
+/** A base and the segments after it, up to the end of the range or to a missing one. */
+export interface Span {
+  /** Oldest first; at least one. */
+  readonly bases: readonly BaseRecord[];
+  readonly lastSequence: number;
+  readonly lastIndex: number;
+  readonly firstRevision: number;
+  readonly lastRevision: number;
+  /** At the end, if known. */
+  readonly keyCount: number | null;
+  readonly coveredMs: number;
+  /** Oldest first; at least one. The revisions between two of them can be restored, but their times are not known. */
+  readonly times: readonly Times[];
+}
+
+/** The segments from `first` to `last`, both included, are missing. */
+type Hole = readonly [first: number, last: number];
+
+export interface RangeState extends Range {
+  readonly spans: readonly Span[];
+  readonly holes: readonly Hole[];
+  /** Undefined if the last segment is missing or damaged. */
+  readonly tail: Tail | undefined;
+  /** Whether the newest archived state of the range can be restored. */
+  readonly isRestorable: boolean;
+}
+
+/**
+ * Which segments are listed: all, those from the newest base on, or only the newest. Of the others, `before` says which are
+ * missing. A week of constant writes has 200,000 segments.
+ */
+export interface Depth {
+  readonly from: "start" | "base" | "end";
+  readonly before?: RangeState | undefined;
+}
+
+export async function stateOf(archive: Archive, range: Range, depth: Depth): Promise<RangeState> {
+  const { record, head, bases } = range;
+  const { holes, empty, lastSequence } = await listSegments(archive, range, depth);
+  const damage: Damage[] = [...range.damage];
+  const tails = new Map<number, Tail | undefined>([[0, emptyTailOf(record)]]);
+  const tailAt = async (sequence: number): Promise<Tail | undefined> => {
+    if (tails.has(sequence) || holes.some(([first, last]) => first <= sequence && sequence <= last))
+      return tails.get(sequence);
+    const segment = await archive.segment(record, sequence).catch(faultOf);
+    if (segment instanceof ArchiveError) damage.push({ text: segment.message, sequence });
+    else tails.set(sequence, tailAfter(segment));
+    return tails.set(sequence, tails.get(sequence)).get(sequence);
+  };
+  const idle = head instanceof ArchiveError || head?.sequence !== lastSequence ? undefined : head;
+  let tail = await tailAt(lastSequence);
+  if (tail !== undefined && idle !== undefined) {
+    const [completeMs, coveredMs] = [
+      Math.max(tail.completeMs, idle.completeMs),
+      Math.max(tail.coveredMs, idle.coveredMs),
+    ];
+    tail = { ...tail, completeMs, coveredMs };
+    tails.set(lastSequence, tail);
+  }
+  const spans: Span[] = [];
+  for (let rest = bases; rest[0] !== undefined; ) {
+    const [base] = rest;
+    const hole = holes.find(([, last]) => last >= base.sequence);
+    const end = hole === undefined ? lastSequence : hole[0] - 1;
+    const least = Math.max(base.sequence, end - damagedSegmentsMax);
+    let last: Tail | undefined;
+    for (let sequence = end; last === undefined && sequence >= least; sequence--)
+      last = await tailAt(sequence);
+    // Without a segment after the base, only the head says how long the cluster has stayed idle.
+    const untilMs = base.sequence > lastSequence ? (idle?.completeMs ?? 0) : 0;
+    const span = await spanOf(
+      rest,
+      last !== undefined && last.lastIndex >= base.mark.index ? last : untilMs,
+      tailAt,
+    );
+    spans.push(span);
+    rest = rest.slice(span.bases.length);
+  }
+  for (const [first, last] of holes.filter(([, one]) => one >= (bases[0]?.sequence ?? lastSequence))) {
+    const sequence = Math.max(first, bases[0]?.sequence ?? last);
+    const others = last > sequence ? `, like the ${last - sequence} segments after it` : "";
+    const fault = empty.has(sequence) ? "truncated or damaged: it is empty" : "missing";
+    damage.push({ text: `${names.segment(record.number, sequence)} is ${fault}${others}`, sequence: last });
+  }
+  const isRestorable = (spans.at(-1)?.lastSequence ?? -1) >= lastSequence && !(head instanceof ArchiveError);
+  return { ...range, lastSequence, damage, spans, holes, tail, isRestorable };
+}
+
+/** The span begins with the first of `bases`. `end` is its last segment, or the time until which nothing followed that base. */
+async function spanOf(
+  bases: readonly BaseRecord[],
+  end: Tail | number,
+  tailAt: (sequence: number) => Promise<Tail | undefined>,
+): Promise<Span> {
+  const base = bases[0] as BaseRecord;
+  const { mark, period } = base;
+  const start = { timeMs: mark.timeMs, revision: mark.revision };
+  const revisionOf = (tail: Tail) => Math.max(mark.revision, tail.lastMark?.revision ?? 0);
+  const alone = (untilMs: number): Times => {
+    const last = { ...start, timeMs: Math.max(start.timeMs, untilMs) };
+    return { period, first: start, last, lastSequence: base.sequence - 1 };
+  };
+  if (typeof end === "number") {
+    return {
+      ...{ bases: [base], lastSequence: base.sequence - 1, lastIndex: mark.index, times: [alone(end)] },
+      ...{
+        firstRevision: mark.revision,
+        lastRevision: mark.revision,
+        keyCount: null,
+        coveredMs: base.coveredMs,
+      },
+    };
+  }
+  const times: Times[] = [];
+  let [tail, untilMs]: [Tail | undefined, number] = [end, end.completeMs];
+  for (let count = 0; tail?.period !== undefined && count < periodsMax; count++) {
+    const { sequence, sinceMs, revision, previousUntilMs }: Period = tail.period;
+    if (sequence < period.sequence) break;
+    const isFirst: boolean = sequence === period.sequence;
+    const first = isFirst ? start : { timeMs: sinceMs, revision };
+    const last = { timeMs: Math.max(untilMs, isFirst ? start.timeMs : 0), revision: revisionOf(tail) };
+    if (first.timeMs <= last.timeMs)
+      times.unshift({ period: tail.period, first, last, lastSequence: tail.sequence });
+    [tail, untilMs] = [isFirst ? undefined : await tailAt(sequence - 1), previousUntilMs];
+  }
+  const outside = bases.findIndex((one) => one.sequence > end.sequence + 1 || one.mark.index > end.lastIndex);
+  const inside = bases.slice(0, outside < 0 ? undefined : outside);
+  return {
+    ...{ bases: inside, lastSequence: end.sequence, lastIndex: end.lastIndex, keyCount: end.keyCount },
+    ...{
+      firstRevision: mark.revision,
+      coveredMs: end.coveredMs,
+      times: times.length > 0 ? times : [alone(0)],
+    },
+    lastRevision: Math.max(revisionOf(end), ...inside.map((one) => one.mark.revision)),
+  };
+}
+
+async function listSegments(archive: Archive, range: Range, { from, before }: Depth) {
+  const { record, bases } = range;
+  const listed: number[] = [];
+  const empty = new Set<number>();
+  const list = async (folder: string): Promise<boolean> => {
+    const count = listed.length;
+    for await (const { name, sizeBytes } of archive.files(folder)) {
+      const sequence = sequenceOf(name);
+      if (sequence === undefined || name !== names.segment(record.number, sequence)) continue;
+      listed.push(sequence);
+      if (sizeBytes === 0) empty.add(sequence);
+    }
+    return listed.length > count;
+  };
+  const newest = from === "end" ? range.lastSequence : (bases.at(-1)?.sequence ?? range.lastSequence);
+  const start = from === "start" ? 0 : newest - (newest % segmentsPerFolder);
+  if (start === 0) await list(names.segments(record.number));
+  else {
+    for (let first = start, lost = 0; lost < emptyFoldersMax; first += segmentsPerFolder) {
+      if (await list(names.folder(record.number, first))) continue;
+      if (first > range.lastSequence) break;
+      lost++;
+    }
+  }
+  const lastSequence = listed.reduce((most, one) => Math.max(most, one), range.lastSequence);
+  const holes = (before?.holes ?? [])
+    .filter(([first]) => first < start)
+    .map(([first, last]): Hole => [first, Math.min(last, start - 1)]);
+  let next = Math.max(1, start);
+  for (const sequence of [
+    ...listed.filter((one) => one > 0 && !empty.has(one)).sort((a, b) => a - b),
+    lastSequence + 1,
+  ]) {
+    if (sequence > next) holes.push([next, sequence - 1]);
+    next = sequence + 1;
+  }
+  return { holes, empty, lastSequence };
+}
