@@ -216,6 +216,15 @@ test("a location where another cluster was seen writing is not taken over, even 
   assert.deepEqual(world.reasons, ["ArchiveLocationInUse"]);
 });
 
+test("another cluster's history does not count as this one's before the archiver has reached a member", async () => {
+  const world = await started();
+  await world.run(15, () => world.written(other));
+  assert.deepEqual([world.health(), world.archive?.archivedUntil], ["False NotRestorable false", undefined]);
+  const ranges = [...world.written(own).ranges, { ...world.written(other).ranges[0], timeline: 2 }];
+  await world.run(15, () => ({ ...world.written(own), ranges, timeline: 1 }));
+  assert.equal(world.health(), "True Restorable true", "the timeline that is being written counts");
+});
+
 test("damage shows in the status, the condition, the metric and one Event, also after it is healed", async () => {
   const world = await started();
   await world.run(15, () => world.written(own));

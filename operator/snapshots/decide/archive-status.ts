@@ -14,36 +14,41 @@ interface Reading {
   readonly report: ArchiverReport | undefined;
 }
 
-export function statusAfter({ nowMs, clusterId, before, report }: Reading): ArchiveStatus {
-  // These fields hold only while an archiver confirms them.
-  const { message: _, keyProblem: __, isRestorable: ___, otherCluster, ...kept } = before;
-  const { unchangedSince, ...other } = otherCluster ?? { isLive: false };
-  if (report === undefined) return { ...kept, ...(otherCluster && { otherCluster: other }) };
-  const { reported, foreignCluster, problems } = report;
-  const { ranges = [], lastRecoverableTime: lastWriteAt } = reported;
-  if (foreignCluster === undefined) {
-    // A restarted archiver lacks the recovery window until it has read the location. Only 0.3.0 tells if that is empty.
-    const {
-      firstRecoverableTime,
-      firstRecoverableRevision,
-      lastRecoverableTime,
-      lastRecoverableRevision,
-      ...rest
-    } = kept;
-    const status = { ...(reported.isRestorable === undefined ? kept : rest), ...reported };
-    if (clusterId !== undefined && ranges.at(-1)?.clusterId === clusterId) return { ...status, clusterId };
-    return { ...status, ...(otherCluster && { otherCluster: other }) };
+export function statusAfter(reading: Reading): ArchiveStatus {
+  const { clusterId, before, report } = reading;
+  // These fields are dropped unless this reconcile confirms them.
+  const { message, keyProblem, isRestorable, otherCluster: _, ...kept } = before;
+  const otherCluster = otherClusterAfter(reading);
+  const known = { ...kept, ...(otherCluster && { otherCluster }) };
+  if (report === undefined) return known;
+  const { ranges = [] } = report.reported;
+  const owner = ownerOf(report);
+  // Another cluster's history must not advance this cluster's recovery window.
+  if (report.foreignCluster !== undefined || ![undefined, clusterId, before.clusterId].includes(owner))
+    return { ...known, ranges, isRestorable: false };
+  const { firstRecoverableTime, firstRecoverableRevision, ...withoutFirst } = known;
+  const { lastRecoverableTime, lastRecoverableRevision, ...withoutWindow } = withoutFirst;
+  return { ...withoutWindow, ...report.reported, ...(owner && { clusterId: owner }) };
+}
+
+/** Returns the ID of the cluster whose history the report describes. */
+function ownerOf({ reported: { ranges = [], timeline } }: ArchiverReport): string | undefined {
+  return (ranges.findLast((one) => one.timeline === timeline) ?? ranges.at(-1))?.clusterId;
+}
+
+function otherClusterAfter({ nowMs, clusterId, before, report }: Reading): ArchiveStatus["otherCluster"] {
+  const { unchangedSince, ...other } = before.otherCluster ?? { isLive: false };
+  if (report?.foreignCluster === undefined) {
+    return report !== undefined && ownerOf(report) === clusterId ? undefined : before.otherCluster && other;
   }
-  // The report describes the other cluster's history, so it must not advance this cluster's recovery window.
-  const hasWritten = (other.lastWriteAt ?? lastWriteAt) !== (lastWriteAt ?? other.lastWriteAt);
+  const { lastRecoverableTime: lastWriteAt = other.lastWriteAt } = report.reported;
+  const hasWritten = other.lastWriteAt !== undefined && other.lastWriteAt !== lastWriteAt;
   // The rejection is one problem. Another one may hide writes, or keep the other cluster from writing too.
-  const isUnchanged = unchangedSince !== undefined && !hasWritten && problems.length <= 1;
+  const isUnchanged = unchangedSince !== undefined && !hasWritten && report.problems.length <= 1;
   return {
-    ...{ ...kept, ranges, isRestorable: false },
-    otherCluster: {
-      ...{ ...other, ...(lastWriteAt && { lastWriteAt }), isLive: other.isLive || hasWritten },
-      unchangedSince: isUnchanged ? unchangedSince : secondTime(nowMs),
-    },
+    ...(lastWriteAt && { lastWriteAt }),
+    isLive: other.isLive || hasWritten,
+    unchangedSince: isUnchanged ? unchangedSince : secondTime(nowMs),
   };
 }
 

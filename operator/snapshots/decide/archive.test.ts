@@ -70,10 +70,12 @@ const pod = {
   problem: undefined,
 };
 
+const report = archiverReportOf(JSON.stringify({ first: { time: known.firstRecoverableTime } }));
+
 function decided(change: Partial<ArchiveObservation>) {
   const { status, action } = decideArchive({
     ...{ nowMs, cluster: clusterWith(), settings, deployment, pods: [pod], jobs: [], before: known },
-    ...{ report: archiverReportOf("{}"), publicKeys: ["age1public"], ...change },
+    ...{ report, publicKeys: ["age1public"], ...change },
   });
   const target =
     action?.kind === "CreateJob" ? action.job.name : action?.kind === "Delete" ? action.name : archiver;

@@ -1,12 +1,15 @@
 // Decides the next step for the Deployment that runs a cluster's archiver. The function is pure.
-import { secondTime } from "../../lib/time.ts";
 import type { ArchiverReport } from "../../model/archiver-report.ts";
 import type { ArchiverFact, ArchiverPod, JobFact } from "../../model/snapshot-objects.ts";
 import { type Archived, type ArchiveJob, archiverOf, dueMsOfJob } from "../../render/archive.ts";
 
 export type ArchiveAction =
   | { readonly kind: "CreateJob"; readonly job: ArchiveJob }
-  | { readonly kind: "PutDeployment"; readonly body: ArchiveJob["body"]; readonly replaces?: string }
+  | {
+      readonly kind: "PutDeployment";
+      readonly body: ArchiveJob["body"];
+      readonly replaces: string | undefined;
+    }
   | {
       readonly kind: "Delete";
       readonly of: "job" | "deployment" | "pod";
@@ -39,23 +42,16 @@ export function stepOfArchiver(
   { nowMs, deployment, pods, jobs, report }: ArchiverObservation,
   consent: string | undefined,
 ): Step {
-  const { name, hash, body } = archiverOf(archived, consent);
-  if (deployment === undefined) return { action: { kind: "PutDeployment", body }, message: starting };
-  // The hash leaves out the consent. Withdrawing it would restart the archiver, so it stays until the next update.
-  if (
-    deployment.hash !== hash ||
-    !deployment.hasOneReplica ||
-    (consent ?? deployment.consent) !== deployment.consent
-  )
-    return {
-      action: { kind: "PutDeployment", body, replaces: deployment.resourceVersion },
-      message: starting,
-    };
   // The anti-affinity would keep the next Pod pending for as long as the node is away.
-  const lost = pods.find(
-    ({ graceEndsAt = secondTime(nowMs) }) => nowMs - Date.parse(graceEndsAt) > overdueMs,
-  );
+  const lost = pods.find(({ graceEndsAt }) => graceEndsAt && nowMs - Date.parse(graceEndsAt) > overdueMs);
   if (lost !== undefined) return { action: deletionOf("pod", lost), message: starting };
+  const { name, hash, body } = archiverOf(archived, consent);
+  // The hash leaves out the consent. Withdrawing it would restart the archiver, so it stays until the next update.
+  const lacksConsent = consent !== undefined && consent !== deployment?.consent;
+  if (deployment?.hash !== hash || !deployment.hasOneReplica || lacksConsent) {
+    const replaces = deployment?.resourceVersion;
+    return { action: { kind: "PutDeployment", body, replaces }, message: starting };
+  }
   const pod = pods.find((one) => one.hash === hash && one.graceEndsAt === undefined);
   if (pod === undefined)
     return {
