@@ -19,13 +19,14 @@ export const accessFlags: Flags = {
 };
 
 const flags: Flags = {
-  check: { help: "status: exit with 1 if the archive is stale or cannot be restored" },
+  check: { help: "status: exit with 1 if the archive is stale or damaged" },
+  "max-lag": { value: "DURATION", help: "status: the lag that --check accepts (default: 5m)" },
   prefix: { value: "PREFIX", help: "log: only the keys with this prefix" },
   since: { value: "TIME", help: 'log: from a time such as 2026-03-10T02:00:00Z or "10m ago"' },
   until: { value: "TIME", help: "log: up to this time" },
   timeline: { value: "N", help: "log, delete: the timeline" },
   "scratch-dir": { value: "DIR", help: "log: directory with space for two copies of the database" },
-  yes: { short: "y", help: "delete: do not ask for confirmation" },
+  yes: { short: "y", help: "delete: really delete; without it, only the timeline is shown" },
   ...accessFlags,
 };
 
