@@ -1,0 +1,168 @@
+// The archiver's Deployment on three real nodes with a real S3 server: replaced Pods, renewed Secrets, lost files, and
+// locations that belong to another cluster.
+import assert from "node:assert/strict";
+import { after, test } from "node:test";
+import { HeadObjectCommand } from "@aws-sdk/client-s3";
+import { newIdentity } from "../../node/lib/age.ts";
+import { startArchiver, untilArchived } from "../e2e/archive/support.ts";
+import { start } from "../tools/member.ts";
+import { type Minio, minioKmsKeyId, startMinio } from "../tools/minio.ts";
+import { gatewayOf } from "./addresses.ts";
+import { archiverPod, archiverPods, watchArchivers } from "./archiver.ts";
+import { loseNode } from "./bed.ts";
+import { deleteCluster, kubectl, nodeOf, useBed } from "./first-cluster.ts";
+import { installOperator } from "./install.ts";
+import { assertFails, installPlugin, plugin } from "./plugin-user.ts";
+import { Subject } from "./subject.ts";
+
+const [first, twin] = [new Subject("apps", "first"), new Subject("apps", "twin")];
+const { identity, recipient } = await newIdentity();
+const folder = "apps.first.archive/";
+
+let minio: Minio;
+let s3: object;
+
+useBed(async () => {
+  await Promise.all([installOperator(), installPlugin()]);
+  minio = await startMinio(gatewayOf("ipv4"));
+  s3 = await first.useBucket(minio);
+});
+after(() => minio?.stop());
+
+function declare(subject: Subject): Promise<void> {
+  const serverSideEncryption = { algorithm: "aws:kms", kmsKeyId: minioKmsKeyId };
+  const encryption = { recipients: [recipient], identitySecretRef: { name: "age" } };
+  return subject.apply("EtcdLikeCluster", subject.name, {
+    replicas: 1,
+    storage: { size: "1Gi", reclaimPolicy: "Delete" },
+    backup: { continuous: { destination: { s3: { ...s3, serverSideEncryption } }, encryption } },
+  });
+}
+
+const archiveOf = async (subject: Subject) => (await subject.cluster()).status?.archive;
+const untilHealth = (subject: Subject, wanted: RegExp) =>
+  subject.until(`ArchiveReady is ${wanted}`, async () =>
+    wanted.test(await subject.condition("ArchiveReady")),
+  );
+const eventsOf = (reason: string) =>
+  first.kubectl("get", "events", `--field-selector=reason=${reason}`, "-o", "jsonpath={.items[*].message}");
+
+async function putAndArchive(key: string): Promise<void> {
+  const { header } = JSON.parse(await first.etcdctl(["put", key, "x", "-w", "json"]));
+  await first.until(`${key} is archived`, async () => {
+    const { lastRecoverableRevision = 0, isRestorable } = (await archiveOf(first)) ?? {};
+    return isRestorable === true && lastRecoverableRevision >= header.revision;
+  });
+}
+
+test("a wrong key is reported until the Secret is corrected, and files get the SSE header", async () => {
+  await first.applySecret("age", { identity: (await newIdentity()).identity });
+  await declare(first);
+  await untilHealth(first, /^False KeyUnfit: .* matches none of encryption.recipients/);
+  await first.applySecret("age", { identity });
+  await untilHealth(first, /^True Restorable/);
+  assert.match(await eventsOf("ArchiveKeyUnfit"), /Secret age/);
+  const files = await minio.versions(`${folder}bases/`);
+  assert.ok(files.length > 0);
+  for (const { key } of files) {
+    const head = await minio.client.send(new HeadObjectCommand({ Bucket: minio.bucket, Key: key }));
+    assert.equal(head.ServerSideEncryption, "aws:kms", key);
+  }
+});
+
+test("a deleted Pod is replaced only after it has exited, and a restart picks up a renewed Secret", async (t) => {
+  const scheduledCount = await watchArchivers(t);
+  const keys = (secretKey: string) =>
+    first.applySecret("backup-keys", {
+      AWS_ACCESS_KEY_ID: minio.accessKey,
+      AWS_SECRET_ACCESS_KEY: secretKey,
+    });
+  await keys("outdated");
+  // The old archiver cannot store this write, and so keeps running after its Pod is deleted.
+  minio.pause();
+  try {
+    await first.put("a");
+    await first.kubectl("delete", "pod", (await archiverPod()).metadata.name, "--wait=false");
+    await first.until("the next Pod is created", async () => (await archiverPods()).length === 2);
+    await first.until("the old Pod is gone", async () => (await archiverPods()).length === 1);
+  } finally {
+    minio.resume();
+  }
+  await untilHealth(first, /^Unknown NoReport: .*(signature|403)/i);
+  const { uid } = (await archiverPod()).metadata;
+  await keys(minio.secretKey);
+  await putAndArchive("b");
+  assert.deepEqual([scheduledCount(), (await archiverPod()).metadata.uid], [2, uid]);
+  assert.equal((await archiveOf(first))?.lastGapAt, undefined);
+});
+
+test("a deleted base snapshot is reported and healed", async (t) => {
+  const deleted = await minio.expire(Number.POSITIVE_INFINITY, `${folder}bases/`);
+  assert.ok(deleted.length > 0);
+  await untilHealth(first, /^True Healed/);
+  t.diagnostic(await first.condition("ArchiveReady"));
+  assert.match(await eventsOf("ArchiveDamaged"), /missing or damaged/);
+  assert.match(await plugin("status first"), /Notice: In the continuous archive, .* missing or damaged/);
+  await putAndArchive("c");
+});
+
+test("a cluster that is declared again gets consent, and a live cluster keeps its location", async (t) => {
+  const owner = await start({ kind: "etcdlike" });
+  t.after(() => owner.stop());
+  const place = [
+    `s3://${minio.bucket}/apps.twin.archive`,
+    `--s3-endpoint=${minio.endpoint}`,
+    "--s3-path-style",
+  ];
+  const keys = { AWS_ACCESS_KEY_ID: minio.accessKey, AWS_SECRET_ACCESS_KEY: minio.secretKey };
+  startArchiver(t, [...place, `--endpoints=${owner.clientUrl}`], keys);
+  await untilArchived(place, 1, keys);
+  await deleteCluster();
+  for (const subject of [twin, first]) await declare(subject);
+  await untilHealth(first, /^False LocationInUse: .* is taken over after/);
+  await untilHealth(twin, /^False LocationInUse: another cluster writes/);
+  await untilHealth(first, /^True/);
+  assert.match(await eventsOf("ArchiveAdopted"), /apps\.first\.archive/);
+  assert.match(await twin.condition("ArchiveReady"), /^False LocationInUse: another cluster writes/);
+  assert.doesNotMatch(await twin.kubectl("get", "deployment/twin-archiver", "-o", "json"), /ADOPT/);
+  await twin.kubectl("delete", "elc/twin");
+});
+
+test("the timeline of the deleted cluster is restored by its number, and the empty one is deleted", async (t) => {
+  const list = await plugin("backups first");
+  t.diagnostic(list);
+  assert.match(list, /^TIMELINE .*^1 +- .*^2 +- /ms);
+  await assertFails("restore first --latest --yes", /the latest state is ambiguous/);
+  assert.match(await plugin("restore first --latest --timeline 1 --yes"), /was restored/);
+  assert.deepEqual(await first.keys(), ["a", "b", "c"]);
+  await putAndArchive("d");
+  await assertFails("archive delete --timeline 2 --yes", /needs the cluster's name/, 2);
+  await plugin("archive delete first --timeline 2 --yes");
+  await first.until("the timeline is gone from the status", async () => {
+    const timelines = new Set((await archiveOf(first))?.ranges?.map(({ timeline }) => timeline));
+    return [...timelines].join() === "1,3";
+  });
+});
+
+test("an archiver on a lost node is replaced", async () => {
+  const operatorNode = await kubectl(
+    "get",
+    "pods",
+    "-n",
+    "system",
+    "-o",
+    "jsonpath={.items[0].spec.nodeName}",
+  );
+  for (const node of [operatorNode, (await first.pods())[0]?.spec.nodeName ?? ""])
+    await kubectl("cordon", node);
+  await first.kubectl("delete", "pod", (await archiverPod()).metadata.name);
+  await putAndArchive("e");
+  const lost = await archiverPod();
+  await kubectl("uncordon", operatorNode);
+  await loseNode(nodeOf(lost));
+  await putAndArchive("f");
+  assert.deepEqual(
+    (await archiverPods()).map(({ spec }) => spec.nodeName),
+    [operatorNode],
+  );
+});

@@ -1,0 +1,52 @@
+// The archiver's Pods of the cluster named first.
+import assert from "node:assert/strict";
+import type { TestContext } from "node:test";
+import { Running } from "../e2e/support/command.ts";
+import { kubernetesTool } from "../tools/kubectl-helm.ts";
+import { adminKubeconfig } from "./bed.ts";
+import { kubectl, minutes, type Pod } from "./first-cluster.ts";
+
+const getPods = [
+  "get",
+  "pods",
+  "-n",
+  "apps",
+  "-l",
+  "etcdlike.io/snapshot=first.archive,etcdlike.io/task!=rehearse",
+];
+
+export async function archiverPods(): Promise<readonly Pod[]> {
+  return JSON.parse(await kubectl(...getPods, "-o", "json")).items;
+}
+
+export async function archiverPod(): Promise<Pod> {
+  const pod = (await archiverPods()).find(({ metadata }) => metadata.deletionTimestamp === undefined);
+  assert.ok(pod, "the archiver has a Pod");
+  return pod;
+}
+
+/** Watches the Pods. The returned function asserts that no two were on nodes at once, and returns how many have been. */
+export async function watchArchivers(t: TestContext): Promise<() => number> {
+  const format =
+    'jsonpath={.type},{.object.metadata.name},{.object.status.phase},{.object.spec.nodeName}{"\\n"}';
+  const watch = new Running(
+    [await kubernetesTool("kubectl"), ...getPods, "-w", "--output-watch-events", "-o", format],
+    {
+      env: { KUBECONFIG: adminKubeconfig },
+      timeoutMs: 30 * minutes,
+    },
+  );
+  t.after(() => watch.child.kill());
+  await watch.printed("ADDED");
+  return () => {
+    const [current, all] = [new Set<string>(), new Set<string>()];
+    for (const [type, name = "", phase = "", node] of watch.stdout
+      .split("\n")
+      .map((line) => line.split(","))) {
+      if (type === "DELETED" || !node || ["Succeeded", "Failed"].includes(phase)) current.delete(name);
+      else for (const names of [current, all]) names.add(name);
+      assert.ok(current.size <= 1, watch.stdout);
+    }
+    return all.size;
+  };
+}
