@@ -54,10 +54,13 @@ export class Archiver {
   readonly #source: EntrySource;
   readonly #problems = new Map<Part, { readonly text: string; readonly loggedMs: number }>();
   readonly #startedMs: number;
+  readonly #wanted = { base: false };
   #overview: Overview = { ranges: [], unreadable: [], lastNumber: 0 };
   #reading: Promise<unknown> = Promise.resolve();
   #storage: (Probe & { readonly clock: Offset }) | undefined;
   #session: Session | undefined;
+  /** The newest range that this process has seen. It still counts if the location is emptied, as by unmounting it. */
+  #newest: RangeRecord | undefined;
   #lastDamageMs: number | undefined;
   #foreignCluster: string | undefined;
 
@@ -121,6 +124,11 @@ export class Archiver {
             note: (part, error) => this.#note(part, error),
             isConnected: () => !this.#problems.has("member"),
             retrying: (request) => this.#retrying(request, undefined),
+            wanted: this.#wanted,
+            onFork: (text) => {
+              this.#wanted.base = true;
+              this.#reportDamage([text]);
+            },
             onStart: (session) => {
               const { id, number, timeline } = session.record;
               const fields = { range: number, timeline, "after-index": session.writer.tail.lastIndex };
@@ -140,53 +148,56 @@ export class Archiver {
 
   /** Returns a range and a member that continues it. Starts a new range if the best cluster at the endpoints needs one. */
   async #open(stop: AbortSignal) {
-    const { time, adoptedCluster, onRejected, endpoints } = this.#options;
+    const { time, onRejected, endpoints } = this.#options;
     let waitingSinceMs: number | undefined;
     for (let attempts = 0; ; attempts++) {
-      const { ranges } = await this.#retrying(() => this.#refresh("base"), stop);
+      await this.#retrying(() => this.#refresh("base"), stop);
       const { options, failures } = await this.#survey(stop);
       const [best] = options;
-      const rejection = failures.find(isRejectedLogin);
-      waitingSinceMs =
-        best === undefined && rejection === undefined ? undefined : (waitingSinceMs ?? time.nowMs());
-      const isPatient = time.nowMs() - (waitingSinceMs ?? 0) < patienceMs;
-      // After the location was emptied, it still belongs to the cluster that was archived.
-      const owner =
-        ranges.length === 0 ? (this.#session?.record.clusterId ?? best?.hello.clusterId) : undefined;
-      const hasConsent = best !== undefined && [adoptedCluster, owner].includes(best.hello.clusterId);
-      const isAllowed = best !== undefined && (best.kind !== "foreign" || hasConsent);
-      const mayWait =
-        failures.length > 0 && isPatient && !hasConsent && !["continued", "gap"].includes(best?.kind ?? "");
-      this.#foreignCluster = isAllowed ? undefined : best?.hello.clusterId;
-      this.#note("cluster", isAllowed ? undefined : best && this.#foreignError(best));
-      this.#note("member", isAllowed && !mayWait ? undefined : (rejection ?? failures[0]));
-      if (
-        !isAllowed &&
-        rejection !== undefined &&
-        (!isPatient || failures.filter(isRejectedLogin).length === endpoints.length)
-      )
-        onRejected(rejection);
-      if (isAllowed && !mayWait) {
+      const rejections = failures.filter(isRejectedLogin);
+      const isSilent = best === undefined && rejections.length === 0;
+      waitingSinceMs = isSilent ? undefined : (waitingSinceMs ?? time.nowMs());
+      const isPatient = failures.length > 0 && time.nowMs() - (waitingSinceMs ?? 0) < patienceMs;
+      const verdict = best && this.#verdictOn(best, isPatient);
+      this.#foreignCluster = verdict === "reject" ? best?.hello.clusterId : undefined;
+      this.#note("cluster", verdict === "reject" ? best && this.#foreignError(best) : undefined);
+      this.#note("member", verdict === "archive" ? undefined : (rejections[0] ?? failures[0]));
+      if (best !== undefined && verdict === "archive") {
         if (best.range !== undefined && best.obstacle === undefined)
           return { range: best.range, hello: best.hello };
         await this.#startRange(best, options, stop);
         if (attempts < 3) continue;
+      } else if (rejections[0] !== undefined && (!isPatient || rejections.length === endpoints.length)) {
+        onRejected(rejections[0]);
       }
-      await sleep(
-        time,
-        Math.min(retryMs.first * 1.5 ** attempts, best === undefined ? 2_000 : retryMs.most),
-        stop,
-      );
+      await sleep(time, Math.min(retryMs.first * 1.5 ** attempts, isSilent ? 2_000 : retryMs.most), stop);
     }
+  }
+
+  #verdictOn({ kind, hello: { clusterId } }: Option, isPatient: boolean): "archive" | "wait" | "reject" {
+    const isFree =
+      this.#overview.ranges.length === 0 &&
+      clusterId === ((this.#session?.record ?? this.#newest)?.clusterId ?? clusterId);
+    if (isFree || clusterId === this.#options.adoptedCluster || kind === "continued" || kind === "gap")
+      return "archive";
+    if (kind === "foreign") return "reject";
+    return isPatient ? "wait" : "archive";
   }
 
   #survey(stop: AbortSignal) {
     const { endpoints, adoptedCluster: adopted } = this.#options;
-    return survey(this.#source, { endpoints, overview: this.#overview, adopted }, stop);
+    const { record, writer } = this.#session ?? {};
+    // A lost segment may come back, as with an unmounted volume, so its number is never used again.
+    const ranges = this.#overview.ranges.map((range) =>
+      range.record.id === record?.id && range.lastSequence < (writer?.tail.sequence ?? 0)
+        ? { ...range, tail: undefined }
+        : range,
+    );
+    return survey(this.#source, { endpoints, overview: { ...this.#overview, ranges }, adopted }, stop);
   }
 
   #foreignError({ hello: { endpoint, clusterId, revision } }: Option): Error {
-    const owner = this.#overview.ranges.at(-1)?.record.clusterId ?? this.#session?.record.clusterId;
+    const owner = this.#newest?.clusterId;
     const what =
       owner === clusterId
         ? `cluster ${clusterId} has started again empty`
@@ -204,7 +215,12 @@ export class Archiver {
       ({ hello, kind }) => hello.clusterId === option.hello.clusterId && kind === option.kind,
     );
     const members = [...new Set(peers.flatMap(({ hello }) => membersOf(hello)))];
-    const record = newRangeOf(option, this.#overview, { id: newId(), startedMs: time.wallMs(), members });
+    const lastNumber = Math.max(this.#overview.lastNumber, this.#newest?.number ?? 0);
+    const record = newRangeOf(
+      option,
+      { ...this.#overview, lastNumber },
+      { id: newId(), startedMs: time.wallMs(), members },
+    );
     const isWritten = await archive
       .at(names.range(record.number))
       .write([encodeRecord(record)])
@@ -230,27 +246,25 @@ export class Archiver {
   /** Reads the overview. Reads take turns, so that an older result never replaces a newer one. */
   #refresh(from: Depth["from"]): Promise<Overview> {
     const read = async () => {
-      const { archive, time, log } = this.#options;
       const before = this.#overview;
-      const overview = await overviewOf(archive, from, before);
-      const lost =
-        this.#session && !overview.ranges.some(({ record }) => record.id === this.#session?.record.id);
-      const wasThere = before.ranges.some(({ record }) => record.id === this.#session?.record.id);
+      const overview = await overviewOf(this.#options.archive, from, before);
+      const lost = lostBaseOf(before, overview);
       const known = new Set(damageOf(before));
-      const found = [
-        ...(lost && wasThere ? ["the range that is being written is gone"] : []),
-        ...damageOf(overview).filter((text) => !known.has(text)),
-      ];
-      if (found.length > 0) {
-        this.#lastDamageMs = time.wallMs();
-        log.error("the archive is damaged", { problems: found.slice(0, 10) });
-      }
+      const found = [...new Set([...lost, ...damageOf(overview)])].filter((text) => !known.has(text));
+      if (lost.length > 0) this.#wanted.base = true;
+      if (found.length > 0) this.#reportDamage(found);
       this.#overview = overview;
+      this.#newest = overview.ranges.at(-1)?.record ?? this.#newest;
       return overview;
     };
     const result = this.#reading.then(read, read);
     this.#reading = result;
     return result;
+  }
+
+  #reportDamage(texts: readonly string[]): void {
+    this.#lastDamageMs = this.#options.time.wallMs();
+    this.#options.log.error("the archive is damaged", { problems: texts.slice(0, 10) });
   }
 
   async #retrying<T>(request: () => Promise<T>, stop: AbortSignal | undefined): Promise<T> {
@@ -279,4 +293,13 @@ export class Archiver {
     if (!isLogged) log.warn("failed; retrying", { part, error: error.message });
     this.#problems.set(part, { text: error.message, loggedMs: isLogged ? known.loggedMs : time.nowMs() });
   }
+}
+
+/** Names the archive's newest base if it is gone. Retention never deletes it, and the records that name it may be lost too. */
+function lostBaseOf(before: Overview, after: Overview): readonly string[] {
+  const range = before.ranges.at(-1);
+  const base = range?.bases.at(-1);
+  if (range === undefined || base === undefined || after.lastNumber > range.record.number) return [];
+  const name = names.base(range.record.number, base);
+  return after.ranges.at(-1)?.baseFiles.some((file) => file.name === name) ? [] : [`${name} is missing`];
 }

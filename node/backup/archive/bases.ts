@@ -1,6 +1,7 @@
 // Decides when a range needs a base snapshot, and takes one.
 
 import { jumpMsMin } from "../../core/replica/time-marks.ts";
+import { GarbageLimit } from "../../lib/memory/garbage.ts";
 import { services } from "../../wire/services.ts";
 import { DigestOf } from "../digest.ts";
 import { type Packing, pack, packedBy } from "../packing.ts";
@@ -52,10 +53,12 @@ export async function takeBase(options: BaseOptions): Promise<BaseRecord> {
     const reached = untilReached(writer, before, mark);
     reached.catch(() => {});
     let snapshotBytes = blob.length;
+    const garbage = new GarbageLimit();
     const blobs = async function* () {
       yield blob;
       for await (const response of responses) {
         snapshotBytes += response.blob.length;
+        garbage.check();
         yield response.blob;
       }
     };
@@ -76,19 +79,15 @@ export async function takeBase(options: BaseOptions): Promise<BaseRecord> {
     const ids = hello.greeting?.members;
     const known = range.members.filter((one) => ids?.includes(one.split(":")[0] as string) ?? true);
     const base: BaseRecord = {
-      ...{
-        rangeId: range.id,
-        ...named,
-        sha256,
-        snapshotBytes: Math.max(snapshotBytes, sizeBytes),
-        storedBytes: sizeBytes,
-      },
-      ...{
-        sequence: before.sequence + 1,
-        previous: before.checksum,
-        totalBytes: before.totalBytes,
-        minLeaseTtlSeconds,
-      },
+      rangeId: range.id,
+      ...named,
+      sha256,
+      snapshotBytes: Math.max(snapshotBytes, sizeBytes),
+      storedBytes: sizeBytes,
+      sequence: before.sequence + 1,
+      previous: before.checksum,
+      totalBytes: before.totalBytes,
+      minLeaseTtlSeconds,
       ...{ period, coveredMs, windowMs, recipients: packing.recipients },
       previousBase: previous === undefined ? null : names.base(range.number, previous),
       range: { ...range, members: [...new Set([...known, ...membersOf(hello)])] },

@@ -42,6 +42,8 @@ export interface Range {
   readonly lastSequence: number;
   /** The range's files in bases/, with or without a record. */
   readonly baseFiles: readonly StoredFile[];
+  /** Whether another archive has written bases with this range's number. */
+  readonly isShared: boolean;
   readonly damage: readonly Damage[];
 }
 
@@ -54,8 +56,8 @@ export interface Catalog {
   readonly lastNumber: number;
 }
 
-/** Rejects with the store's error if the archive cannot be reached. */
-export async function catalogOf(archive: Archive): Promise<Catalog> {
+/** Records of bases that are unchanged since `before` are not read again. Rejects if the archive cannot be reached. */
+export async function catalogOf(archive: Archive, before: readonly Range[] = []): Promise<Catalog> {
   const byNumber = new Map<number, StoredFile[]>();
   let count = 0;
   // A range is written before its bases and deleted after them, so a listed base has its range.
@@ -71,7 +73,11 @@ export async function catalogOf(archive: Archive): Promise<Catalog> {
   const ranges: Range[] = [];
   const unreadable: { number: number; text: string }[] = [];
   for (const [number, files] of [...byNumber].sort(([a], [b]) => a - b)) {
-    const range = await readRange(archive, number, files);
+    const range = await readRange(
+      archive,
+      { number, files },
+      before.find(({ record }) => record.number === number),
+    );
     if (typeof range !== "string") ranges.push(range);
     // The head is the last file that a lifecycle rule leaves of an old range.
     else if (number === lastNumber || files.some(({ name }) => name !== names.head(number)))
@@ -82,8 +88,8 @@ export async function catalogOf(archive: Archive): Promise<Catalog> {
 
 async function readRange(
   archive: Archive,
-  number: number,
-  files: readonly StoredFile[],
+  { number, files }: { readonly number: number; readonly files: readonly StoredFile[] },
+  before: Range | undefined,
 ): Promise<Range | string> {
   const read = <T>(name: string, decode: (bytes: Uint8Array, name: string) => T) =>
     archive
@@ -93,9 +99,11 @@ async function readRange(
   // The head comes first. Retention never deletes the base that it names, and a listing may be older than the head.
   const anyHead = await read(names.head(number), decodeHead);
   const recorded = new Map<string, BaseRecord | ArchiveError>();
-  for (const { name } of files.filter((file) => recordPattern.test(file.name))) {
+  const known = new Map(before?.bases.map((base) => [names.base(number, base), base]));
+  const knownMs = new Map(before?.baseFiles.map(({ name, modifiedMs }) => [name, modifiedMs]));
+  for (const { name, modifiedMs } of files.filter((file) => recordPattern.test(file.name))) {
     // Retention may have deleted it since the listing.
-    const base = await read(name, decodeBase);
+    const base = (knownMs.get(name) === modifiedMs && known.get(name)) || (await read(name, decodeBase));
     if (base !== undefined) recorded.set(name, base);
   }
   const intact = [...recorded.values()]
@@ -131,7 +139,11 @@ async function readRange(
   }
   const members = new Set([own, ...ofRange.map(({ range }) => range)].flatMap((one) => one?.members ?? []));
   return {
-    ...{ record: { ...own, members: [...members] }, hasRecord, head, damage },
+    record: { ...own, members: [...members] },
+    hasRecord,
+    head,
+    damage,
+    isShared: ofRange.length < intact.length,
     bases: intact.filter((base) => bases.includes(base)),
     // From 0.3.0 on, a base's record is written after its first segment.
     lastSequence: Math.max(
@@ -169,13 +181,11 @@ function standInFor(number: number, bases: readonly BaseRecord[]): RangeRecord |
   if (copy || first === undefined) return copy ?? undefined;
   return {
     ...{ number, id: first.rangeId, timeline: 0, clusterId: unknownCluster, startedMs: first.mark.timeMs },
-    ...{
-      reason: "restore",
-      parent: "unknown",
-      members: [],
-      lastIndex: first.mark.index,
-      anchor: null,
-    },
+    reason: "restore",
+    parent: "unknown",
+    members: [],
+    lastIndex: first.mark.index,
+    anchor: null,
   };
 }
 

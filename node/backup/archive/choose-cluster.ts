@@ -177,7 +177,12 @@ export function newRangeOf(
     return { ...common, timeline: range.record.timeline, reason: "gap", parent: range.record.parent };
   return {
     ...common,
-    timeline: Math.max(0, ...ranges.map(({ record }) => record.timeline)) + 1,
+    // The timeline of a range that cannot be read is at most its number.
+    timeline:
+      Math.max(
+        ranges.at(-1)?.record.number === lastNumber ? 0 : lastNumber,
+        ...ranges.map(({ record }) => record.timeline),
+      ) + 1,
     reason: lastNumber === 0 ? "first" : "restore",
     parent:
       range === undefined

@@ -128,8 +128,14 @@ export interface HeadRecord {
   readonly sequence: number;
   readonly completeMs: number;
   readonly coveredMs: number;
+  /** Without conditional writes, another archiver may have replaced the segment by a shorter one. */
+  readonly endIndex: number | null;
   /** The name of the record of the newest base. */
   readonly base: string | null;
+}
+
+export function headIntervalMsOf(windowMs: number): number {
+  return Math.min(60_000, windowMs / 4);
 }
 
 /** A file of the archive is missing, damaged or misplaced, or cannot be decrypted. The message names it. */
@@ -160,7 +166,9 @@ export const names = {
 } as const;
 
 export function isArchiveFile(name: string): boolean {
-  return /(?:^|\/)(?:ranges\/\d{6}\.|bases\/\d{6}-\d{16}\.|segments\/\d{6}\/\d{7}\/)[^/]+$/.test(name);
+  return /(?:^|\/)(?:ranges\/(?:\d{6}\.|probe-)|bases\/\d{6}-\d{16}\.|segments\/\d{6}\/\d{7}\/)[^/]+$/.test(
+    name,
+  );
 }
 
 /** Returns the part of the name that a base's record and snapshot share. It sorts as the bases were taken. */
@@ -229,7 +237,7 @@ const rangeChecks: Checks<RangeRecord> = {
 };
 const headChecks: Checks<HeadRecord> = {
   ...{ rangeId: isHex, sequence: isCount, completeMs: isTime },
-  ...{ coveredMs: isCount, base: orNull(isBaseName) },
+  ...{ coveredMs: isCount, endIndex: orNull(isCount), base: orNull(isBaseName) },
 };
 const baseChecks: Checks<BaseRecord> = {
   ...packed,
@@ -252,7 +260,15 @@ const segmentChecks: Checks<SegmentHeader> = {
 
 /** The values of the fields that 0.2.0 did not write. */
 export const absentFields = {
-  ...{ parent: "unknown", members: [], coveredMs: 0, keyCount: null, base: null, storedBytes: null },
+  ...{
+    parent: "unknown",
+    members: [],
+    coveredMs: 0,
+    keyCount: null,
+    base: null,
+    endIndex: null,
+    storedBytes: null,
+  },
   ...{ copy: 0, range: null, previousBase: null, windowMs: null, recipients: [] },
   period: { sequence: 1, index: 0, sinceMs: 0, revision: 0, skewMs: 0, previousUntilMs: 0 },
 } as const;
@@ -290,9 +306,9 @@ export function decodeSegment(bytes: Uint8Array, name: string): Segment {
 
 /** Ignores unknown fields, which later releases may add. */
 function decodeRecord<T>(bytes: Uint8Array, name: string, checks: Checks<T>): T {
-  let fields: Readonly<Record<string, unknown>>;
+  let fields: Record<string, unknown>;
   try {
-    fields = { ...absentFields, ...Object(JSON.parse(textOf(bytes))) };
+    fields = Object(JSON.parse(textOf(bytes)));
   } catch (cause) {
     throw new ArchiveError(`${name} is damaged: it is not JSON`, { cause });
   }
@@ -301,6 +317,7 @@ function decodeRecord<T>(bytes: Uint8Array, name: string, checks: Checks<T>): T 
     const kind = Number(fields["format"]) > format ? LaterFormatError : ArchiveError;
     throw new kind(`${name} has format ${shown("format")}, expected ${format}`);
   }
+  for (const field in checks) if (!(field in fields)) fields[field] = Object(absentFields)[field];
   const invalid = invalidField(fields, checks);
   if (invalid !== undefined) throw new ArchiveError(`${name} has an invalid ${invalid}: ${shown(invalid)}`);
   const record: Record<string, unknown> = {};

@@ -4,9 +4,6 @@
 import type { BaseRecord } from "./format.ts";
 import type { RangeState } from "./spans.ts";
 
-/** Two archivers may record the end of a cluster this differently. */
-const lateCoverageMsMax = 2_000;
-
 /** Returns the range whose history this one continues, after a gap or a restore. `ranges` are in the order of their numbers. */
 export function predecessorOf(ranges: readonly RangeState[], { record }: RangeState): RangeState | undefined {
   const { reason, timeline, number, parent } = record;
@@ -15,8 +12,7 @@ export function predecessorOf(ranges: readonly RangeState[], { record }: RangeSt
   if (parent === null || parent === "unknown") return undefined;
   const last = ranges.findLast((one) => one.record.timeline === parent.timeline);
   // A cluster that has gone on after it was copied is not replaced by the copy.
-  const hasEnded =
-    last?.record.number === parent.range && coveredMsOf(last) <= parent.coveredMs + lateCoverageMsMax;
+  const hasEnded = last?.record.number === parent.range && coveredMsOf(last) <= parent.coveredMs;
   return hasEnded && parent.range < number ? last : undefined;
 }
 

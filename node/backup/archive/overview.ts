@@ -3,8 +3,8 @@
 
 import type { Archive } from "./archive.ts";
 import { type Catalog, catalogOf, type Damage } from "./catalog.ts";
-import { names, type RangeRecord, rangeNumberOf } from "./format.ts";
-import { windowStartOf } from "./lineage.ts";
+import { type BaseRecord, headIntervalMsOf, names, type RangeRecord, rangeNumberOf } from "./format.ts";
+import { type WindowStart, windowStartOf } from "./lineage.ts";
 import { type Depth, type RangeState, type Span, stateOf, type Times } from "./spans.ts";
 
 export interface Overview extends Pick<Catalog, "unreadable" | "lastNumber"> {
@@ -24,7 +24,7 @@ export async function overviewOf(
   from: Depth["from"] = "start",
   before?: Overview,
 ): Promise<Overview> {
-  const { ranges: stored, ...rest } = await catalogOf(archive);
+  const { ranges: stored, ...rest } = await catalogOf(archive, before?.ranges);
   const ranges: RangeState[] = [];
   for (const range of stored) {
     const known = before?.ranges.find(({ record }) => record.id === range.record.id);
@@ -95,15 +95,24 @@ function withoutExpiredDamage(ranges: readonly RangeState[]): readonly RangeStat
   const newest = ranges.findLast(({ bases }) => bases.length > 0);
   const windowMs = newest?.bases.at(-1)?.windowMs ?? undefined;
   if (newest === undefined || windowMs === undefined) return ranges;
-  const start = windowStartOf(ranges, newest, windowMs);
+  // Several clusters may be archived at once, each with its own retention.
+  const lastRanges = new Map(ranges.map((range) => [range.record.timeline, range]));
+  // The end of an idle archive is only as exact as its head record, which two archivers overwrite in turn.
+  const checkedMsOf = (base: BaseRecord | undefined) => {
+    const own = base?.windowMs ?? windowMs;
+    return own - headIntervalMsOf(own);
+  };
+  const starts = [...lastRanges.values()].flatMap(
+    (last) => windowStartOf(ranges, last, checkedMsOf(last.bases.at(-1))) ?? [],
+  );
   const endMs = rowsOf([newest]).at(-1)?.last.timeMs ?? 0;
   return ranges.map((range) => {
     const isExpired = ({ sequence = Number.POSITIVE_INFINITY }: Damage): boolean => {
-      if (start?.expired.includes(range) || (start?.range === range && sequence < start.base.sequence))
-        return true;
+      const isBefore = (start: WindowStart) =>
+        start.expired.includes(range) || (start.range === range && sequence < start.base.sequence);
+      if (starts.some(isBefore)) return true;
       const next = range.bases.find((base) => base.sequence > sequence);
-      if (next !== undefined)
-        return next.mark.timeMs <= endMs - Math.min(windowMs, next.windowMs ?? windowMs);
+      if (next !== undefined) return next.mark.timeMs <= endMs - Math.min(windowMs, checkedMsOf(next));
       return range.record.number < newest.record.number && lastMsOf(range) <= endMs - windowMs;
     };
     return { ...range, damage: range.damage.filter((one) => !isExpired(one)) };

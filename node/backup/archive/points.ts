@@ -1,11 +1,11 @@
 // Finds the base snapshot and the entry for a target. If the archive could mean several states by it, none is chosen.
 
 import { must } from "../../lib/assert.ts";
-import type { TimeMark } from "../../wire/rpc.ts";
 import type { Archive } from "./archive.ts";
 import { unknownCluster } from "./catalog.ts";
-import { ArchiveError, type BaseRecord, marksOf, type RangeRecord, type SegmentHeader } from "./format.ts";
+import { ArchiveError, type BaseRecord, type RangeRecord } from "./format.ts";
 import { lineOf, looksRestored, startOf } from "./lineage.ts";
+import { stateAt, timeOfRevision } from "./marks.ts";
 import { damageOf, type Overview, overviewOf, type Row, rowsOf, timeText } from "./overview.ts";
 import type { RangeState } from "./spans.ts";
 import { clockToleranceMs } from "./time.ts";
@@ -44,19 +44,11 @@ interface Candidate {
 }
 
 const listedMax = 5;
-/** A damaged segment is searched around this far for an intact one. */
-const damagedSegmentsMax = 100;
 
 /** Rejects with an ArchiveError that lists the candidates, or what can be restored. */
 export async function findPoint(archive: Archive, target: Target, choice: Choice = {}): Promise<Point> {
   const overview = choice.overview ?? (await overviewOf(archive));
-  const ranges = overview.ranges.filter(
-    ({ record }) => (target.timeline ?? record.timeline) === record.timeline,
-  );
-  const { candidates, doubt } =
-    target.kind === "latest"
-      ? latestOf(overview, ranges, target)
-      : await holding(archive, overview.ranges, ranges, target);
+  const { candidates, doubt } = await candidatesOf(archive, overview, target);
   const [chosen] = candidates;
   if (chosen === undefined) throw notHeld(overview, target);
   if (doubt === undefined) return chosen.point;
@@ -79,52 +71,65 @@ interface Found {
   readonly doubt?: string | undefined;
 }
 
+function candidatesOf(archive: Archive, overview: Overview, target: Target): Found | Promise<Found> {
+  const ranges = overview.ranges.filter(
+    ({ record }) => (target.timeline ?? record.timeline) === record.timeline,
+  );
+  switch (target.kind) {
+    case "latest":
+      return latestOf(overview, ranges, target);
+    case "position":
+      return atPosition(rowsOf(ranges), target);
+    case "time":
+      return atTime(archive, overview, rowsOf(ranges), target.timeMs);
+    case "revision":
+      return atRevision(archive, overview, rowsOf(ranges), target.revision);
+  }
+}
+
+/** `ranges` are those of the target's timeline, or all. */
 function latestOf(overview: Overview, ranges: readonly RangeState[], { timeline }: Target): Found {
-  const all = overview.ranges;
   const newest = ranges.at(-1);
   if (newest === undefined) return { candidates: [] };
-  const lastRows = new Map(rowsOf(ranges).map((row) => [startOf(all, row.range), row]));
-  const endOf = (row: Row) => ({
-    row,
-    point: pointAt(row, row.span.lastIndex),
-    timeMs: row.last.timeMs,
-    revision: row.span.lastRevision,
+  const lastRows = new Map(rowsOf(ranges).map((row) => [startOf(overview.ranges, row.range), row]));
+  const candidates = [...lastRows.values()].map((row) => {
+    const { lastIndex, lastRevision } = row.span;
+    return { row, point: pointAt(row, lastIndex), timeMs: row.last.timeMs, revision: lastRevision };
   });
-  const candidates = [...lastRows.values()].map(endOf);
-  const lost = overview.unreadable.findLast(
+  const lost = overview.unreadable.filter(
     ({ number }) => timeline === undefined && number > newest.record.number,
   );
-  if (lost !== undefined || !newest.isRestorable) {
+  if (lost.length > 0 || !newest.isRestorable) {
     const why =
-      lost?.text ?? (newest.damage.map(({ text }) => text).join("; ") || "it has no base snapshot yet");
+      [...newest.damage, ...lost].map(({ text }) => text).join("; ") || "it has no base snapshot yet";
     return { candidates, doubt: `the newest archived state cannot be restored: ${why}` };
   }
-  const start = startOf(all, newest);
-  const line = lineOf(all, newest);
-  const others = ranges.filter((range) => !line.includes(range));
-  const before = ranges.findLast(
-    (range) => startOf(all, range) !== start && range.spans.length + range.damage.length > 0,
-  );
-  const sinceMs =
-    rowsOf(line.filter((range) => startOf(all, range) === start).reverse())[0]?.first.timeMs ?? 0;
-  const rival =
-    rowsOf(others).findLast(
-      ({ last, period }) => period.skewMs === 0 && last.timeMs > sinceMs + clockToleranceMs,
-    )?.range ??
-    (before !== undefined && others.includes(before) && !isReleasedRestore(start, before)
-      ? before
-      : undefined);
-  if (rival === undefined)
-    return {
-      candidates: [
-        must(
-          candidates.find(({ row }) => row.range === newest),
-          "it is restorable",
-        ),
-      ],
-    };
+  const rival = rivalOf(newest, ranges, overview);
+  if (rival === undefined) return { candidates: candidates.filter(({ row }) => row.range === newest) };
   const timelines = `timeline ${newest.record.timeline} is not known to replace timeline ${rival.record.timeline}`;
   return { candidates, doubt: `the latest state is ambiguous, because ${timelines}` };
+}
+
+/** Returns a range that is no ancestor of the newest, and that either came right before its history or outlasted its start. */
+function rivalOf(
+  newest: RangeState,
+  ranges: readonly RangeState[],
+  { ranges: all }: Overview,
+): RangeState | undefined {
+  const [start, line] = [startOf(all, newest), lineOf(all, newest)];
+  const own = ranges.filter((range) => startOf(all, range) === start);
+  const sinceMs = (rowsOf(own)[0]?.first.timeMs ?? 0) + clockToleranceMs;
+  const others = ranges.filter((range) => !line.includes(range));
+  const overlapping = rowsOf(others).findLast(
+    ({ last, period }) => period.skewMs === 0 && last.timeMs > sinceMs,
+  );
+  if (overlapping !== undefined) return overlapping.range;
+  const before = ranges.findLast(
+    (range) => !own.includes(range) && range.spans.length + range.damage.length > 0,
+  );
+  return before !== undefined && others.includes(before) && !isReleasedRestore(start, before)
+    ? before
+    : undefined;
 }
 
 /** 0.2.0 recorded no descent. It also started a timeline for the same history when the record of `before` was lost. */
@@ -138,56 +143,89 @@ function isReleasedRestore({ record, bases }: RangeState, before: RangeState): b
   );
 }
 
-async function holding(
+function atPosition(
+  rows: readonly Row[],
+  { range: number, index }: Target & { readonly kind: "position" },
+): Found {
+  const row = rows.find(
+    ({ range, span }) =>
+      range.record.number === number && (span.bases[0]?.mark.index ?? 0) <= index && index <= span.lastIndex,
+  );
+  return { candidates: row === undefined ? [] : [{ row, point: pointAt(row, index), ...row.last }] };
+}
+
+async function atTime(
   archive: Archive,
-  all: readonly RangeState[],
-  ranges: readonly RangeState[],
-  target: Exclude<Target, { readonly kind: "latest" }>,
+  overview: Overview,
+  rows: readonly Row[],
+  timeMs: number,
 ): Promise<Found> {
-  const rows = rowsOf(ranges);
-  if (target.kind === "position") {
-    const row = rows.find(
-      ({ range, span }) =>
-        range.record.number === target.range &&
-        (span.bases[0]?.mark.index ?? 0) <= target.index &&
-        target.index <= span.lastIndex,
-    );
-    return { candidates: row === undefined ? [] : [{ row, point: pointAt(row, target.index), ...row.last }] };
-  }
-  const [wanted, boundsOf] =
-    target.kind === "time"
-      ? [target.timeMs, ({ first, last }: Row) => [first.timeMs, last.timeMs] as const]
-      : [target.revision, ({ span }: Row) => [span.firstRevision, span.lastRevision] as const];
-  const held = rows.filter((row) => boundsOf(row)[0] <= wanted && wanted <= boundsOf(row)[1]);
-  const found = new Map<string, Candidate>();
+  const reach = {
+    starts: ({ first }: Row) => first.timeMs <= timeMs,
+    ends: ({ last }: Row) => timeMs <= last.timeMs,
+  };
+  const held = rows.filter((row) => reach.starts(row) && reach.ends(row));
+  const states = new Map<string, Candidate>();
   for (const row of held.slice(-2 * listedMax)) {
-    const candidate =
-      target.kind === "time" ? await atTime(archive, row, wanted) : await atRevision(archive, row, wanted);
-    found.set(`${startOf(all, row.range).record.number} ${candidate.point.end.index}`, candidate);
+    const { index, revision } = await stateAt(archive, row, timeMs);
+    const history = startOf(overview.ranges, row.range).record.number;
+    states.set(`${history} ${index}`, { row, point: pointAt(row, index), timeMs, revision });
   }
-  const candidates = [...found.values()];
-  // A history that has a gap at the target may be the one that is meant.
-  const sound = rows.filter(({ period }) => target.kind !== "time" || period.skewMs === 0);
-  const reaching = [...Map.groupBy(sound, ({ range }) => startOf(all, range))]
-    .filter(
-      ([, own]) =>
-        own.some((row) => boundsOf(row)[0] <= wanted) && own.some((row) => wanted <= boundsOf(row)[1]),
-    )
-    .map(([start]) => start);
-  const histories = new Set([...reaching, ...held.map(({ range }) => startOf(all, range))]);
-  const skewMs =
-    target.kind === "time" && held.every(({ period }) => period.skewMs !== 0)
-      ? held[0]?.period.skewMs
-      : undefined;
-  const what = targetText(target);
-  const doubt =
-    histories.size > 1
-      ? `${what} is on several timelines (${[...histories].map(({ record }) => record.timeline).join(", ")})`
-      : candidates.length > 1
-        ? `${what} is ambiguous, because a clock has shown it more than once`
-        : skewMs &&
-          `${what} is uncertain, because the member's clock differed from the archiver's by ${skewMs / 1000} s`;
-  return { candidates, doubt: doubt || undefined };
+  const candidates = [...states.values()];
+  const what = `the time ${timeText(timeMs)}`;
+  const isTrusted = ({ period }: Row) => period.skewMs === 0;
+  const several = severalTimelines(
+    overview,
+    rows.filter((row) => isTrusted(row) || held.includes(row)),
+    reach,
+  );
+  if (several !== undefined) return { candidates, doubt: `${what} ${several}` };
+  if (candidates.length > 1)
+    return { candidates, doubt: `${what} is ambiguous, because a clock has shown it more than once` };
+  if (held.some(isTrusted)) return { candidates };
+  const seconds = (held[0]?.period.skewMs ?? 0) / 1000;
+  return {
+    candidates,
+    doubt: `${what} is uncertain, because the member's clock differed from the archiver's by ${seconds} s`,
+  };
+}
+
+async function atRevision(
+  archive: Archive,
+  overview: Overview,
+  rows: readonly Row[],
+  revision: number,
+): Promise<Found> {
+  const reach = {
+    starts: ({ span }: Row) => span.firstRevision <= revision,
+    ends: ({ span }: Row) => revision <= span.lastRevision,
+  };
+  const held = rows.filter((row) => reach.starts(row) && reach.ends(row));
+  const several = severalTimelines(overview, rows, reach);
+  const candidates: Candidate[] = [];
+  for (const row of [
+    ...new Map(held.map((one) => [startOf(overview.ranges, one.range), one])).values(),
+  ].slice(-listedMax)) {
+    const { bases, lastSequence } = row.span;
+    // A base at this very revision may also hold later leases and users, so an earlier one is better.
+    const base = bases.findLast(({ mark }) => mark.revision < revision) ?? (bases[0] as BaseRecord);
+    const point = { range: row.range.record, base, lastSequence, end: { revision } };
+    const timeMs = several === undefined ? undefined : await timeOfRevision(archive, point, revision);
+    candidates.push({ row, point, revision, timeMs: timeMs ?? base.mark.timeMs });
+  }
+  return { candidates, doubt: several && `revision ${revision} ${several}` };
+}
+
+/** Names the histories that reach over a target, if there are several. One that has a gap there may be the one that is meant. */
+function severalTimelines(
+  { ranges }: Overview,
+  rows: readonly Row[],
+  { starts, ends }: Readonly<Record<"starts" | "ends", (row: Row) => boolean>>,
+): string | undefined {
+  const timelines = [...Map.groupBy(rows, ({ range }) => startOf(ranges, range))]
+    .filter(([, own]) => own.some(starts) && own.some(ends))
+    .map(([{ record }]) => record.timeline);
+  return timelines.length > 1 ? `is on several timelines (${timelines.join(", ")})` : undefined;
 }
 
 function pointAt({ range, span }: Row, index: number): Point {
@@ -196,84 +234,6 @@ function pointAt({ range, span }: Row, index: number): Point {
     "the span holds the index",
   );
   return { range: range.record, base, lastSequence: span.lastSequence, end: { index } };
-}
-
-/** Returns the last state that is known to be from no later than the time, which the row must hold. */
-async function atTime(archive: Archive, row: Row, timeMs: number): Promise<Candidate> {
-  const { range, span, period } = row;
-  const base = must(
-    span.bases.findLast(
-      (one) =>
-        one.period.sequence < period.sequence ||
-        (one.period.sequence === period.sequence && one.mark.timeMs <= timeMs),
-    ),
-    "the row holds the time",
-  );
-  let found = period.index > base.mark.index ? { ...period, timeMs } : base.mark;
-  const segments = { first: Math.max(base.sequence, period.sequence), last: row.lastSequence };
-  await bisect(archive, range.record, segments, (header) => {
-    const isBefore = header.completeMs <= timeMs;
-    const marks = marksOf(header);
-    const later = marks.findIndex((mark) => mark.timeMs > timeMs);
-    const mark = isBefore ? header.lastMark : (later < 0 ? marks : marks.slice(0, later)).at(-1);
-    if (mark && mark.index > found.index) found = mark;
-    return isBefore;
-  });
-  return { row, point: pointAt(row, found.index), timeMs, revision: found.revision };
-}
-
-async function atRevision(archive: Archive, row: Row, revision: number): Promise<Candidate> {
-  const { bases, lastSequence } = row.span;
-  // A base at this very revision may also hold later leases and users, so an earlier one is better.
-  const base = bases.findLast(({ mark }) => mark.revision < revision) ?? (bases[0] as BaseRecord);
-  const point = { range: row.range.record, base, lastSequence, end: { revision } };
-  return {
-    row,
-    point,
-    revision,
-    timeMs: (await timeOfRevision(archive, point, revision)) ?? base.mark.timeMs,
-  };
-}
-
-/** Returns the time of the first mark that includes a revision, or undefined if the point's base does or a segment is damaged. */
-export async function timeOfRevision(
-  archive: Archive,
-  { range, base, lastSequence }: Point,
-  revision: number,
-): Promise<number | undefined> {
-  let found: TimeMark | undefined;
-  if (base.mark.revision >= revision) return undefined;
-  await bisect(archive, range, { first: base.sequence, last: lastSequence }, (header) => {
-    found = marksOf(header).find((mark) => mark.revision >= revision) ?? found;
-    return (header.lastMark?.revision ?? 0) < revision;
-  }).catch((error: unknown) => {
-    if (!(error instanceof ArchiveError)) throw error;
-    found = undefined;
-  });
-  return found?.timeMs;
-}
-
-/** Looks for the first segment that is not before the target. A damaged segment after the target must not prevent a restore. */
-async function bisect(
-  archive: Archive,
-  range: RangeRecord,
-  { first, last }: { readonly first: number; readonly last: number },
-  isBefore: (header: SegmentHeader) => boolean,
-): Promise<void> {
-  for (let [low, high] = [first, last]; low <= high; ) {
-    const middle = Math.floor((low + high) / 2);
-    let header: SegmentHeader | undefined;
-    for (let sequence = middle; header === undefined; sequence--) {
-      try {
-        ({ header } = await archive.segment(range, sequence));
-      } catch (error) {
-        if (!(error instanceof ArchiveError) || sequence === Math.max(low, middle - damagedSegmentsMax))
-          throw error;
-      }
-    }
-    if (isBefore(header)) low = header.sequence + 1;
-    else high = header.sequence - 1;
-  }
 }
 
 function targetText(target: Target): string {

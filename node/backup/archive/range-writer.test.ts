@@ -53,6 +53,7 @@ function writerOn(archive: Archive, retrying: RangeWriterOptions["retrying"]): R
     isExclusive: true,
     time: { ...realClock, wallMs: Date.now },
     newestBase: () => null,
+    onFork: assert.fail,
     retrying,
   });
 }

@@ -41,6 +41,8 @@ export interface RangeWriterOptions {
   readonly time: Time;
   /** Returns the value of HeadRecord.base. */
   readonly newestBase: () => string | null;
+  /** Two archivers have written different versions of a segment, as after its loss. The chain may be broken there. */
+  readonly onFork: (text: string) => void;
   /** Runs a request to the storage until it succeeds. */
   readonly retrying: <T>(request: () => Promise<T>) => Promise<T>;
 }
@@ -57,7 +59,8 @@ export class RangeWriter {
   /** As of the last confirmation without entries, which only the head record stores. */
   #idle = { completeMs: 0, coveredMs: 0 };
   #headMs = Number.NEGATIVE_INFINITY;
-  #writtenMs = Number.NEGATIVE_INFINITY;
+  #headBase: string | null = null;
+  #writtenMs: number;
   #isNextUrgent = false;
   #isEnding = false;
   #changed = Promise.withResolvers<void>();
@@ -65,6 +68,7 @@ export class RangeWriter {
   constructor(options: RangeWriterOptions) {
     this.#options = options;
     this.#tail = options.tail;
+    this.#writtenMs = options.time.nowMs();
   }
 
   /** The end of the range. Everything that was committed before its `completeMs` is stored. */
@@ -72,6 +76,10 @@ export class RangeWriter {
     const completeMs = Math.max(this.#tail.completeMs, this.#idle.completeMs);
     const coveredMs = coveredAfter(this.#tail, this.#idle.coveredMs, completeMs - this.#tail.completeMs);
     return { ...this.#tail, completeMs, coveredMs };
+  }
+
+  get isIdle(): boolean {
+    return this.#queue.length === 0;
   }
 
   /** Resolves when there is space for the next batch. Rejects after `end`. */
@@ -116,7 +124,7 @@ export class RangeWriter {
 
   /** Returns early if the storage no longer has the tail, or has a next segment that does not follow it. */
   async run(): Promise<void> {
-    const { time, segmentIntervalMs, headIntervalMs } = this.#options;
+    const { time, segmentIntervalMs, headIntervalMs, newestBase } = this.#options;
     for (;;) {
       const [first] = this.#queue;
       const isPressing =
@@ -126,9 +134,12 @@ export class RangeWriter {
       const isDue = waitMs !== undefined && waitMs <= 0;
       if (isDue && !(await this.#writeSegment())) return;
       if (isDue) this.#notify();
+      this.#garbage.check();
       const isLast = this.#isEnding && this.#queue.length === 0;
       const isNews = isDue || this.#idle.completeMs > this.#tail.completeMs;
-      if (isLast || (isNews && time.nowMs() - this.#headMs >= headIntervalMs)) await this.#writeHead();
+      const isHeadDue =
+        newestBase() !== this.#headBase || (isNews && time.nowMs() - this.#headMs >= headIntervalMs);
+      if (isLast || isHeadDue) await this.#writeHead();
       else if (!isDue) {
         const timer = waitMs === undefined ? undefined : time.after(waitMs, () => this.#notify());
         await this.#changed.promise;
@@ -166,7 +177,13 @@ export class RangeWriter {
     const stored = (await retrying(() => file.write([bytes])))
       ? { header, checksum }
       : await this.#read(header.sequence);
-    if (stored?.header.previous !== this.#tail.checksum) return false;
+    if (stored?.header.previous !== this.#tail.checksum) {
+      if (stored !== undefined)
+        this.#options.onFork(
+          `${names.segment(range.number, header.sequence)} does not follow the segment before it`,
+        );
+      return false;
+    }
     this.#writtenMs = time.nowMs();
     this.#tail = tailAfter(stored);
     this.#idle = { completeMs: 0, coveredMs: 0 };
@@ -174,10 +191,9 @@ export class RangeWriter {
       .slice(stored.checksum === checksum ? count : 0)
       .map((batch) => after(batch, this.#tail.lastIndex))
       .filter(
-        (batch) => batch.entries.length > 0 || (batch.isUrgent && batch.lastIndex === this.#tail.lastIndex),
+        (batch) => batch.entries.length > 0 || (batch.isUrgent && batch.lastIndex >= this.#tail.lastIndex),
       );
     this.#queueBytes = this.#queue.reduce((sum, batch) => sum + batch.entries.length, 0);
-    if (bytes.length > mebibyte || header.sequence % 16 === 0) this.#garbage.check();
     return true;
   }
 
@@ -221,12 +237,10 @@ export class RangeWriter {
       completeMs - (period === before.period ? before.completeMs : period.sinceMs),
     );
     const header = {
-      ...{
-        rangeId: range.id,
-        sequence: before.sequence + 1,
-        previous: before.checksum,
-        firstIndex: before.lastIndex + 1,
-      },
+      rangeId: range.id,
+      sequence: before.sequence + 1,
+      previous: before.checksum,
+      firstIndex: before.lastIndex + 1,
       ...{ lastIndex, anchor, ...packedBy(packing), entryBytes: totalBytes - before.totalBytes, totalBytes },
       ...{ completeMs, period, coveredMs, keyCount, lastMark, marks },
     };
@@ -236,8 +250,16 @@ export class RangeWriter {
   async #writeHead(): Promise<void> {
     const { archive, range, time, newestBase } = this.#options;
     const { tail } = this;
-    const { sequence, completeMs, coveredMs } = tail;
-    const head = encodeRecord({ rangeId: range.id, sequence, completeMs, coveredMs, base: newestBase() });
+    const { sequence, completeMs, coveredMs, lastIndex: endIndex } = tail;
+    this.#headBase = newestBase();
+    const head = encodeRecord({
+      rangeId: range.id,
+      sequence,
+      completeMs,
+      coveredMs,
+      endIndex,
+      base: this.#headBase,
+    });
     this.#headMs = time.nowMs();
     await archive
       .at(names.head(range.number))

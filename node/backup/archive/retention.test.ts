@@ -67,13 +67,11 @@ function writeArchive(folder: string, random: SeededRandom): readonly (readonly 
       marks.push(...own);
       const header: SegmentHeader = {
         ...{ ...link, firstIndex: tail.lastIndex + 1, lastIndex: mark.index, anchor: null, entryBytes: 0 },
-        ...{
-          marks: own.map(({ timeMs, index, revision }) => [timeMs, index, revision]),
-          lastMark: mark,
-          completeMs: mark.timeMs,
-          coveredMs: mark.timeMs,
-          keyCount: null,
-        },
+        marks: own.map(({ timeMs, index, revision }) => [timeMs, index, revision]),
+        lastMark: mark,
+        completeMs: mark.timeMs,
+        coveredMs: mark.timeMs,
+        keyCount: null,
       };
       const { bytes, checksum } = encodeSegment(header, []);
       write(names.segment(range.number, header.sequence), bytes);

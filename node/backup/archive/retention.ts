@@ -9,7 +9,7 @@ import { windowStartOf } from "./lineage.ts";
 import type { Overview } from "./overview.ts";
 import type { RangeState } from "./spans.ts";
 
-/** Returns the number of deleted files. Deletes nothing while the newest state of `current` cannot be restored. */
+/** Returns the number of deleted files. Deletes nothing while the newest state of `current` cannot be restored. Rejects with an Error. */
 export async function prune(
   archive: Archive,
   { ranges }: Overview,
@@ -21,6 +21,11 @@ export async function prune(
 ): Promise<number> {
   if (!current.isRestorable) return 0;
   const start = windowStartOf(ranges, current, windowMs);
+  const shared = [start?.range, ...(start?.expired ?? [])].find((range) => range?.isShared);
+  if (shared !== undefined)
+    throw new Error(
+      `range ${shared.record.number} has base snapshots of another archive: move them away, so that retention can go on`,
+    );
   let count = await deleteRanges(archive, start?.expired ?? [], stop);
   if (start !== undefined) count += await deleteBefore(archive, start.range, start.base, stop);
   // A snapshot without a record may be one that another archiver is about to complete. Only the storage's clock is compared.
@@ -76,7 +81,7 @@ async function deleteBefore(
   const older = baseFiles
     .map(({ name }) => name)
     .filter((name) => first === undefined || !(isKept.get(stemOf(name)) ?? stemOf(name) > stemOfBase(first)))
-    .sort();
+    .sort((a, b) => (stemOf(a) < stemOf(b) ? -1 : 1));
   for (const name of [...older.filter(isRecord), ...older.filter((one) => !isRecord(one))])
     await remove(name);
   // Most runs find no older base, and a listing of all segments is expensive.

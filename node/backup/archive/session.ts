@@ -7,7 +7,7 @@ import { type Packing, packedBy } from "../packing.ts";
 import type { Archive } from "./archive.ts";
 import { isBaseDue, takeBase } from "./bases.ts";
 import { unknownCluster } from "./catalog.ts";
-import { type BaseRecord, encodeRecord, names, type RangeRecord } from "./format.ts";
+import { type BaseRecord, encodeRecord, headIntervalMsOf, names, type RangeRecord } from "./format.ts";
 import type { Overview } from "./overview.ts";
 import { RangeWriter } from "./range-writer.ts";
 import { prune } from "./retention.ts";
@@ -54,6 +54,9 @@ export interface SessionOptions extends Settings {
   /** Reports a failure, or with undefined its end. */
   readonly note: (part: Part, error: Error | undefined) => void;
   readonly retrying: <T>(request: () => Promise<T>) => Promise<T>;
+  /** Whether the next base is due at once. It outlasts the session. */
+  readonly wanted: { base: boolean };
+  readonly onFork: (text: string) => void;
   readonly onStart: (session: Session) => void;
 }
 
@@ -79,7 +82,7 @@ export async function runSession(
     const base = state()?.bases.at(-1);
     return base === undefined ? null : names.base(record.number, base);
   };
-  const headIntervalMs = Math.min(minuteMs, windowMs / 4);
+  const headIntervalMs = headIntervalMsOf(windowMs);
   const writer = new RangeWriter({ ...options, range: record, tail, headIntervalMs, newestBase });
   const ending = new AbortController();
   const { signal } = ending;
@@ -128,19 +131,11 @@ async function checkRegularly(context: Context): Promise<void> {
     const range = state();
     // Another archiver has started a range or written further, or the last segment is lost.
     if (ranges.some((one) => !known.has(one.record.id))) return;
-    if (
-      range !== undefined &&
-      (range.lastSequence > writer.tail.sequence + 1 ||
-        (range.bases.length > 0 && range.lastSequence < sequence))
-    )
-      return;
-    if (
-      range !== undefined &&
-      range !== ranges.at(-1) &&
-      record.timeline !== ranges.at(-1)?.record.timeline &&
-      (await context.isSuperseded(ending.signal))
-    )
-      return;
+    if (range === undefined) continue;
+    if (writer.isIdle && range.lastSequence > writer.tail.sequence) return;
+    if (range.bases.length > 0 && range.lastSequence < sequence) return;
+    const isOld = record.timeline !== ranges.at(-1)?.record.timeline;
+    if (isOld && (await context.isSuperseded(ending.signal))) return;
   }
 }
 
@@ -155,7 +150,8 @@ async function writeLostRecords({ archive, record, overview, state }: Context): 
 }
 
 async function takeBases(context: Context): Promise<never> {
-  const { archive, record, writer, packing, baseIntervalMs, windowMs, time, log, note, state } = context;
+  const { archive, record, writer, packing, baseIntervalMs, windowMs, time, log, note, state, wanted } =
+    context;
   const stop = context.ending.signal;
   // Retention deletes whole bases with their segments, so a short window needs frequent ones.
   const intervalMs = Math.min(baseIntervalMs, windowMs);
@@ -164,10 +160,13 @@ async function takeBases(context: Context): Promise<never> {
     base.encryption === packedBy(packing).encryption &&
     `${base.recipients}` === `${packing.recipients}`;
   // Two archivers with different settings must not take turns for ever.
-  let isOutdated = !hasSettings(state()?.bases.at(-1));
+  wanted.base ||= !hasSettings(state()?.bases.at(-1));
   for (let failures = 0; ; ) {
+    // The archiver's lag is measured from the rows of the last check.
+    if ((state()?.tail ?? writer.tail).period?.sequence !== writer.tail.period?.sequence)
+      await context.retrying(() => context.refresh("end"));
     const range = state();
-    if (range === undefined || isOutdated || isBaseDue(range, writer.tail, intervalMs)) {
+    if (range === undefined || wanted.base || isBaseDue(range, writer.tail, intervalMs)) {
       try {
         const members = [...new Set([...record.members, ...(range?.record.members ?? [])])];
         const base = await takeBase({
@@ -184,7 +183,7 @@ async function takeBases(context: Context): Promise<never> {
         await context.retrying(() => context.refresh("end"));
         log.info("stored a base snapshot", { revision: base.mark.revision, bytes: base.snapshotBytes });
         note("base snapshot", undefined);
-        [failures, isOutdated] = [0, false];
+        [failures, wanted.base] = [0, false];
       } catch (error) {
         stop.throwIfAborted();
         note("base snapshot", error as Error);

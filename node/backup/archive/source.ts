@@ -16,6 +16,8 @@ import { clockToleranceMs, leadMs, type Offset, offsetOf, sleep, type Time } fro
 
 /** A member responds every second while it has a quorum. The timeout grows with each failure, for slow links. */
 const silenceMs = { first: 3_000, most: 30_000 };
+/** Single requests are not repeated at once, so they get the timeout of this many failures. */
+const slowFailures = 6;
 const retryMs = { first: 50, most: 2_000 };
 /** A member with a wrong clock, or without the times of the next entries, is passed over this often. */
 const passesMax = 3;
@@ -99,7 +101,7 @@ export class EntrySource {
   async hello(endpoint: string, stop: AbortSignal): Promise<Hello> {
     const client = this.#options.connect(endpoint);
     try {
-      for await (const response of this.#responses(client, { startIndex: 0, failures: 6 }, stop)) {
+      for await (const response of this.#responses(client, { startIndex: 0, failures: slowFailures }, stop)) {
         const { lastIndex, anchor } = newPartOf(
           response,
           { lastIndex: response.startIndex - 1, anchor: null },
@@ -113,19 +115,25 @@ export class EntrySource {
     }
   }
 
-  /** Returns a client of a member that continues the range; the caller closes it. Rejects with a Mismatch or another Error. */
+  /**
+   * Returns a client of a member that continues the range; the caller closes it. Without an endpoint, tries each, beginning with
+   * the one in use. Rejects with a Mismatch or another Error.
+   */
   async connect(
     from: Archived,
     stop: AbortSignal,
-    endpoint = this.#endpoint,
+    endpoint?: string,
   ): Promise<{ readonly client: Connection; readonly hello: Hello }> {
-    const client = this.#options.connect(endpoint);
-    try {
-      for await (const { hello } of this.#continuing(client, from, 6, stop)) return { client, hello };
-      throw new Error("the responses never end without an error");
-    } catch (error) {
-      client.close();
-      throw error;
+    const attemptsMax = endpoint === undefined ? this.#options.endpoints.length : 1;
+    for (let attempt = 0; ; attempt++) {
+      const client = this.#options.connect(endpoint ?? this.#endpointAt(this.#turn + attempt));
+      try {
+        for await (const { hello } of this.#continuing(client, from, slowFailures, stop))
+          return { client, hello };
+      } catch (error) {
+        client.close();
+        if (attempt + 1 >= attemptsMax) throw error;
+      }
     }
   }
 
@@ -142,13 +150,14 @@ export class EntrySource {
     const progress = { ...from, lastMs: from.completeMs, passes: 0 };
     this.#turn = endpoints.indexOf(from.endpoint);
     for (let failures = 0, rejections = 0; rejections < Math.max(3, endpoints.length); failures++) {
-      const client = connect(this.#endpoint);
+      const client = connect(this.#endpointAt(this.#turn));
       try {
         for await (const batch of this.#batches(client, progress, failures, stop)) {
           [failures, rejections] = [0, 0];
           onFailure(undefined);
           await take(batch);
         }
+        rejections = 0;
       } catch (error) {
         stop.throwIfAborted();
         onFailure(error as Error);
@@ -161,9 +170,9 @@ export class EntrySource {
     }
   }
 
-  get #endpoint(): string {
+  #endpointAt(turn: number): string {
     const { endpoints } = this.#options;
-    return endpoints[this.#turn % endpoints.length] as string;
+    return endpoints[turn % endpoints.length] as string;
   }
 
   /** Yields the batches of one stream, and advances `progress`. Returns when the clocks have to be compared again. */
@@ -193,9 +202,15 @@ export class EntrySource {
         const clock = stated ?? this.#clock ?? wallClock();
         const witnesses = [wallClock(), this.#options.storageClock() ?? wallClock()];
         const isTrusted = witnesses.some((one) => Math.abs(leadMs(clock, one)) <= clockToleranceMs);
-        const isWorse = !isTrusted || (oldestMark?.index ?? 0) > progress.lastIndex;
+        // If neither this process nor the member has seen the time since the last batch, all clocks may have jumped.
+        const isUnseen =
+          this.#clock === undefined &&
+          (oldestMark?.timeMs ?? 0) > progress.lastMs + clockToleranceMs &&
+          progress.lastMs > 0;
+        const isWorse = !isTrusted || isUnseen || (oldestMark?.index ?? 0) > progress.lastIndex;
         if (isWorse && members.length > 1 && progress.passes++ < passesMax) return;
         isAfterJump =
+          isUnseen ||
           Math.abs(leadMs(clock, this.#clock ?? clock)) >= jumpMsMin ||
           time.nowMs() + clock[1] <= progress.lastMs - jumpMsMin;
         const lead = leadMs(clock, wallClock());
@@ -222,19 +237,15 @@ export class EntrySource {
       }
       Object.assign(progress, { lastIndex: part.lastIndex, anchor: part.anchor });
       yield {
-        ...{
-          ...part,
-          marks,
-          completeMs,
-          coveredMs: Math.floor(progress.coveredMs),
-          keyCount: totals?.keyCount ?? null,
-        },
-        ...{
-          sent: { timeMs: this.nowMs, revision: header?.revision ?? 0 },
-          skewMs: stream.skewMs,
-          isAfterJump,
-          oldestMark,
-        },
+        ...part,
+        marks,
+        completeMs,
+        coveredMs: Math.floor(progress.coveredMs),
+        keyCount: totals?.keyCount ?? null,
+        sent: { timeMs: this.nowMs, revision: header?.revision ?? 0 },
+        skewMs: stream.skewMs,
+        isAfterJump,
+        oldestMark,
       };
     }
   }

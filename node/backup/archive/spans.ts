@@ -82,7 +82,7 @@ export async function stateOf(archive: Archive, range: Range, depth: Depth): Pro
   };
   const idle = head instanceof ArchiveError || head?.sequence !== lastSequence ? undefined : head;
   let tail = await tailAt(lastSequence);
-  if (tail !== undefined && idle !== undefined) {
+  if (tail !== undefined && idle !== undefined && (idle.endIndex ?? tail.lastIndex) === tail.lastIndex) {
     const [completeMs, coveredMs] = [
       Math.max(tail.completeMs, idle.completeMs),
       Math.max(tail.coveredMs, idle.coveredMs),
@@ -136,12 +136,10 @@ async function spanOf(
   if (typeof end === "number") {
     return {
       ...{ bases: [base], lastSequence: base.sequence - 1, lastIndex: mark.index, times: [alone(end)] },
-      ...{
-        firstRevision: mark.revision,
-        lastRevision: mark.revision,
-        keyCount: null,
-        coveredMs: base.coveredMs,
-      },
+      firstRevision: mark.revision,
+      lastRevision: mark.revision,
+      keyCount: null,
+      coveredMs: base.coveredMs,
     };
   }
   const times: Times[] = [];
@@ -160,11 +158,9 @@ async function spanOf(
   const inside = bases.slice(0, outside < 0 ? undefined : outside);
   return {
     ...{ bases: inside, lastSequence: end.sequence, lastIndex: end.lastIndex, keyCount: end.keyCount },
-    ...{
-      firstRevision: mark.revision,
-      coveredMs: end.coveredMs,
-      times: times.length > 0 ? times : [alone(0)],
-    },
+    firstRevision: mark.revision,
+    coveredMs: end.coveredMs,
+    times: times.length > 0 ? times : [alone(0)],
     lastRevision: Math.max(revisionOf(end), ...inside.map((one) => one.mark.revision)),
   };
 }
@@ -202,7 +198,8 @@ async function listSegments(archive: Archive, range: Range, { from, before }: De
     ...listed.filter((one) => one > 0 && !empty.has(one)).sort((a, b) => a - b),
     lastSequence + 1,
   ]) {
-    if (sequence > next) holes.push([next, sequence - 1]);
+    if (sequence > next)
+      holes.push([(holes.at(-1)?.[1] === next - 1 && holes.pop()?.[0]) || next, sequence - 1]);
     next = sequence + 1;
   }
   return { holes, empty, lastSequence };

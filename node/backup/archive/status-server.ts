@@ -51,23 +51,17 @@ function statusText(state: ArchiverState): string {
   const moment = (one: Moment | undefined) => one && { time: timeText(one.timeMs), revision: one.revision };
   const recipients = overview.ranges.flatMap(({ bases }) => bases.map((base) => base.recipients));
   return JSON.stringify({
-    ...{
-      first: moment(rows[0]?.first),
-      last: moment(lastOf(state)),
-      completeAt: time(lastOf(state)?.timeMs),
-    },
+    first: moment(rows[0]?.first),
+    last: moment(lastOf(state)),
+    completeAt: time(lastOf(state)?.timeMs),
     ...{ timeline: current?.timeline, lagSeconds: lagMs / 1000, isRestorable, foreignCluster, problems },
-    ...{
-      lastGapAt: time(lastGapMsOf(state)),
-      lastDamageAt: time(lastDamageMs),
-      damage: damageOf(overview).slice(-listedMax),
-    },
+    lastGapAt: time(lastGapMsOf(state)),
+    lastDamageAt: time(lastDamageMs),
+    damage: damageOf(overview).slice(-listedMax),
     ranges: rows.slice(-listedMax).map(({ range: { record }, span, first, last }) => ({
-      ...{
-        timeline: record.timeline,
-        clusterId: record.clusterId,
-        parentTimeline: parentTimelineOf(overview.ranges, record),
-      },
+      timeline: record.timeline,
+      clusterId: record.clusterId,
+      parentTimeline: parentTimelineOf(overview.ranges, record),
       ...{ first: moment(first), last: moment(last), keyCount: span.keyCount ?? undefined },
     })),
     recipients: [

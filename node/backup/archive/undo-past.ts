@@ -9,8 +9,9 @@ import { keyText } from "../../lib/text/key-text.ts";
 import type { KeyValue } from "../../wire/rpc.ts";
 import { services } from "../../wire/services.ts";
 import type { Archive } from "./archive.ts";
+import { timeOfRevision } from "./marks.ts";
 import { overviewOf, parentTimelineOf, timeText } from "./overview.ts";
-import { findPoint, type Target, timeOfRevision } from "./points.ts";
+import { findPoint, type Target } from "./points.ts";
 import { type Workspace, withReplay, withStoreOf } from "./replay.ts";
 import { differenceOf } from "./source.ts";
 import { askMembers, type Keys, keysInCluster, keysInStore, revisionAt, revisionIfKept } from "./undo.ts";
@@ -102,9 +103,7 @@ async function fromArchive(archive: Archive, options: PastOptions, use: Use): Pr
   }
   return withReplay({ archive, point, workspace }, async ({ backend, store }) => {
     const revision = store.currentRevision;
-    const timeMs =
-      (await timeOfRevision(archive, point, revision)) ??
-      (point.base.mark.revision >= revision ? point.base.mark.timeMs : undefined);
+    const timeMs = await timeOfRevision(archive, point, revision);
     const checkPair = own?.timeline === timeline ? pairCheckOf(options, source, revision) : undefined;
     return use({ keys: keysInStore(backend, span, revision), revision, timeMs, source, checkPair });
   });

@@ -1,0 +1,71 @@
+// Searches the marks in the headers of segments, which relate times to indexes and revisions.
+
+import { must } from "../../lib/assert.ts";
+import type { TimeMark } from "../../wire/rpc.ts";
+import { type Archive, faultOf } from "./archive.ts";
+import { ArchiveError, type BaseRecord, marksOf, type RangeRecord, type SegmentHeader } from "./format.ts";
+import type { Row } from "./overview.ts";
+
+/** A damaged segment is searched around this far for an intact one. */
+const damagedSegmentsMax = 100;
+
+/** Returns the last state that is known to be from no later than the time, which the row must hold. Rejects with an ArchiveError. */
+export async function stateAt(archive: Archive, row: Row, timeMs: number): Promise<Omit<TimeMark, "timeMs">> {
+  const { range, span, period } = row;
+  const isEarlier = ({ period: { sequence }, mark }: BaseRecord) =>
+    sequence < period.sequence || (sequence === period.sequence && mark.timeMs <= timeMs);
+  const base = must(span.bases.findLast(isEarlier), "the row holds the time");
+  let found: Omit<TimeMark, "timeMs"> = period.index > base.mark.index ? period : base.mark;
+  const segments = { first: Math.max(base.sequence, period.sequence), last: row.lastSequence };
+  await bisect(archive, range.record, segments, (header) => {
+    const isBefore = header.completeMs <= timeMs;
+    const marks = marksOf(header);
+    const later = marks.findIndex((mark) => mark.timeMs > timeMs);
+    const mark = isBefore ? header.lastMark : (later < 0 ? marks : marks.slice(0, later)).at(-1);
+    if (mark && mark.index > found.index) found = mark;
+    return isBefore;
+  });
+  return found;
+}
+
+/** Returns the time of the first mark from the base on that includes a revision, or undefined if a segment is damaged. */
+export async function timeOfRevision(
+  archive: Archive,
+  {
+    range,
+    base,
+    lastSequence,
+  }: { readonly range: RangeRecord; readonly base: BaseRecord; readonly lastSequence: number },
+  revision: number,
+): Promise<number | undefined> {
+  if (base.mark.revision >= revision) return base.mark.timeMs;
+  let found: TimeMark | undefined;
+  const fault = await bisect(archive, range, { first: base.sequence, last: lastSequence }, (header) => {
+    found = marksOf(header).find((mark) => mark.revision >= revision) ?? found;
+    return (header.lastMark?.revision ?? 0) < revision;
+  }).catch(faultOf);
+  return fault === undefined ? found?.timeMs : undefined;
+}
+
+/** Looks for the first segment that is not before the target. A damaged segment after the target must not prevent a restore. */
+async function bisect(
+  archive: Archive,
+  range: RangeRecord,
+  { first, last }: { readonly first: number; readonly last: number },
+  isBefore: (header: SegmentHeader) => boolean,
+): Promise<undefined> {
+  for (let [low, high] = [first, last]; low <= high; ) {
+    const middle = Math.floor((low + high) / 2);
+    let header: SegmentHeader | undefined;
+    for (let sequence = middle; header === undefined; sequence--) {
+      try {
+        ({ header } = await archive.segment(range, sequence));
+      } catch (error) {
+        if (!(error instanceof ArchiveError) || sequence === Math.max(low, middle - damagedSegmentsMax))
+          throw error;
+      }
+    }
+    if (isBefore(header)) low = header.sequence + 1;
+    else high = header.sequence - 1;
+  }
+}
