@@ -85,7 +85,8 @@ The old values come from the cluster's own history. If that is compacted, they c
 
 Options:
   --prefix PREFIX             the keys to put back; --prefix "" means all keys
-  --key KEY                   one key to put back. Write bytes in KEY and PREFIX as \\xff, and a backslash as two
+  --key KEY                   without --prefix, one key to put back; the client certificate's key is then --key-file.
+                              In KEY and PREFIX, \\xff stands for a byte, and two backslashes for one
   --to-time TIME              a time with a zone, such as 2026-03-10T02:00:00Z, or a relative one, such as "10m ago"
   --to-revision N             a revision; with --snapshot, the default is the snapshot's revision
   --archive LOCATION          a continuous archive of the cluster

@@ -23,6 +23,8 @@ import type { CommandResult } from "./snapshot-command.ts";
 import { failureOf, inWorkspace, type Terminal } from "./terminal.ts";
 
 const exitCodes = { done: 0, notConfirmed: 1, keysLeftAlone: 3 } as const;
+const keyFlagText =
+  "beside --prefix, --key is the private key for --cert; without --prefix, it is the key to put back, and the private key is --key-file";
 const leaseGoneText = "its lease no longer exists";
 
 interface Undo extends PastOptions {
@@ -35,9 +37,15 @@ export async function runUndo(argv: readonly string[], terminal: Terminal): Prom
   try {
     const given = readOfflineArguments(argv, undoFlags);
     const target = checkedTarget(given);
-    const cluster = clusterOf(given, terminal.environment);
+    // Beside --prefix, --key is the private key of the client certificate, as in etcdctl.
+    const isOneKey = !given.has("prefix");
+    const textOf = (name: string) => (isOneKey && name === "key" ? "" : given.text(name));
+    const cluster = clusterOf({ ...given, text: textOf }, terminal.environment);
+    const { certFile, keyFile } = cluster.access.tls ?? {};
+    if (given.has("key") && (certFile === undefined) !== (keyFile === undefined))
+      throw new OfflineUsageError(keyFlagText);
     const key = keyOfText(given.text("key"));
-    const span = given.has("key")
+    const span = isOneKey
       ? { start: key, end: successor(key) }
       : spanOfPrefix(keyOfText(given.text("prefix")));
     const sources = {
@@ -67,7 +75,6 @@ function checkedTarget(given: OfflineArguments): Target {
     throw new OfflineUsageError(text);
   };
   if (given.positionals.length > 0) fail(`accepts 0 arg(s), received ${given.positionals.length}`);
-  if (given.has("prefix") && given.has("key")) fail("--prefix and --key exclude each other");
   if (!given.has("prefix") && given.text("key") === "") fail("--prefix is required, or --key with a key");
   if (given.has("archive") && given.has("snapshot")) fail("--archive and --snapshot exclude each other");
   const target = targetOf(given);

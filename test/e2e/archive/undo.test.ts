@@ -101,6 +101,10 @@ test("a tenant with TLS and a login undoes by time, and from an archive or a sna
     assert.deepEqual(await valuesOf(root), { "app/a": "good" });
   };
   await undone(/from the cluster's history/, time);
+  await undone(/from the cluster's history/, time, "--cert", pair.certFile, "--key", pair.keyFile);
+  const oneKey = ["undo", "--key=app/a", time, "--cert", pair.certFile];
+  assert.match((await runCommand(oneKey, { env })).stderr, /the private key is --key-file/);
+  assert.match(await succeeding([...oneKey, "--key-file", pair.keyFile], env), /0 to create, 0 to change/);
   const last = await put(root, "app/a", "good");
   await root.call(services.kv.compact, { revision: last, physical: true });
   await untilArchived([location], last);
@@ -114,4 +118,79 @@ test("a tenant with TLS and a login undoes by time, and from an archive or a sna
     env,
   });
   assert.match(foreign.stderr, /permission denied/);
+});
+
+test("one key or a printed binary prefix is put back, and a key that cannot be written is skipped", async (t) => {
+  const member = await startMember(t, { kind: "etcdlike", flags: ["--bcrypt-cost=4"] });
+  for (const command of [
+    ...[
+      "user add root:r",
+      "user grant-role root root",
+      "user add tenant:t",
+      "role add app",
+      "user grant-role tenant app",
+    ],
+    ...[
+      "role grant-permission app read app/ app0",
+      "role grant-permission app write app/a app/m",
+      "role grant-permission app write app/n app0",
+    ],
+    "auth enable",
+  ]) {
+    await etcdctl(member, ...command.split(" "));
+  }
+  const root = connect(t, member.clientUrl, { login: { name: "root", password: "r" } });
+  const keys = ["app/a", "app/ab", "app/m", "app/z"];
+  await put(root, "", "old", { key: Uint8Array.of(...utf8("app/"), 0xff, 1) });
+  let revision = 0;
+  for (const key of keys) revision = await put(root, key, "old");
+  await etcdctl(member, "--user=root:r", "del", "--prefix", "app/");
+  const undo = [
+    "undo",
+    `--to-revision=${revision}`,
+    "--yes",
+    "--user=tenant:t",
+    "--endpoints",
+    member.endpoint,
+  ];
+  assert.match(
+    await succeeding([...undo, "--key=app/a"]),
+    /^Revision \d+ was written at or before \S+Z\.\ncreate {2}app\/a\n1 to create/m,
+  );
+  assert.match(
+    await succeeding([...undo, "--prefix=app/\\xff"]),
+    /^create {2}app\/\\xff\\u0001\n1 to create/m,
+  );
+  const { code, stdout } = await runCommand([...undo, "--prefix=app/"]);
+  assert.equal(code, 3);
+  assert.match(
+    stdout,
+    /^skip {4}app\/m \(it cannot be written: etcdserver: permission denied\)\nPut back 2 keys/m,
+  );
+  assert.deepEqual(Object.keys(await valuesOf(root)).slice(0, -1), ["app/a", "app/ab", "app/z"]);
+});
+
+test("the archive and the snapshot of another cluster are rejected, even if it has the same IDs", async (t) => {
+  const folder = scratchFolder(t);
+  const [location, snapshot] = [join(folder, "archive"), join(folder, "s.db")];
+  const theirs = await startMember(t, { kind: "etcdlike" });
+  await put(connect(t, theirs.clientUrl), "app/a", "theirs");
+  startArchiver(t, [location, "--endpoints", theirs.clientUrl]);
+  await untilArchived([location], 2);
+  await etcdctl(theirs, "snapshot", "save", snapshot);
+  await theirs.kill();
+  for (const ports of [await freePorts(), theirs.ports]) {
+    const ours = await startMember(t, { kind: "etcdlike", ports });
+    const client = connect(t, ours.clientUrl);
+    await put(client, "app/b", "ours");
+    await client.call(services.kv.compact, { revision: await put(client, "other", ""), physical: true });
+    const undo = ["undo", "--prefix=app/", "--to-revision=2", "--yes", "--endpoints", ours.endpoint];
+    for (const source of [`--archive=${location}`, `--snapshot=${snapshot}`]) {
+      const { code, stderr } = await runCommand([...undo, source]);
+      assert.deepEqual([code, /Nothing was changed.* --allow-other-cluster/.test(stderr)], [1, true], stderr);
+    }
+    assert.deepEqual(await valuesOf(client), { "app/b": "ours", other: "" });
+    await succeeding([...undo, `--archive=${location}`, "--allow-other-cluster"]);
+    assert.deepEqual(await valuesOf(client), { "app/a": "theirs", other: "" });
+  }
 });
