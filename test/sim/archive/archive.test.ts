@@ -1,0 +1,23 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { runSeeds } from "./runs.ts";
+
+test("the archive keeps its five rules for 100 seeds, which reach restores, rejections and deletions", async () => {
+  const { failures, counts } = await runSeeds({ first: 1, seeds: 100 });
+  assert.deepEqual(failures, []);
+  for (const what of [
+    "restored: time",
+    "rejected as ambiguous: latest",
+    "retention of an ancestor",
+    "range: gap",
+    "consent",
+  ])
+    assert.ok(counts.has(what), `no seed has reached "${what}"`);
+});
+
+test("a seed runs in the same way each time", async () => {
+  const task = { first: 7, seeds: 1, isTraced: true };
+  const { trace } = await runSeeds(task);
+  assert.ok(trace.length > 50);
+  assert.deepEqual((await runSeeds(task)).trace, trace);
+});

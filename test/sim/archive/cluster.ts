@@ -1,0 +1,180 @@
+// A model of clusters, and of the Archive service that their members serve. It knows what was written when, by the true time.
+// The members' time marks are the real ones.
+
+import type { Connection } from "../../../node/backup/archive/source.ts";
+import { sleep, type Time } from "../../../node/backup/archive/time.ts";
+import { RequestError } from "../../../node/client/member-client.ts";
+import { TimeMarks } from "../../../node/core/replica/time-marks.ts";
+import { emptyBytes, utf8 } from "../../../node/lib/bytes.ts";
+import { hexId, nodeId } from "../../../node/lib/ids.ts";
+import type { Random } from "../../../node/lib/random.ts";
+import { codecs } from "../../../node/wire/codecs.ts";
+import { packEntries } from "../../../node/wire/packed-entries.ts";
+import type { Entry } from "../../../node/wire/raft.ts";
+import type { Backup, BaseResponse, EntriesResponse } from "../../../node/wire/rpc.ts";
+import { services } from "../../../node/wire/services.ts";
+
+const codes = { unavailable: 14, aborted: 10, outOfRange: 11, failedPrecondition: 9 };
+
+export interface Committed extends Entry {
+  readonly trueMs: number;
+  readonly revision: number;
+}
+
+export interface Member {
+  readonly id: bigint;
+  readonly directory: string;
+  readonly history: History;
+  marks: TimeMarks;
+  /** How far its clock is ahead. */
+  offsetMs: number;
+  isUp: boolean;
+  /** The WAL begins here. */
+  firstIndex: number;
+}
+
+export interface Birth {
+  readonly number: number;
+  readonly clusterId: bigint;
+  readonly size: number;
+  readonly revision: number;
+  readonly parent?: History;
+  /** What the restore has recorded. etcdutl records nothing. */
+  readonly restoredFrom?: Backup | undefined;
+}
+
+/** A cluster from its creation or restore until its data are gone. */
+export class History {
+  readonly birth: Birth;
+  readonly members: readonly Member[];
+  /** The entry with index N is at position N - 1. */
+  readonly log: Committed[] = [];
+  readonly bornMs: number;
+  endedMs = Number.POSITIVE_INFINITY;
+  readonly #trueMs: () => number;
+  #term = 1;
+
+  constructor(birth: Birth, trueMs: () => number) {
+    this.birth = birth;
+    this.#trueMs = trueMs;
+    this.bornMs = trueMs();
+    this.members = Array.from({ length: birth.size }, (_, i) => ({
+      // As with equal flags, the member IDs follow from the cluster ID.
+      id: birth.clusterId * 16n + BigInt(i),
+      directory: (birth.number * 16 + i).toString(16),
+      history: this,
+      ...{ marks: new TimeMarks(trueMs, trueMs), offsetMs: 0, isUp: false, firstIndex: 1 },
+    }));
+    this.append("empty");
+    for (const member of this.members) this.start(member);
+  }
+
+  get last(): Committed {
+    return this.log.at(-1) as Committed;
+  }
+
+  get hasQuorum(): boolean {
+    return this.members.filter(({ isUp }) => isUp).length > this.members.length / 2;
+  }
+
+  descendsFrom(other: History): boolean {
+    return this === other || this.birth.parent?.descendsFrom(other) === true;
+  }
+
+  /** A request's ID names the history, so that a replay can tell where an entry comes from. */
+  append(kind: "write" | "request" | "empty"): void {
+    const index = this.log.length + 1;
+    const ID = BigInt(this.birth.number * 1_000_000 + index);
+    const data =
+      kind === "empty"
+        ? emptyBytes
+        : codecs.InternalRaftRequest.encode(codecs.InternalRaftRequest.create({ ID }));
+    const revision = (this.log.at(-1)?.revision ?? this.birth.revision) + Number(kind === "write");
+    this.log.push({ type: "EntryNormal", term: this.#term, index, data, trueMs: this.#trueMs(), revision });
+    for (const { isUp, marks } of this.members) if (isUp) marks.note(index, revision);
+  }
+
+  start(member: Member): void {
+    if (member.isUp || this.endedMs < Number.POSITIVE_INFINITY) return;
+    member.marks = new TimeMarks(() => this.#trueMs() + member.offsetMs, this.#trueMs);
+    member.isUp = true;
+    this.#term++;
+    this.append("empty");
+    this.append("request");
+    member.marks.reset();
+  }
+
+  end(): void {
+    this.endedMs = this.#trueMs();
+    for (const member of this.members) member.isUp = false;
+  }
+}
+
+/** Returns a client of one member. Its streams run on the archiver's timers, so they end with its process. */
+export function connectionTo(
+  endpoint: string,
+  member: Member | undefined,
+  time: Time,
+  random: Random,
+): Connection {
+  const marks = member?.marks;
+  const fail = (code: number, details: string) => new RequestError("stream", endpoint, { code, details });
+  const serving = async (delayMs: number, stop: AbortSignal): Promise<Member> => {
+    await sleep(time, delayMs, stop).catch((reason: unknown) => {
+      throw new RequestError("stream", endpoint, reason);
+    });
+    if (member?.isUp !== true || member.marks !== marks || !member.history.hasQuorum)
+      throw fail(codes.unavailable, "no connection");
+    return member;
+  };
+  const headerOf = ({ id, history }: Member) => ({
+    clusterId: history.birth.clusterId,
+    memberId: nodeId(id),
+    revision: history.last.revision,
+    raftTerm: history.last.term,
+  });
+  async function* entries(startIndex: number, stop: AbortSignal): AsyncGenerator<EntriesResponse> {
+    const { history, marks, directory } = await serving(1 + random.below(30), stop);
+    const { log, birth, members } = history;
+    if (startIndex > log.length + 1) throw fail(codes.failedPrecondition, `start_index is ${startIndex}`);
+    marks.nowMs();
+    const { resetCount } = marks;
+    for (let next = startIndex || log.length, isFirst = true; ; isFirst = false) {
+      const nowMs = marks.nowMs();
+      if (marks.resetCount !== resetCount) throw fail(codes.aborted, "the member's clock has jumped");
+      if (next < (member?.firstIndex ?? 0))
+        throw fail(codes.outOfRange, `this member cannot send entry ${next}`);
+      const sent = log.slice(next - 1, next + 5);
+      const isUpToDate = next + sent.length > log.length;
+      const origin = { directory, restoredFrom: birth.restoredFrom };
+      yield {
+        ...{ header: headerOf(member as Member), startIndex: next, entries: packEntries(sent) },
+        ...{ marks: marks.within(next, next + sent.length), completeMs: isUpToDate ? nowMs : 0 },
+        greeting: isFirst
+          ? { nowMs, oldestMark: marks.oldest, members: members.map(({ id }) => hexId(id)), origin }
+          : undefined,
+        totals: isUpToDate ? { keyCount: history.last.revision % 1_000 } : undefined,
+      };
+      next += sent.length;
+      await serving(isUpToDate ? 1_000 : 10, stop);
+    }
+  }
+  async function* base(stop: AbortSignal): AsyncGenerator<BaseResponse> {
+    const { history, marks } = await serving(1 + random.below(30), stop);
+    const { index, revision } = history.last;
+    const fields = {
+      header: headerOf(member as Member),
+      mark: { timeMs: marks.nowMs(), index, revision },
+      minLeaseTtlSeconds: 2,
+    };
+    yield { ...fields, blob: utf8(`${history.birth.number} `) };
+    await serving(random.below(1_500), stop);
+    yield { ...fields, blob: utf8(String(index)) };
+  }
+  const stream = (
+    method: { readonly path: string },
+    request: { readonly startIndex: number },
+    stop: AbortSignal,
+  ) => (method.path === services.archive.base.path ? base(stop) : entries(request.startIndex, stop));
+  return { endpoint, stream: stream as unknown as Connection["stream"], close() {} };
+}

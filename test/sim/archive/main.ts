@@ -1,0 +1,62 @@
+// The command of the archive simulator (simulation.ts):
+//   npm run test:sim -- --archive                       20,000 seeds and every mutant
+//   npm run test:sim -- --archive --seed N --seeds M [--trace]
+//   npm run test:sim -- --archive --mutants
+// Exits with 1 when a rule was broken or a mutant survived.
+
+import { parseArgs } from "node:util";
+import { mutants } from "./mutants.ts";
+import { runSeeds, type Task } from "./runs.ts";
+
+const pieceSeeds = 1_000;
+const mutantSeedsMax = 2_000;
+
+const { values } = parseArgs({
+  options: {
+    archive: { type: "boolean" },
+    seed: { type: "string", default: "1" },
+    seeds: { type: "string" },
+    workers: { type: "string", default: "2" },
+    trace: { type: "boolean", default: false },
+    mutants: { type: "boolean", default: false },
+  },
+});
+const [first, seeds, workers] = [
+  values.seed,
+  values.seeds ?? (values.mutants ? "0" : "20000"),
+  values.workers,
+].map((text) => {
+  if (!/^\d{1,9}$/.test(text)) throw new Error(`expected a number, got "${text}"`);
+  return Number(text);
+}) as [number, number, number];
+
+const tasks: Task[] = (values.mutants || values.seeds === undefined ? mutants : []).map(({ name }) => ({
+  first,
+  seeds: mutantSeedsMax,
+  mutant: name,
+}));
+for (let at = first; at < first + seeds; at += pieceSeeds)
+  tasks.push({ first: at, seeds: Math.min(pieceSeeds, first + seeds - at), isTraced: values.trace });
+
+const totals = new Map<string, number>();
+let [passed, failed] = [0, 0];
+const work = async () => {
+  for (let task = tasks.shift(); task !== undefined; task = tasks.shift()) {
+    const { seeds, failures, counts, trace } = await runSeeds(task);
+    if (task.mutant !== undefined) {
+      console.log(
+        `${failures.length > 0 ? "caught" : "SURVIVED"}: ${task.mutant} (${failures[0]?.slice(0, 80) ?? `${seeds} seeds`})`,
+      );
+      if (failures.length === 0) process.exitCode = 1;
+      continue;
+    }
+    for (const line of [...trace, ...failures]) console.log(line);
+    for (const [what, count] of counts) totals.set(what, (totals.get(what) ?? 0) + count);
+    passed += seeds - failures.length;
+    failed += failures.length;
+  }
+};
+await Promise.all(Array.from({ length: Math.max(1, workers) }, work));
+for (const [what, count] of [...totals].sort()) console.log(`  ${what.padEnd(44)} ${count}`);
+if (seeds > 0) console.log(`seeds ${seeds} from seed ${first}: ${passed} passed, ${failed} failed`);
+if (failed > 0) process.exitCode = 1;

@@ -1,0 +1,79 @@
+// Bugs that the simulator has to find. Each replaces a text in a source file of node/backup/archive while it is loaded.
+
+export interface Edit {
+  readonly file: string;
+  readonly from: string;
+  readonly to: string;
+}
+
+export interface Mutant extends Edit {
+  readonly name: string;
+  /** The rule that must be reported as broken. */
+  readonly breaks: string;
+}
+
+/** Every run has this edit, so that its few hundred segments fill several folders. */
+export const smallFolders: Edit = {
+  file: "format.ts",
+  from: "segmentsPerFolder = 1_000",
+  to: "segmentsPerFolder = 16",
+};
+
+export const mutants: readonly Mutant[] = [
+  {
+    name: "the newest timeline is the latest state, whatever it descends from",
+    ...{ breaks: "rule 1", file: "points.ts", from: "if (rival === undefined)", to: "if (true)" },
+  },
+  {
+    name: "a member's clock is always trusted",
+    ...{ breaks: "rule 1", file: "source.ts", from: "skewMs: isTrusted ? 0 : lead", to: "skewMs: 0" },
+  },
+  {
+    name: "entries without times count as written at the member's restart",
+    ...{ breaks: "rule 1", file: "range-writer.ts", from: "isSameClock && !isUntimed", to: "isSameClock" },
+  },
+  {
+    name: "the window is measured by the member's clock",
+    ...{ breaks: "rule 2", file: "lineage.ts", from: "span.coveredMs - base.coveredMs" },
+    to: "span.times.at(-1).last.timeMs - base.mark.timeMs",
+  },
+  {
+    name: "every timeline descends from the one before",
+    ...{ breaks: "rule 2", file: "lineage.ts", from: 'parent === "unknown") return undefined' },
+    to: 'parent === "unknown") return ranges.findLast((one) => one.record.number < number)',
+  },
+  {
+    name: "a copy replaces a cluster that is still running",
+    breaks: "rule 2",
+    file: "lineage.ts",
+    from: "return hasEnded && ",
+    to: "return last?.record.number < number && ",
+  },
+  {
+    name: "any cluster is archived",
+    ...{ breaks: "rule 3", file: "archiver.ts", from: 'best.kind !== "foreign" || hasConsent', to: "true" },
+  },
+  {
+    name: "an idle cluster gets no new base",
+    breaks: "rule 4",
+    file: "bases.ts",
+    from: "return ageMs >= intervalMs",
+    to: "return (ageMs >= intervalMs && tail.lastIndex > last.mark.index)",
+  },
+  {
+    name: "a range needs its own record",
+    ...{ breaks: "rule 4", file: "catalog.ts", from: "standInFor(number, intact);", to: "undefined;" },
+  },
+  {
+    name: "status overlooks missing segments",
+    ...{ breaks: "rule 5", file: "spans.ts", from: "if (sequence > next)", to: "if (false)" },
+  },
+  {
+    name: "verify reports what retention has deleted",
+    ...{ breaks: "rule 5", file: "verify.ts", from: "if (isNeeded()) problems", to: "problems" },
+  },
+  {
+    name: "an overwritten segment goes unnoticed",
+    ...{ breaks: "rule 5", file: "range-writer.ts", from: "if (!isExclusive && ", to: "if (false && " },
+  },
+];

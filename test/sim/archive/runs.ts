@@ -1,0 +1,72 @@
+// Runs seeds of the archive simulator in a thread, which loads its own copy of the archive's code, with or without a mutant.
+
+import { once } from "node:events";
+import { registerHooks } from "node:module";
+import { isMainThread, parentPort, Worker, workerData } from "node:worker_threads";
+import { mutants, smallFolders } from "./mutants.ts";
+
+export interface Task {
+  readonly first: number;
+  readonly seeds: number;
+  /** With a mutant, the run ends at the first failure of the rule that it breaks. */
+  readonly mutant?: string;
+  readonly isTraced?: boolean;
+}
+
+export interface Result {
+  readonly seeds: number;
+  /** Each begins with its seed and its rule. */
+  readonly failures: readonly string[];
+  readonly counts: ReadonlyMap<string, number>;
+  readonly trace: readonly string[];
+}
+
+export async function runSeeds(task: Task): Promise<Result> {
+  const worker = new Worker(new URL(import.meta.url), { workerData: task });
+  const [result] = await once(worker, "message");
+  await worker.terminate();
+  return result;
+}
+
+async function work({ first, seeds, mutant: name, isTraced }: Task): Promise<Result> {
+  const mutant = mutants.find((one) => one.name === name);
+  const pending = new Set([smallFolders, ...(mutant ? [mutant] : [])]);
+  registerHooks({
+    load(url, context, next) {
+      const loaded = next(url, context);
+      let source: string | undefined;
+      for (const edit of [...pending].filter(({ file }) => url.endsWith(`/node/backup/archive/${file}`))) {
+        source ??= Buffer.from(loaded.source as string).toString();
+        if (source.split(edit.from).length === 2) pending.delete(edit);
+        source = source.replace(edit.from, edit.to);
+      }
+      return source === undefined ? loaded : { ...loaded, source };
+    },
+  });
+  const { simulate } = await import("./simulation.ts");
+  for (const { file, from } of pending) throw new Error(`${file} does not have "${from}" exactly once`);
+  const result = {
+    seeds: 0,
+    failures: [] as string[],
+    counts: new Map<string, number>(),
+    trace: [] as string[],
+  };
+  for (let seed = first; seed < first + seeds; seed++) {
+    const { failure, counts } = await simulate(
+      seed,
+      isTraced ? (line) => result.trace.push(line) : undefined,
+    );
+    result.seeds++;
+    for (const [what, count] of counts) result.counts.set(what, (result.counts.get(what) ?? 0) + count);
+    if (failure === undefined || !failure.startsWith(mutant?.breaks ?? "")) continue;
+    result.failures.push(`seed ${seed}: ${failure}`);
+    if (mutant !== undefined) break;
+  }
+  return result;
+}
+
+if (!isMainThread) {
+  // Stack traces of the many expected errors take a third of the time.
+  if (!workerData.isTraced) Error.stackTraceLimit = 0;
+  void work(workerData).then((result) => parentPort?.postMessage(result));
+}

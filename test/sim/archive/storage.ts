@@ -1,0 +1,118 @@
+// Object storage in memory, with the faults of real ones.
+
+import {
+  type ArtifactStore,
+  MissingArtifact,
+  type Pieces,
+  type StoredFile,
+} from "../../../node/backup/store.ts";
+
+export interface File {
+  readonly bytes: Uint8Array;
+  readonly modifiedMs: number;
+}
+
+export interface Bucket {
+  files: Map<string, File>;
+  readonly trueMs: () => number;
+  /** False if it ignores If-None-Match. */
+  readonly isExclusive: boolean;
+  /** Files cannot be deleted or overwritten before they are this old. */
+  readonly lockMs: number;
+  readonly onWrite?: (name: string, file: File) => void;
+  readonly onRemove?: (name: string, file: File) => void;
+}
+
+/** `travel` stands for the way of a request or response. It may take time, reject, or never end. */
+export class MemoryStore implements ArtifactStore {
+  readonly #bucket: Bucket;
+  readonly #name: string;
+  readonly #travel: (isChange: boolean) => Promise<void> | undefined;
+
+  constructor(
+    bucket: Bucket,
+    travel: (isChange: boolean) => Promise<void> | undefined = () => undefined,
+    name = "",
+  ) {
+    this.#bucket = bucket;
+    this.#travel = travel;
+    this.#name = name;
+  }
+
+  async exists(): Promise<boolean> {
+    await this.#travel(false);
+    return this.#bucket.files.has(this.#name);
+  }
+
+  async write(pieces: Pieces): Promise<boolean> {
+    const { isExclusive } = this.#bucket;
+    if (!isExclusive && (await this.exists())) return false;
+    const held: Uint8Array[] = [];
+    for await (const piece of pieces) held.push(piece);
+    await this.#travel(true);
+    if (isExclusive && this.#bucket.files.has(this.#name)) return false;
+    await this.#put(Buffer.concat(held));
+    return true;
+  }
+
+  async replace(bytes: Uint8Array): Promise<void> {
+    await this.#travel(true);
+    await this.#put(bytes);
+  }
+
+  async *read(): AsyncGenerator<Uint8Array> {
+    await this.#travel(false);
+    const file = this.#bucket.files.get(this.#name);
+    if (file === undefined) throw new MissingArtifact(this.#name);
+    yield file.bytes;
+  }
+
+  async remove(): Promise<void> {
+    if (this.#name.endsWith("/")) return;
+    await this.#travel(true);
+    const file = this.#unlocked();
+    if (file !== undefined) this.#bucket.onRemove?.(this.#name, file);
+    this.#bucket.files.delete(this.#name);
+  }
+
+  async *list(): AsyncGenerator<StoredFile> {
+    await this.#travel(false);
+    const listed: StoredFile[] = [];
+    for (const [name, { bytes, modifiedMs }] of this.#bucket.files) {
+      if (name.startsWith(this.#name))
+        listed.push({ name: name.slice(this.#name.length), sizeBytes: bytes.length, modifiedMs });
+    }
+    yield* listed;
+  }
+
+  async probe() {
+    await this.#travel(false);
+    return { isExclusive: this.#bucket.isExclusive, modifiedMs: this.#bucket.trueMs() };
+  }
+
+  async modifiedMs(): Promise<number> {
+    throw new Error("an archive reads times only from listings");
+  }
+
+  /** A write is visible as a whole or not at all, so nothing is ever unfinished. */
+  async removeUnfinished(): Promise<void> {}
+
+  extendedBy(suffix: string): MemoryStore {
+    return new MemoryStore(this.#bucket, this.#travel, this.#name + suffix);
+  }
+
+  #put(bytes: Uint8Array): Promise<void> | undefined {
+    this.#unlocked();
+    const file = { bytes, modifiedMs: this.#bucket.trueMs() };
+    this.#bucket.onWrite?.(this.#name, file);
+    this.#bucket.files.set(this.#name, file);
+    return this.#travel(true);
+  }
+
+  #unlocked(): File | undefined {
+    const { files, trueMs, lockMs } = this.#bucket;
+    const file = files.get(this.#name);
+    if (file !== undefined && trueMs() < file.modifiedMs + lockMs) throw new Error(`${this.#name} is locked`);
+    return file;
+  }
+}

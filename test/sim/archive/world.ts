@@ -1,0 +1,207 @@
+// The world of one seed: clusters, endpoints, a bucket, and processes that run the real archiver on virtual time.
+
+import { setImmediate } from "node:timers/promises";
+import { Archive } from "../../../node/backup/archive/archive.ts";
+import { Archiver } from "../../../node/backup/archive/archiver.ts";
+import { sleep, type Time } from "../../../node/backup/archive/time.ts";
+import { hexId } from "../../../node/lib/ids.ts";
+import type { Logger } from "../../../node/lib/log.ts";
+import { SeededRandom } from "../../../node/lib/random.ts";
+import { Scheduler } from "../scheduler.ts";
+import { type Birth, connectionTo, History, type Member } from "./cluster.ts";
+import { type Bucket, MemoryStore } from "./storage.ts";
+
+const epochMs = Date.UTC(2026, 0, 1);
+
+/** A host with its flags, on which an archiver runs or can be started. */
+export interface Host {
+  readonly name: string;
+  /** The members behind each endpoint. */
+  readonly endpoints: ReadonlyMap<string, () => readonly Member[]>;
+  offsetMs: number;
+  adopted: History | undefined;
+  process: Process | undefined;
+}
+
+export interface Process {
+  readonly archiver: Archiver;
+  readonly life: number;
+  readonly startedMs: number;
+  readonly stopping: AbortController;
+}
+
+export class World {
+  readonly random: SeededRandom;
+  readonly windowMs: number;
+  readonly baseIntervalMs: number;
+  readonly segmentIntervalMs: number;
+  readonly bucket: Bucket;
+  readonly histories: History[] = [];
+  readonly hosts: Host[] = [];
+  /** The cluster that the user cares about. */
+  main: History;
+  /** One in so many requests to the storage fails, or kills its process; 0 for none. */
+  readonly odds = { failure: 0, kill: 0 };
+  isStorageDown = false;
+  readonly failures: string[] = [];
+  readonly counts = new Map<string, number>();
+  readonly #scheduler = new Scheduler();
+  readonly #print: ((line: string) => void) | undefined;
+  #lifeCount = 0;
+
+  constructor(seed: number, hooks: Pick<Bucket, "onWrite" | "onRemove">, print?: (line: string) => void) {
+    this.random = new SeededRandom(seed);
+    this.#print = print;
+    this.windowMs = this.between(20_000, 40_000);
+    this.baseIntervalMs = this.between(10_000, 20_000);
+    this.segmentIntervalMs = this.between(1_000, 3_000);
+    const lockMs = this.chance(5) ? this.between(5_000, 90_000) : 0;
+    this.bucket = {
+      files: new Map(),
+      trueMs: () => this.trueMs,
+      isExclusive: !this.chance(4),
+      lockMs,
+      ...hooks,
+    };
+    this.main = this.create({ clusterId: 1n, size: this.chance(2) ? 3 : 1, revision: 1 });
+    for (let i = 0; i < 400; i++) this.main.append("write");
+  }
+
+  get trueMs(): number {
+    return epochMs + Math.floor(this.#scheduler.nowMs);
+  }
+
+  between(least: number, most: number): number {
+    return least + this.random.below(most - least + 1);
+  }
+
+  /** Returns true once in `count` times. */
+  chance(count: number): boolean {
+    return count > 0 && this.random.below(count) === 0;
+  }
+
+  pick<T>(items: readonly T[]): T | undefined {
+    return items[this.random.below(items.length)];
+  }
+
+  count(what: string): void {
+    this.counts.set(what, (this.counts.get(what) ?? 0) + 1);
+  }
+
+  trace(text: string): void {
+    this.#print?.(`${new Date(this.trueMs).toISOString().slice(14)} ${text}`);
+  }
+
+  fail(rule: string, text: string): void {
+    this.trace(`FAILED ${rule}: ${text}`);
+    this.failures.push(`${rule}: ${text}`);
+  }
+
+  after(delayMs: number, run: () => void): void {
+    this.#scheduler.at(delayMs, { life: 0, kind: "world", run });
+  }
+
+  async runFor(durationMs: number): Promise<void> {
+    let isOver = false;
+    this.after(durationMs, () => {
+      isOver = true;
+    });
+    while (!isOver && this.failures.length === 0) {
+      this.#scheduler.next()?.run();
+      // Everything that the event has set off runs before the time moves on.
+      await setImmediate();
+    }
+  }
+
+  create(birth: Omit<Birth, "number">): History {
+    const history = new History({ ...birth, number: this.histories.length + 1 }, () => this.trueMs);
+    this.histories.push(history);
+    this.trace(
+      `history ${history.birth.number} of cluster ${birth.clusterId}, from ${birth.parent?.birth.number}, at revision ${birth.revision}`,
+    );
+    const write = () => {
+      if (history.hasQuorum) history.append(this.chance(8) ? "request" : "write");
+      if (history.endedMs > this.trueMs)
+        this.after(this.chance(30) ? this.between(10_000, 70_000) : this.random.below(2_500), write);
+    };
+    this.after(this.random.below(2_000), write);
+    return history;
+  }
+
+  addHost(endpoints: Host["endpoints"]): Host {
+    const host = {
+      name: `archiver ${this.hosts.length + 1}`,
+      endpoints,
+      offsetMs: 0,
+      adopted: undefined,
+      process: undefined,
+    };
+    this.hosts.push(host);
+    this.start(host);
+    return host;
+  }
+
+  /** Returns a reader of the bucket whose requests take time. */
+  slowArchive(delayMsMax: number): Archive {
+    const time = this.#timeOf(0, () => 0);
+    return new Archive(new MemoryStore(this.bucket, () => sleep(time, this.random.below(delayMsMax))));
+  }
+
+  start(host: Host): void {
+    if (host.process !== undefined) return;
+    const life = ++this.#lifeCount;
+    const time = this.#timeOf(life, () => host.offsetMs);
+    const isAlive = () => host.process?.life === life;
+    const travel = async (isChange: boolean) => {
+      if (isChange && this.chance(this.odds.kill)) {
+        this.count("kill during a write");
+        this.restart(host, this.random.below(3_000));
+      }
+      // Most reads take no time, which makes a seed twice as fast.
+      if (isChange || !isAlive() || this.chance(8))
+        await sleep(time, 1 + this.random.below(isChange ? 200 : 100));
+      if (this.isStorageDown || this.chance(this.odds.failure))
+        throw new Error("the storage does not respond");
+    };
+    const line = (message: string, fields?: object) =>
+      this.#print && this.trace(`${host.name}: ${message} ${JSON.stringify(fields ?? {})}`);
+    const log: Logger = { debug: line, info: line, warn: line, error: line };
+    const { windowMs, baseIntervalMs, segmentIntervalMs } = this;
+    const archiver = new Archiver({
+      archive: new Archive(new MemoryStore(this.bucket, travel)),
+      packing: { compression: "none", recipients: [] },
+      ...{ windowMs, baseIntervalMs, segmentIntervalMs, time, log, endpoints: [...host.endpoints.keys()] },
+      connect: (endpoint) =>
+        connectionTo(endpoint, this.pick(host.endpoints.get(endpoint)?.() ?? []), time, this.random),
+      adoptedCluster: host.adopted && hexId(host.adopted.birth.clusterId),
+      newId: () => this.random.bits32().toString(16),
+      onRejected: (error) => this.fail("archiver", `exits: ${error.message}`),
+    });
+    const stopping = new AbortController();
+    host.process = { archiver, life, startedMs: this.trueMs, stopping };
+    this.trace(`${host.name} starts`);
+    archiver.run(stopping.signal).catch((error: Error) => this.fail("archiver", `crashes: ${error.stack}`));
+  }
+
+  kill(host: Host): void {
+    if (host.process === undefined) return;
+    this.trace(`${host.name} is killed`);
+    this.#scheduler.endLife(host.process.life);
+    host.process = undefined;
+  }
+
+  restart(host: Host, delayMs: number): void {
+    this.kill(host);
+    this.after(delayMs, () => this.start(host));
+  }
+
+  #timeOf(life: number, offsetMs: () => number): Time {
+    const clock = this.#scheduler.clock(life, () => 0);
+    const isAlive = () => life === 0 || this.hosts.some(({ process }) => process?.life === life);
+    return {
+      nowMs: clock.nowMs,
+      wallMs: () => this.trueMs + offsetMs(),
+      after: (delayMs, fn) => clock.after(delayMs, () => isAlive() && fn()),
+    };
+  }
+}
