@@ -87,6 +87,9 @@ test("an encrypted archive in a bucket outlasts an outage, and needs the right k
     !Buffer.from(await minio.get("archive/segments/000001/0000000/0000000001.seg")).includes("secret"),
   );
   assert.match(await succeeding(["archive", "verify", ...place], env), /intact/);
+  await succeeding(["archive", "status", ...place, "--age-identity", second], env);
+  const unfit = await runCommand(["archive", "status", ...place, "--age-identity", wrong], { env });
+  assert.deepEqual([unfit.code, /cannot be read: wrong key/.test(unfit.stderr)], [1, true]);
   const dataDir = join(folder, "data");
   const restore = (...more: string[]) =>
     runCommand(["archive", "restore", ...place, "--data-dir", dataDir, ...more], { env });

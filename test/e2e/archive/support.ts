@@ -90,6 +90,11 @@ export async function statusWhen(
   }
 }
 
+export async function until(isReached: () => Promise<boolean>, what: string): Promise<void> {
+  for (const deadline = performance.now() + 120_000; !(await isReached()); await sleep(100))
+    assert.ok(performance.now() < deadline, `timed out waiting until ${what}`);
+}
+
 export function untilArchived(
   place: readonly string[],
   revision: number,

@@ -1,0 +1,249 @@
+// Which history is archived, restored and deleted, with real members. The simulator (test/sim/archive) explores the combinations.
+
+import assert from "node:assert/strict";
+import { globSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { freePort, scratchFolder } from "../../../node/lib/testing/scratch.ts";
+import { debianTool } from "../../tools/debian.ts";
+import { releasedProgram } from "../../tools/released.ts";
+import { etcdctl, startMember } from "../snapshot/support.ts";
+import { nodePath, Running, runCommand } from "../support/command.ts";
+import {
+  connect,
+  put,
+  startArchiver,
+  statusWhen,
+  stopArchiver,
+  succeeding,
+  until,
+  untilArchived,
+  valuesOf,
+} from "./support.ts";
+
+async function verdictOf(location: string, ...target: readonly string[]) {
+  return JSON.parse(await succeeding(["archive", "rehearse", location, ...target])).verification;
+}
+
+test("a cluster that comes back empty needs consent, and never replaces the history with data", async (t) => {
+  const location = join(scratchFolder(t), "archive");
+  const member = await startMember(t, { kind: "etcdlike" });
+  const client = connect(t, member.clientUrl);
+  const { clusterId } = await client.status();
+  const args = [location, "--endpoints", member.clientUrl, "--window=2s"];
+  const first = startArchiver(t, args);
+  for (const key of "abcd") await put(client, key, "old");
+  await untilArchived([location], await put(client, "e", "old"));
+  await member.kill();
+  const empty = await startMember(t, { kind: "etcdlike", ports: member.ports });
+  await first.printed(`--adopt-cluster ${clusterId}`);
+  assert.equal((await verdictOf(location)).totalKeys, 5);
+  await stopArchiver(first);
+
+  const second = startArchiver(t, [...args, "--adopt-cluster", clusterId]);
+  await put(connect(t, empty.clientUrl), "a", "new");
+  await second.printed("deleted files");
+  const { stderr, code } = await runCommand(["archive", "restore", location, "--out", `${location}.db`]);
+  assert.equal(code, 1);
+  assert.match(
+    stderr,
+    new RegExp(
+      `timeline 1 of cluster ${clusterId} at \\S+Z, revision 6, 5 keys; timeline 2 .* revision 2, 1 key`,
+    ),
+  );
+  assert.equal((await verdictOf(location, "--timeline=1")).totalKeys, 5);
+  assert.match(await succeeding(["archive", "status", location]), /Timeline 1 is not known to be replaced/);
+
+  const deletion = ["archive", "delete", location, "--timeline=1"];
+  assert.equal((await runCommand(deletion)).code, 1);
+  assert.equal((await verdictOf(location, "--timeline=1")).totalKeys, 5);
+  await succeeding([...deletion, "--yes"]);
+  assert.deepEqual(globSync(`${location}/*/000001*`), []);
+  assert.equal((await verdictOf(location)).totalKeys, 1);
+});
+
+test("restores with new cluster IDs are archived without consent, and replace their ancestors after a window", async (t) => {
+  const folder = scratchFolder(t);
+  const location = join(folder, "archive");
+  let member = await startMember(t, { kind: "etcdlike" });
+  const { ports, clientUrl } = member;
+  const peerUrl = `http://127.0.0.1:${ports.peer}`;
+  const archiver = startArchiver(t, [location, "--endpoints", clientUrl]);
+  await untilArchived([location], 1);
+  await untilArchived([location], await put(connect(t, clientUrl), "a", "first"));
+  const restore = async (name: string, ...command: string[]) => {
+    const dataDir = join(folder, name);
+    const identity = [
+      "--name=default",
+      `--initial-cluster=default=${peerUrl}`,
+      `--initial-advertise-peer-urls=${peerUrl}`,
+    ];
+    await member.kill();
+    const { code, stderr } = await runCommand([
+      ...command,
+      "--data-dir",
+      dataDir,
+      `--initial-cluster-token=${name}`,
+      ...identity,
+    ]);
+    assert.equal(code, 0, stderr);
+    member = await startMember(t, { kind: "etcdlike", dataDir, ports });
+    const revision = await put(connect(t, clientUrl), name, "written");
+    await statusWhen([location], ({ ranges }) => ranges.at(-1)?.last.revision === revision);
+    return { revision, stderr };
+  };
+  await etcdctl(member, "snapshot", "save", join(folder, "s.db"));
+  const bump = ["--bump-revision=1000", "--mark-compacted"];
+  assert.equal(
+    (await restore("second", "snapshot", "restore", join(folder, "s.db"), ...bump)).revision,
+    1003,
+  );
+  assert.equal((await verdictOf(location)).revision, 1003);
+
+  const early = [location, "--timeline=1", "--to-revision=2"];
+  const warned = await runCommand([
+    "archive",
+    "restore",
+    ...early,
+    "--data-dir",
+    join(folder, "low"),
+    ...bump,
+  ]);
+  assert.match(warned.stderr, /already been at revision 1003\..* above 1001/);
+  const third = await restore(
+    "third",
+    "archive",
+    "bootstrap",
+    ...early,
+    "--bump-revision=1000",
+    "--bump-from-highest",
+  );
+  assert.equal(third.revision, 2004);
+  await stopArchiver(archiver);
+
+  startArchiver(t, [location, "--endpoints", clientUrl, "--window=2s"]);
+  const { ranges } = await statusWhen([location], (status) => status.ranges[0]?.timeline !== 1);
+  assert.deepEqual(
+    [...new Set(ranges.map(({ timeline }) => timeline))],
+    [2, 3],
+    "timeline 3 is only a sibling of timeline 2",
+  );
+});
+
+test("after a member's clock was wrong, a time gives the right state or a rejection, also in an undo", async (t) => {
+  const folder = scratchFolder(t);
+  const [location, offset] = [join(folder, "archive"), join(folder, "offset")];
+  writeFileSync(offset, "+0");
+  const env = {
+    ...{ LD_PRELOAD: await debianTool("libfaketime"), FAKETIME_TIMESTAMP_FILE: offset },
+    ...{ FAKETIME_CACHE_DURATION: "1", FAKETIME_DONT_FAKE_MONOTONIC: "1", NO_FAKE_STAT: "1" },
+  };
+  const member = await startMember(t, { kind: "etcdlike", env });
+  const client = connect(t, member.clientUrl);
+  const endpoints = ["--endpoints", member.clientUrl];
+  startArchiver(t, [location, ...endpoints]);
+  await untilArchived([location], 1);
+  const timeAfterPut = async (value: string) => {
+    await put(client, "a", value);
+    await sleep(300);
+    const time = new Date();
+    await sleep(300);
+    await untilArchived([location], await put(client, "b", value));
+    return `--to-time=${time.toISOString()}`;
+  };
+  const before = await timeAfterPut("before");
+  writeFileSync(offset, "-1d");
+  await statusWhen([location], ({ ranges }) => ranges.length === 2);
+  const during = await timeAfterPut("during");
+  assert.equal((await runCommand(["archive", "status", location, "--check"])).code, 1);
+  writeFileSync(offset, "+0");
+  await statusWhen([location], ({ ranges }) => ranges.length === 3);
+  const after = await timeAfterPut("after");
+
+  const revisions = [];
+  for (const target of [before, during, "--to-revision=4", after])
+    revisions.push((await verdictOf(location, target)).revision);
+  assert.deepEqual(revisions, [2, undefined, 4, 6]);
+  const undo = ["undo", "--key=a", before, "--yes", ...endpoints];
+  assert.match((await runCommand(undo)).stderr, /no member knows its revision/);
+  assert.match(
+    await succeeding([...undo, "--archive", location]),
+    /^Revision 2 was written at or before \S+Z\.$/m,
+  );
+  assert.deepEqual(await valuesOf(client), { a: "before", b: "after" });
+});
+
+test("the archiver reports and heals lost files, survives `auth enable`, and stores the last write when it stops", async (t) => {
+  const location = join(scratchFolder(t), "archive");
+  const member = await startMember(t, { kind: "etcdlike", flags: ["--bcrypt-cost=4"] });
+  await etcdctl(member, "user", "add", "root:secret");
+  await etcdctl(member, "user", "grant-role", "root", "root");
+  const address = `127.0.0.1:${await freePort()}`;
+  const archiver = startArchiver(t, [
+    location,
+    "--endpoints",
+    member.clientUrl,
+    "--user=root:secret",
+    "--listen",
+    address,
+  ]);
+  await untilArchived([location], 1);
+  await etcdctl(member, "auth", "enable");
+  const client = connect(t, member.clientUrl, { login: { name: "root", password: "secret" } });
+  const gauge = async (name: string) => {
+    const page = await (await fetch(`http://${address}/metrics`)).text();
+    return Number(new RegExp(`^etcdlike_archive_${name} (.+)$`, "m").exec(page)?.[1]);
+  };
+  assert.equal(await gauge("last_damage_timestamp_seconds"), 0);
+  for (const pattern of ["bases/*.db", "bases/*.json", "ranges/000001.json", "segments", "*"]) {
+    const damagedAt = await gauge("last_damage_timestamp_seconds");
+    for (const path of globSync(`${location}/${pattern}`)) rmSync(path, { recursive: true });
+    await until(
+      async () => (await gauge("last_damage_timestamp_seconds")) > damagedAt,
+      `the loss of ${pattern} is reported`,
+    );
+    const revision = await put(client, "a", pattern);
+    await untilArchived([location], revision);
+    await until(async () => (await gauge("restorable")) === 1, "the archiver is healthy");
+    assert.equal((await verdictOf(location)).revision, revision, pattern);
+  }
+  const last = await put(client, "a", "last");
+  await stopArchiver(archiver);
+  assert.equal((await verdictOf(location)).revision, last);
+});
+
+test("an archive that 0.2.0 has written, with a restore and a lost record, is continued without a gap", async (t) => {
+  const folder = scratchFolder(t);
+  const location = join(folder, "archive");
+  const member = await startMember(t, { kind: "etcdlike" });
+  const args = [location, "--endpoints", member.clientUrl];
+  const program = await releasedProgram("1b8264f");
+  const released = new Running([nodePath, program, "archive", "run", ...args, "--segment-interval=200ms"], {
+    timeoutMs: 300_000,
+  });
+  t.after(() => released.child.kill("SIGKILL"));
+  await untilArchived([location], 1);
+  for (const key of "abcdefg") await put(connect(t, member.clientUrl), key, "old");
+  await untilArchived([location], 8);
+  await member.kill();
+  const [dataDir, peerUrl] = [join(folder, "data"), `http://127.0.0.1:${member.ports.peer}`];
+  const identity = [`--initial-cluster=default=${peerUrl}`, `--initial-advertise-peer-urls=${peerUrl}`];
+  await succeeding(["archive", "restore", location, "--to-revision=7", "--data-dir", dataDir, ...identity]);
+  await startMember(t, { kind: "etcdlike", dataDir, ports: member.ports });
+  await statusWhen([location], ({ ranges }) => ranges.length === 2);
+  await stopArchiver(released);
+  assert.equal((await verdictOf(location)).timeline, 2);
+
+  rmSync(join(location, "ranges/000002.json"));
+  const client = connect(t, member.clientUrl);
+  await put(client, "between", "the archivers");
+  const archiver = startArchiver(t, args);
+  await archiver.printed("stored a base snapshot");
+  const revision = await put(client, "h", "new");
+  const { ranges, gaps } = await untilArchived([location], revision);
+  assert.deepEqual([ranges.map(({ timeline }) => timeline), gaps], [[1, 2], []]);
+  await stopArchiver(archiver);
+  const { stdout } = await new Running([nodePath, program, "archive", "rehearse", location]).finished;
+  assert.equal(JSON.parse(stdout).verification.revision, revision, "0.2.0 still reads it");
+});

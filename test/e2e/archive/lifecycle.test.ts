@@ -1,0 +1,131 @@
+// An archive in a real bucket with versioning, Object Lock and an expiry by age, through several windows, a restore and an outage.
+
+import assert from "node:assert/strict";
+import { mkdtempSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { Archive } from "../../../node/backup/archive/archive.ts";
+import { findPoint } from "../../../node/backup/archive/points.ts";
+import { restoreOnTrial } from "../../../node/backup/archive/restore.ts";
+import { parseFolder } from "../../../node/backup/location.ts";
+import { openStore } from "../../../node/backup/open-store.ts";
+import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
+import { startMinio } from "../../tools/minio.ts";
+import { startMember } from "../snapshot/support.ts";
+import {
+  connect,
+  put,
+  startArchiver,
+  statusWhen,
+  stopArchiver,
+  succeeding,
+  untilArchived,
+} from "./support.ts";
+
+const [windowMs, baseIntervalMs] = [15_000, 5_000];
+/** Above the window plus one base interval, and below the age that the outage gives the oldest files. */
+const expiryMs = 30_000;
+
+test("every second that status lists can be restored, and has the writes up to it", async (t) => {
+  const folder = scratchFolder(t);
+  const minio = await startMinio();
+  t.after(() => minio.stop());
+  const bucket = await minio.createBucket("locked", { lockDays: 1 });
+  Object.assign(process.env, { AWS_ACCESS_KEY_ID: minio.accessKey, AWS_SECRET_ACCESS_KEY: minio.secretKey });
+  const place = ["s3://locked/archive", "--s3-endpoint", minio.endpoint, "--s3-path-style"];
+  const member = await startMember(t, { kind: "etcdlike" });
+  const settings = [`--window=${windowMs}ms`, `--base-interval=${baseIntervalMs}ms`, "--segment-interval=1s"];
+  const args = [...place, "--endpoints", member.clientUrl, ...settings];
+  let archiver = startArchiver(t, args);
+  await untilArchived(place, 1);
+
+  const writes: { readonly revision: number; readonly sentMs: number; readonly acknowledgedMs: number }[] =
+    [];
+  const expired: string[] = [];
+  const live = async (durationMs: number, isWriting: boolean) => {
+    const client = connect(t, member.clientUrl);
+    for (const endMs = Date.now() + durationMs; Date.now() < endMs; await sleep(300)) {
+      const sentMs = Date.now();
+      if (isWriting)
+        writes.push({
+          sentMs,
+          revision: await put(client, `key/${writes.length}`, "v"),
+          acknowledgedMs: Date.now(),
+        });
+      expired.push(...(await bucket.expire(Date.now() - expiryMs)));
+    }
+  };
+  /** The archiver must be stopped, so that the archive stays as it is listed. */
+  const checkEverySecond = async () => {
+    const { ranges } = await statusWhen(place, () => true);
+    const server = { endpoint: minio.endpoint, region: "us-east-1", isPathStyle: true };
+    const archive = new Archive(await openStore(parseFolder("s3://locked/archive", server)));
+    let count = 0;
+    for (const { first, last } of ranges) {
+      for (
+        let timeMs = Math.ceil(Date.parse(first.time) / 1000) * 1000;
+        timeMs <= Date.parse(last.time);
+        timeMs += 1000, count++
+      ) {
+        const directory = mkdtempSync(join(folder, "work-"));
+        const point = await findPoint(archive, { kind: "time", timeMs });
+        const { revision } = await restoreOnTrial({
+          archive,
+          point,
+          workspace: { directory, identities: [], onProgress() {} },
+        });
+        assert.ok(
+          revision >= (writes.findLast(({ acknowledgedMs }) => acknowledgedMs <= timeMs)?.revision ?? 1),
+        );
+        assert.ok(revision <= (writes.findLast(({ sentMs }) => sentMs <= timeMs)?.revision ?? 1));
+        rmSync(directory, { recursive: true });
+      }
+    }
+    assert.ok(count > 0 && ranges.at(-1)?.last.revision === writes.at(-1)?.revision);
+    t.diagnostic(
+      `${count} seconds on timelines ${ranges.map(({ timeline }) => timeline)}; ${expired.length} files expired`,
+    );
+  };
+  await live(2 * windowMs, true);
+  await live(windowMs, false);
+  await live(windowMs / 2, true);
+
+  await untilArchived(place, writes.at(-1)?.revision ?? 0);
+  await member.kill();
+  const [dataDir, peerUrl] = [join(folder, "restored"), `http://127.0.0.1:${member.ports.peer}`];
+  const identity = [`--initial-cluster=default=${peerUrl}`, `--initial-advertise-peer-urls=${peerUrl}`];
+  const bump = ["--bump-revision=1000", "--mark-compacted"];
+  await succeeding(["archive", "restore", ...place, "--data-dir", dataDir, ...identity, ...bump]);
+  const restoredAt = (writes.at(-1)?.revision ?? 0) + 1000;
+  await live(windowMs / 3, false);
+  const restartMs = Date.now();
+  await startMember(t, { kind: "etcdlike", dataDir, ports: member.ports });
+  writes.push({ revision: restoredAt, sentMs: restartMs, acknowledgedMs: restartMs });
+  await statusWhen(place, ({ ranges }) => ranges.at(-1)?.timeline === 2);
+  await live(1_000, true);
+  await stopArchiver(archiver);
+  await checkEverySecond();
+
+  archiver = startArchiver(t, args);
+  await archiver.printed("archiving");
+  await live(3_000, true);
+  minio.pause();
+  const client = connect(t, member.clientUrl);
+  for (let i = 0; i < 10; i++, await sleep(300)) {
+    const sentMs = Date.now();
+    writes.push({
+      sentMs,
+      revision: await put(client, "during the outage", String(i)),
+      acknowledgedMs: Date.now(),
+    });
+  }
+  minio.resume();
+  await live(windowMs / 2, true);
+  await stopArchiver(archiver);
+
+  await checkEverySecond();
+  assert.ok(expired.length > 0, "the expiry has removed files before the retention did");
+  assert.ok((await bucket.versions("archive/segments/")).some(({ isDeleteMarker }) => isDeleteMarker));
+  assert.match(await succeeding(["archive", "verify", ...place]), /intact/);
+});
