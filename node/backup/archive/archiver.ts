@@ -16,6 +16,8 @@ import { clockToleranceMs, type Offset, offsetOf, sleep } from "./time.ts";
 const retryMs = { first: 250, most: 5_000 };
 /** An endpoint that does not respond may be the archived cluster's, so no other cluster takes its place before this time. */
 const patienceMs = 30_000;
+/** The timeline of a busy cluster is written more often than this. */
+const activeMs = 10_000;
 const sameWarningEveryMs = 60_000;
 
 export interface ArchiverOptions extends Settings {
@@ -174,14 +176,25 @@ export class Archiver {
     }
   }
 
-  #verdictOn({ kind, hello: { clusterId } }: Option, isPatient: boolean): "archive" | "wait" | "reject" {
+  #verdictOn(option: Option, isPatient: boolean): "archive" | "wait" | "reject" {
+    const {
+      kind,
+      hello: { clusterId },
+    } = option;
     const isFree =
       this.#overview.ranges.length === 0 &&
       clusterId === ((this.#session?.record ?? this.#newest)?.clusterId ?? clusterId);
     if (isFree || clusterId === this.#options.adoptedCluster || kind === "continued" || kind === "gap")
       return "archive";
-    if (kind === "foreign") return "reject";
+    if (kind === "foreign" || this.#isCopy(option)) return "reject";
     return isPatient ? "wait" : "archive";
+  }
+
+  /** Whether a restored cluster's original is still being archived by another process, as after a recovery drill. */
+  #isCopy({ kind, range, hello }: Option): boolean {
+    const lastMs = range?.tail?.completeMs ?? 0;
+    const isRecent = Math.abs((hello.greeting?.nowMs ?? 0) - lastMs) < activeMs;
+    return kind === "restored" && isRecent && range?.record.id !== this.#session?.record.id;
   }
 
   #survey(stop: AbortSignal) {
@@ -196,12 +209,13 @@ export class Archiver {
     return survey(this.#source, { endpoints, overview: { ...this.#overview, ranges }, adopted }, stop);
   }
 
-  #foreignError({ hello: { endpoint, clusterId, revision } }: Option): Error {
+  #foreignError({ kind, hello: { endpoint, clusterId, revision } }: Option): Error {
     const owner = this.#newest?.clusterId;
-    const what =
+    const other =
       owner === clusterId
         ? `cluster ${clusterId} has started again empty`
         : `the location belongs to cluster ${owner}`;
+    const what = kind === "restored" ? "it is a copy of a cluster that is still being archived here" : other;
     return new Error(
       `not archiving ${endpoint} (cluster ${clusterId}, revision ${revision}): ${what}. Restore the cluster, use another ` +
         `location, or consent with --adopt-cluster ${clusterId}`,

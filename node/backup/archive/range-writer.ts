@@ -61,6 +61,7 @@ export class RangeWriter {
   #headMs = Number.NEGATIVE_INFINITY;
   #headBase: string | null = null;
   #writtenMs: number;
+  #isOwnTail = false;
   #isNextUrgent = false;
   #isEnding = false;
   #changed = Promise.withResolvers<void>();
@@ -90,7 +91,7 @@ export class RangeWriter {
     const isForced = this.#isNextUrgent && completeMs > 0;
     const isBreak =
       last === undefined
-        ? periodOf(this.tail, rest) !== this.#tail.period
+        ? periodOf(this.tail, rest, this.#isOwnTail) !== this.#tail.period
         : last.skewMs !== rest.skewMs || rest.isAfterJump;
     // Another archiver may have stored more.
     if (batch.lastIndex < this.#tail.lastIndex) return;
@@ -122,7 +123,7 @@ export class RangeWriter {
     this.#notify();
   }
 
-  /** Returns early if the storage no longer has the tail, or has a next segment that does not follow it. */
+  /** Returns early if the storage has another version of the tail, or a next segment that does not follow it. */
   async run(): Promise<void> {
     const { time, segmentIntervalMs, headIntervalMs, newestBase } = this.#options;
     for (;;) {
@@ -165,7 +166,10 @@ export class RangeWriter {
     const { archive, range, packing, retrying, time, isExclusive } = this.#options;
     if (!isExclusive && this.#tail.sequence > 0) {
       await sleep(time, this.#writtenMs + settleMs - time.nowMs());
-      if ((await this.#read(this.#tail.sequence))?.checksum !== this.#tail.checksum) return false;
+      const { sequence, checksum } = this.#tail;
+      // A lost segment is healed by the next base.
+      const isThere = () => retrying(() => archive.at(names.segment(range.number, sequence)).exists());
+      if ((await this.#read(sequence))?.checksum !== checksum && (await isThere())) return false;
     }
     const { header, count } = this.#nextHeader();
     const body: Uint8Array[] = [];
@@ -186,9 +190,10 @@ export class RangeWriter {
     }
     this.#writtenMs = time.nowMs();
     this.#tail = tailAfter(stored);
+    this.#isOwnTail = stored.checksum === checksum;
     this.#idle = { completeMs: 0, coveredMs: 0 };
     this.#queue = this.#queue
-      .slice(stored.checksum === checksum ? count : 0)
+      .slice(this.#isOwnTail ? count : 0)
       .map((batch) => after(batch, this.#tail.lastIndex))
       .filter(
         (batch) => batch.entries.length > 0 || (batch.isUrgent && batch.lastIndex >= this.#tail.lastIndex),
@@ -207,14 +212,14 @@ export class RangeWriter {
   #nextHeader(): { readonly header: SegmentHeader; readonly count: number } {
     const { range, packing } = this.#options;
     const before = this.tail;
-    const period = periodOf(before, this.#queue[0] as Batch);
+    const period = periodOf(before, this.#queue[0] as Batch, this.#isOwnTail);
     let tail = { ...before, period, completeMs: period === before.period ? before.completeMs : 0 };
     const marks: SegmentHeader["marks"][number][] = [];
     let count = 0;
     for (const batch of this.#queue) {
       if (
         count > 0 &&
-        (tail.totalBytes - before.totalBytes >= segmentBytesMax || periodOf(tail, batch) !== period)
+        (tail.totalBytes - before.totalBytes >= segmentBytesMax || periodOf(tail, batch, true) !== period)
       )
         break;
       count++;
@@ -276,16 +281,25 @@ function coveredAfter({ coveredMs }: Tail, countedMs: number, passedMs: number):
   return Math.max(coveredMs, Math.min(countedMs, coveredMs + passedMs));
 }
 
-/** Returns the period that a batch after `tail` belongs to: the tail's own, or a new one. */
-function periodOf(tail: Tail, { sent, skewMs, isAfterJump, oldestMark }: Batch): Period {
+/**
+ * Returns the period that a batch after `tail` belongs to: the tail's own, or a new one. If another process has written the
+ * tail, only a member that remembers the tail's time shows that no clock has jumped since.
+ */
+function periodOf(tail: Tail, { sent, skewMs, isAfterJump, oldestMark }: Batch, isOwnTail: boolean): Period {
   const { period, lastIndex, lastMark } = tail;
   const isUntimed =
     oldestMark !== undefined &&
     oldestMark.index > lastIndex &&
     oldestMark.revision > (lastMark?.revision ?? period?.revision ?? 0) &&
     oldestMark.timeMs > (period?.sinceMs ?? 0);
+  const isRemembered =
+    (oldestMark?.timeMs ?? 0) - clockToleranceMs <= tail.completeMs &&
+    tail.completeMs <= sent.timeMs + clockToleranceMs;
   const isSameClock =
-    period !== undefined && !isAfterJump && Math.abs(skewMs - period.skewMs) <= clockToleranceMs;
+    (isOwnTail || isRemembered) &&
+    period !== undefined &&
+    !isAfterJump &&
+    Math.abs(skewMs - period.skewMs) <= clockToleranceMs;
   if (isSameClock && !isUntimed) return period;
   const { timeMs, revision } = isUntimed ? oldestMark : sent;
   return {

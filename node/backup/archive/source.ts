@@ -202,15 +202,12 @@ export class EntrySource {
         const clock = stated ?? this.#clock ?? wallClock();
         const witnesses = [wallClock(), this.#options.storageClock() ?? wallClock()];
         const isTrusted = witnesses.some((one) => Math.abs(leadMs(clock, one)) <= clockToleranceMs);
-        // If neither this process nor the member has seen the time since the last batch, all clocks may have jumped.
-        const isUnseen =
-          this.#clock === undefined &&
-          (oldestMark?.timeMs ?? 0) > progress.lastMs + clockToleranceMs &&
-          progress.lastMs > 0;
-        const isWorse = !isTrusted || isUnseen || (oldestMark?.index ?? 0) > progress.lastIndex;
+        const hasForgotten =
+          (oldestMark?.index ?? 0) > progress.lastIndex ||
+          (progress.lastMs > 0 && (oldestMark?.timeMs ?? 0) > progress.lastMs + clockToleranceMs);
+        const isWorse = !isTrusted || hasForgotten;
         if (isWorse && members.length > 1 && progress.passes++ < passesMax) return;
         isAfterJump =
-          isUnseen ||
           Math.abs(leadMs(clock, this.#clock ?? clock)) >= jumpMsMin ||
           time.nowMs() + clock[1] <= progress.lastMs - jumpMsMin;
         const lead = leadMs(clock, wallClock());
