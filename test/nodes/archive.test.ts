@@ -7,6 +7,7 @@ import { newIdentity } from "../../node/lib/age.ts";
 import { eventually } from "../../node/lib/testing/eventually.ts";
 import { type Minio, startMinio } from "../tools/minio.ts";
 import { gatewayOf } from "./addresses.ts";
+import { archiverPod } from "./archiver.ts";
 import {
   access,
   condition,
@@ -19,7 +20,6 @@ import {
   make,
   memberNames,
   minutes,
-  type Pod,
   patchSpec,
   pods,
   resource,
@@ -83,24 +83,6 @@ async function untilArchive(
   } catch (cause) {
     throw new Error(await get(`elc/${cluster}`, ".status.archive"), { cause });
   }
-}
-
-async function archiverPod(): Promise<Pod> {
-  const text = await kubectl(
-    "get",
-    "pods",
-    "-n",
-    "apps",
-    "-l",
-    "etcdlike.io/snapshot=first.archive",
-    "-o",
-    "json",
-  );
-  const pod = (JSON.parse(text).items as Pod[]).find(({ metadata }) =>
-    metadata.name.startsWith("first-archive-"),
-  );
-  assert.ok(pod);
-  return pod;
 }
 
 /** Returns how many of the acknowledged writes the cluster has, after checking that they are the first ones. */
@@ -247,10 +229,10 @@ test("a new cluster with authentication begins from the bucket alone, and is arc
   const { header } = JSON.parse(await etcdctl([user, "put", "a", "b", "-w", "json"], { cluster: "second" }));
   await untilArchive("second", "lastRecoverableRevision", (last) => Number(last) >= header.revision);
   await kubectl("patch", "elc", "second", "-n", "apps", "--type=merge", "-p", '{"spec":{"backup":null}}');
-  const jobs = () =>
+  const workloads = () =>
     kubectl(
       "get",
-      "jobs",
+      "deployments,jobs",
       "-n",
       "apps",
       "-l",
@@ -260,7 +242,7 @@ test("a new cluster with authentication begins from the bucket alone, and is arc
     );
   await eventually(
     "no archiver is left",
-    async () => (await jobs()) === "" && (await get("elc/second", ".status.archive")) === "",
+    async () => (await workloads()) === "" && (await get("elc/second", ".status.archive")) === "",
     2 * minutes,
   );
 });

@@ -245,6 +245,18 @@ test("undo asks, and reads compacted values from the encrypted archive", async (
   assert.deepEqual([JSON.parse(stdout).outcome, await valueAt("app/a")], ["Applied", "good"]);
 });
 
+test("archive reads the bucket with the cluster's credentials and key", async () => {
+  assert.match(await plugin("archive status first --check"), /^TIMELINE .*\n1 /);
+  const { ranges } = JSON.parse(await plugin("archive status -o json"));
+  assert.equal(ranges[0].clusterId, (await first.cluster()).status?.clusterId);
+  assert.match(
+    await plugin("archive log first --prefix app/", ["--since", "1h ago"]),
+    /put +app\/a\n.*put +app\/a\n/,
+  );
+  await assertFails("archive verify first", /expected status, log or delete/, 2);
+  await assertFails("archive status first --prefix a", /--prefix/, 2);
+});
+
 test("status names a failing backup, until the schedule works again", async (t) => {
   const keys = (secretKey: string) =>
     first.applySecret("schedule-keys", {
@@ -305,6 +317,8 @@ test("restore goes back to a time in the archive", async () => {
   await untilArchived(await put("app/a", "after"));
   assert.match(await plugin(`restore first --to-time ${time} --yes`), /was restored/);
   assert.equal(await valueAt("app/a"), "before");
+  await untilArchived(await put("app/c", "restored"));
+  assert.match(await plugin("status first"), /^TIMELINE .*^1 +- .*^2 .*^3 +2 /ms);
 });
 
 test("status names an update that waits for a fenced member, and logs follows the restart", async (t) => {

@@ -1,12 +1,15 @@
 // `helm upgrade` from every released chart, and `helm rollback`, with that release's real images and a client that
-// writes all the time. The members are updated last.
+// writes all the time. The members are updated last. From 0.2.0 on, the cluster has a continuous archive.
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { eventually } from "../../node/lib/testing/eventually.ts";
 import { scratchFolder } from "../../node/lib/testing/scratch.ts";
-import { firstRelease } from "../../operator/model/releases.ts";
+import { firstRelease, isAtLeast020 } from "../../operator/model/releases.ts";
 import { checkout, packageVersion, releases } from "../release/version.ts";
+import { startMinio } from "../tools/minio.ts";
+import { gatewayOf } from "./addresses.ts";
+import { archiverPods, watchArchivers } from "./archiver.ts";
 import { importImage, nodes } from "./bed.ts";
 import {
   condition,
@@ -27,6 +30,9 @@ import {
 import { releasedImages } from "./images.ts";
 import { chart, helm } from "./install.ts";
 import { run } from "./shell.ts";
+import { Subject } from "./subject.ts";
+
+const first = new Subject("apps", "first");
 
 const values = [
   "--set",
@@ -37,8 +43,11 @@ useBed(async () => {
   for (const namespace of ["system", "apps"]) await kubectl("create", "namespace", namespace);
 });
 
-/** Waits until the only operator Pod has this version, holds the Lease, and has written the cluster's status. */
-async function untilOperator(t: TestContext, version: string): Promise<void> {
+/**
+ * Waits until the only operator Pod has this version, holds the Lease, and has written the cluster's status. `newCondition`
+ * is a condition that the released operator does not write.
+ */
+async function untilOperator(t: TestContext, version: string, newCondition: string): Promise<void> {
   const isCurrent = version === packageVersion();
   await untilReady(t, `operator ${version}`, performance.now(), async () => {
     const { items } = JSON.parse(await kubectl("get", "pods", "-n", "system", "-o", "json")) as {
@@ -57,13 +66,31 @@ async function untilOperator(t: TestContext, version: string): Promise<void> {
       items.length === 1 &&
       pod?.spec.containers[0]?.image === `localhost/etcdlike-operator:${version}` &&
       holder.startsWith(pod.metadata.name) &&
-      ((await condition("VersionsCompatible")) === "True") === isCurrent
+      ((await condition(newCondition)) !== "") === isCurrent &&
+      (!isCurrent || (await condition("VersionsCompatible")) === "True")
     );
   });
 }
 
 async function containers(): Promise<readonly (string | undefined)[]> {
   return (await pods()).map(({ status }) => status.containerStatuses?.[0]?.containerID).sort();
+}
+
+/** Waits until the named controller runs the only archiver, and that one has stored new writes. */
+async function untilArchivedBy(controller: "first-archive-" | "first-archiver-"): Promise<void> {
+  await first.until(`${controller} is the only archiver`, async () => {
+    const [pod, another] = await archiverPods();
+    return (
+      pod?.metadata.name.startsWith(controller) === true &&
+      pod.status.podIP !== undefined &&
+      another === undefined
+    );
+  });
+  const { header } = JSON.parse(await first.etcdctl(["put", "marker", "x", "-w", "json"]));
+  await first.until(
+    "new writes are archived",
+    async () => Number(await status("archive.lastRecoverableRevision")) >= header.revision,
+  );
 }
 
 for (const released of releases) {
@@ -77,16 +104,33 @@ for (const released of releases) {
     await run("tar", "-xf", join(folder, "chart.tar"), "-C", folder);
     await helm("install", "one", join(folder, "charts", "etcdlike"), ...values);
     await make(firstCluster({ storage: { size: "1Gi", reclaimPolicy: "Delete" } }));
-    await untilOperator(t, version);
+    const hasArchive = isAtLeast020(version);
+    const until = (wanted: string) =>
+      untilOperator(t, wanted, hasArchive ? "ArchiveReady" : "VersionsCompatible");
+    await until(version);
+    if (hasArchive) {
+      const minio = await startMinio(gatewayOf("ipv4"));
+      t.after(() => minio.stop());
+      await patchSpec({ backup: { continuous: { destination: { s3: await first.useBucket(minio) } } } });
+      await untilArchivedBy("first-archive-");
+    }
+    const scheduledCount = hasArchive ? await watchArchivers(t) : undefined;
     const load = await startLoad();
     const running = await containers();
 
     await helm("upgrade", "one", chart, "--reuse-values");
-    await untilOperator(t, packageVersion());
+    await until(packageVersion());
+    if (hasArchive) await untilArchivedBy("first-archiver-");
     await helm("rollback", "one", "1");
-    await untilOperator(t, version);
+    await until(version);
+    if (hasArchive) {
+      await first.until("the Job has a Pod too", async () => (await archiverPods()).length === 2);
+      await first.kubectl("delete", "deployment", "first-archiver");
+      await untilArchivedBy("first-archive-");
+    }
     await helm("upgrade", "one", chart, ...values);
-    await untilOperator(t, packageVersion());
+    await until(packageVersion());
+    if (hasArchive) await untilArchivedBy("first-archiver-");
     await kubectl("wait", "-n", "apps", "--for=condition=BindingsReady", "elc/first", "--timeout=5m");
     await eventually("the volumes have their records", async () => {
       const records = await get("pvc", ".items[*].metadata.annotations.etcdlike\\.io/record");
@@ -107,6 +151,13 @@ for (const released of releases) {
       return (await status("currentRelease")) === packageVersion();
     });
     assert.equal(await verifiedLoad(t, load), 0);
+    if (hasArchive) {
+      await first.waitFor("elc/first", "ArchiveReady");
+      const { ranges = [], lastGapAt } = (await first.cluster()).status?.archive ?? {};
+      assert.deepEqual([ranges.length, lastGapAt], [1, undefined], "the archive has no gap");
+      assert.equal(scheduledCount?.(), 5, "two Jobs, two Deployments, and the update of spec.version");
+      assert.equal(await first.kubectl("get", "jobs", "-o", "name"), "");
+    }
 
     await deleteCluster();
     await helm("uninstall", "one");
