@@ -243,6 +243,7 @@ test("undo asks, and reads compacted values from the encrypted archive", async (
   const { stdout, stderr } = await typed(start(undo, "-o json"), "y\n");
   assert.match(stderr, /from timeline 1 of the archive/);
   assert.deepEqual([JSON.parse(stdout).outcome, await valueAt("app/a")], ["Applied", "good"]);
+  assert.match(await plugin(`undo first --key app/a --to-revision ${mistake} --dry-run`), /change {2}app\/a/);
 });
 
 test("archive reads the bucket with the cluster's credentials and key", async () => {

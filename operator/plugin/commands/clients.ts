@@ -104,6 +104,7 @@ export const consoleCommand: Command = {
 
 const undoFlags: Flags = {
   prefix: { value: "PREFIX", help: 'the keys to put back; "" means all keys' },
+  key: { value: "KEY", help: "one key to put back" },
   "to-time": { value: "TIME", help: 'a time such as 2026-03-10T02:00:00Z or "10m ago"' },
   "to-revision": { value: "N", help: "a revision" },
   timeline: { value: "N", help: "read the old values from this timeline of the archive" },
@@ -111,6 +112,7 @@ const undoFlags: Flags = {
     value: "FILE",
     help: "read compacted values from a local snapshot file instead of the archive",
   },
+  "allow-other-cluster": { help: "use a backup that is not known to come from this cluster" },
   ...accessFlags,
   "scratch-dir": { value: "DIR", help: "directory with space for two copies of the database" },
   yes: { short: "y", help: "do not ask for confirmation" },
@@ -118,16 +120,18 @@ const undoFlags: Flags = {
 };
 
 export const undo: Command = {
-  synopsis: "[CLUSTER] --prefix PREFIX (--to-time TIME | --to-revision N) [flags]",
+  synopsis: "[CLUSTER] (--prefix PREFIX | --key KEY) (--to-time TIME | --to-revision N) [flags]",
   summary: "Puts the keys under a prefix back as they were, while the cluster keeps running.",
   details: `Prints a preview and asks for confirmation. Compacted values come from the cluster's archive in object storage. The exit code
-is 3 if keys were skipped because they had changed again or had lost their lease.`,
+is 3 if keys were skipped because they had changed again, had lost their lease or could not be written.`,
   wordCount: [0, 1],
   flags: { ...undoFlags, ...userFlag },
   async run(context) {
     const { api, given, words, isJson } = context;
     const prefix = given.text("prefix");
-    if (prefix === undefined) throw new UsageError("--prefix is required");
+    const key = given.text("key");
+    if ((prefix === undefined) === (key === undefined))
+      throw new UsageError("either --key or --prefix is required");
     if (given.oneOf("to-time", "to-revision") === undefined && given.text("snapshot") === undefined)
       throw new UsageError("--to-time or --to-revision is required");
     given.integer("to-revision", 1);
@@ -151,7 +155,7 @@ is 3 if keys were skipped because they had changed again or had lost their lease
     });
     const done = given.isSet("dry-run") ? "Previewed" : "Applied";
     const outcome = exitCode === 0 ? done : exitCode === 3 ? "KeysSkipped" : "Failed";
-    if (isJson) await printJson({ cluster: cluster.metadata.name, prefix, outcome });
+    if (isJson) await printJson({ cluster: cluster.metadata.name, prefix, key, outcome });
     return exitCode;
   },
 };
