@@ -101,6 +101,8 @@ test("a second restore of the snapshot raises the revision, and a resumed watch 
 });
 
 test("the archive has the last write that was acknowledged before the cluster's deletion", async (t) => {
+  // The PVCs from before the restores would outlive the cluster.
+  await first.kubectl("delete", "pvc", "-l", "etcdlike.io/quarantined");
   t.diagnostic(`${await assertArchivesAll(deleteCluster)} writes`);
 });
 
