@@ -46,7 +46,7 @@ import {
 } from "./archive-flags.ts";
 import { changeHeading, changeJson, changeLine, statusJson, statusText } from "./archive-output.ts";
 import { newMemberOf, reported, reportedFailure } from "./backup-command.ts";
-import { count, formatOf, type Inputs, onlyArgument, readInputs, serverOf } from "./backup-flags.ts";
+import { count, formatOf, type Inputs, loginOf, onlyArgument, readInputs, serverOf } from "./backup-flags.ts";
 import { OfflineUsageError } from "./offline-flags.ts";
 import { packingOf } from "./packing-flags.ts";
 import { type CommandResult, restoreOptionsOf } from "./snapshot-command.ts";
@@ -321,13 +321,14 @@ async function runRehearsal(context: Context): Promise<Result> {
   const isCompared =
     given.has("endpoints") || (isLatest && Boolean(terminal.environment["ETCDCTL_ENDPOINTS"]));
   const cluster = isCompared ? clusterOf(given, terminal.environment) : undefined;
+  const loginCheck = given.isSet("check-login") ? { login: loginOf(given) } : undefined;
   try {
     const overview = await overviewOf(archive);
     const [stale] = isLatest && !isCompared ? stalenessOf(given, overview) : [];
     if (stale !== undefined) throw new ArchiveError(stale);
     const restored = await inWorkspace(workplaceOf(context, tmpdir()), async (workspace) =>
       cluster === undefined
-        ? restoreOnTrial(await restoringOf({ archive, overview, workspace }, target))
+        ? restoreOnTrial(await restoringOf({ archive, overview, workspace }, target), { loginCheck })
         : rehearse(archive, cluster, workspace),
     );
     const highestRevision = Math.max(restored.revision, highestRevisionOf(overview));

@@ -51,6 +51,8 @@ Options for reading an archive:
   --to-position RANGE:INDEX   restore the state that an earlier rehearse has reported
   --timeline N                the timeline to use, if several have the target
   --check                     status, rehearse: exit with 1 for any damage, a negative verdict or a stale archive
+  --check-login               rehearse without --endpoints: report in loginProblem if the restored cluster would reject --user
+                              (env: ETCDLIKE_CHECK_LOGIN=true)
   --max-lag DURATION          with --check, the age at which the end of the archive counts as stale (default "5m")
   --age-identity FILE         file with the age private key (env: ETCDLIKE_AGE_IDENTITY, which holds the key itself)
   --scratch-dir DIR           directory for temporary files (default: next to the output, or the system's)
@@ -122,7 +124,13 @@ export const archiveFlags = {
   log: { ...reading, ...format, prefix: text, since: text, until: text },
   restore: { ...restoreFlags, ...restoring, out: text },
   verify: { ...s3Flags, "age-identity": text },
-  rehearse: { ...restoring, ...clusterFlags, ...checking, "result-file": text },
+  rehearse: {
+    ...restoring,
+    ...clusterFlags,
+    ...checking,
+    "result-file": text,
+    "check-login": { kind: "boolean", default: "" },
+  },
   bootstrap: {
     ...{ ...restoreFlags, ...restoring, "result-file": text, "bump-from-highest": toggle },
     "initial-cluster-state": { kind: "string", default: "new" },

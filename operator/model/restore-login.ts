@@ -16,10 +16,9 @@ export function needsLoginCheck(cluster: Cluster): boolean {
 }
 
 /** Whether the restore must not run while the members reject the operator's login. */
-export function needsCurrentLogin(cluster: Cluster, { spec, status }: Restore): boolean {
+export function needsCurrentLogin(cluster: Cluster, { spec }: Restore): boolean {
   // Agents before 0.3.0 authenticate to read a survivor's data.
   if (spec.survivor !== undefined)
     return !(resetsRootPassword(cluster) && isAtLeast030(cluster.spec.version));
-  // Only the trial restore of a snapshot checks the login, not that of an archive.
-  return !resetsRootPassword(cluster) && !(needsLoginCheck(cluster) && status?.point === undefined);
+  return !resetsRootPassword(cluster) && !needsLoginCheck(cluster);
 }

@@ -33,7 +33,10 @@ export async function rehearse(
     workspace,
   );
   const point = await findPoint(archive, { kind: "revision", revision, timeline });
-  const restored = await restoreOnTrial({ archive, point, workspace }, live.compactRevision);
+  const restored = await restoreOnTrial(
+    { archive, point, workspace },
+    { compactRevision: live.compactRevision },
+  );
   if (restored.compactRevision !== live.compactRevision) {
     throw new Error("the cluster was compacted at the moment of the rehearsal: run it again");
   }

@@ -9,7 +9,8 @@ import type { Store } from "../../core/mvcc/store.ts";
 import { assert, must } from "../../lib/assert.ts";
 import { writeBuckets } from "../../migrate/export-data-dir.ts";
 import { nodeDisk } from "../../storage/disk.ts";
-import type { Content } from "../verify.ts";
+import { loginProblemOf } from "../login-check.ts";
+import type { Content, VerifyOptions } from "../verify.ts";
 import { type Archive, faultOf } from "./archive.ts";
 import type { Point } from "./points.ts";
 import { type Replay, type Workspace, withReplay } from "./replay.ts";
@@ -53,9 +54,15 @@ export async function restoreToSnapshot(restoring: Restoring): Promise<Reached &
 
 /**
  * Replays up to the point and hashes the store. A KV hash depends on the last compaction, so for a comparison with a
- * cluster, `compactRevision` is the cluster's.
+ * cluster, `compactRevision` is the cluster's. With `loginCheck`, `loginProblem` says why the store would reject that login.
  */
-export function restoreOnTrial(restoring: Restoring, compactRevision = -1): Promise<Reached & Content> {
+export function restoreOnTrial(
+  restoring: Restoring,
+  {
+    compactRevision = -1,
+    loginCheck,
+  }: { readonly compactRevision?: number } & Pick<VerifyOptions, "loginCheck"> = {},
+): Promise<Reached & Content & { readonly loginProblem: string | undefined }> {
   return withReplay(restoring, async (replay) => {
     const { store, storageVersion } = replay;
     if (compactRevision > store.compactRevision) store.compact(compactRevision);
@@ -65,7 +72,8 @@ export function restoreOnTrial(restoring: Restoring, compactRevision = -1): Prom
     while (store.keyCount === undefined && store.stepCounts());
     const totalKeys = must(store.keyCount, "a replay ends with a whole revision");
     const content = { hash, compactRevision: store.compactRevision, totalKeys, storageVersion };
-    return { ...reachedBy(replay, restoring.point), ...content };
+    const loginProblem = loginCheck && (await loginProblemOf(replay.backend, loginCheck.login));
+    return { ...reachedBy(replay, restoring.point), ...content, loginProblem };
   });
 }
 

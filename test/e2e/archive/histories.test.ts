@@ -211,6 +211,10 @@ test("the archiver reports and heals lost files, survives `auth enable`, and sto
   const last = await put(client, "a", "last");
   await stopArchiver(archiver);
   assert.equal((await verdictOf(location)).revision, last);
+  const loginProblemOf = async (user: string) =>
+    (await verdictOf(location, "--check-login", "--user", user)).loginProblem;
+  assert.equal(await loginProblemOf("root:secret"), undefined);
+  assert.match(await loginProblemOf("root:wrong"), /another password/);
 });
 
 test("an archive that 0.2.0 has written, with a restore and a lost record, is continued without a gap", async (t) => {
