@@ -187,6 +187,6 @@ export function newRangeOf(
     parent:
       range === undefined
         ? null
-        : { timeline: range.record.timeline, range: range.record.number, coveredMs: coveredMsOf(range) },
+        : { timeline: range.record.timeline, rangeId: range.record.id, coveredMs: coveredMsOf(range) },
   };
 }

@@ -30,7 +30,8 @@ const rangeReasons = ["first", "gap", "restore"] as const;
 /** The timeline that a cluster was restored from, and how far it was archived when the restored cluster was first seen. */
 export interface Parent {
   readonly timeline: number;
-  readonly range: number;
+  /** Of its last range. */
+  readonly rangeId: string;
   readonly coveredMs: number;
 }
 
@@ -216,7 +217,7 @@ const listOf =
   (value) =>
     Array.isArray(value) && value.every((one) => typeof one === "string" && pattern.test(one));
 const isBaseName: Check = (value) => listOf(/^bases\/[\d.-]+\.json$/)([value]);
-const isParent = having<Parent>({ timeline: isCount, range: isCount, coveredMs: isCount });
+const isParent = having<Parent>({ timeline: isCount, rangeId: isHex, coveredMs: isCount });
 const isPeriod = having<Period>({
   ...{ sequence: isCount, index: isCount, sinceMs: isTime, revision: isCount },
   ...{ skewMs: Number.isSafeInteger, previousUntilMs: isTime },

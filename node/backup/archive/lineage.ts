@@ -1,19 +1,22 @@
 // Says how the ranges of an archive descend from each other, and from which base on they cover the recovery window. The
 // functions are pure, and read no clock.
 
+import { unknownCluster } from "./catalog.ts";
 import type { BaseRecord } from "./format.ts";
 import type { RangeState } from "./spans.ts";
 
 /** Returns the range whose history this one continues, after a gap or a restore. `ranges` are in the order of their numbers. */
 export function predecessorOf(ranges: readonly RangeState[], { record }: RangeState): RangeState | undefined {
-  const { reason, timeline, number, parent } = record;
-  if (reason === "gap")
-    return ranges.findLast((one) => one.record.timeline === timeline && one.record.number < number);
+  const { reason, timeline, number, clusterId, parent } = record;
+  // While a volume was unmounted, another cluster may have used the same numbers.
+  const isEarlier = ({ record: one }: RangeState) =>
+    one.timeline === timeline && one.number < number && [clusterId, unknownCluster].includes(one.clusterId);
+  if (reason === "gap") return ranges.findLast(isEarlier);
   if (parent === null || parent === "unknown") return undefined;
   const last = ranges.findLast((one) => one.record.timeline === parent.timeline);
   // A cluster that has gone on after it was copied is not replaced by the copy.
-  const hasEnded = last?.record.number === parent.range && coveredMsOf(last) <= parent.coveredMs;
-  return hasEnded && parent.range < number ? last : undefined;
+  const hasEnded = last?.record.id === parent.rangeId && coveredMsOf(last) <= parent.coveredMs;
+  return hasEnded && last.record.number < number ? last : undefined;
 }
 
 /** Returns the range and its ancestors, newest first. */
