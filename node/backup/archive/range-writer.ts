@@ -102,6 +102,7 @@ export class RangeWriter {
       this.#queue[this.#queue.length - 1] = {
         ...last,
         completeMs: Math.max(last.completeMs, completeMs),
+        sent: last.isAfterJump ? last.sent : batch.sent,
         coveredMs,
       };
     else if (completeMs > 0) this.#idle = { completeMs, coveredMs };
@@ -163,7 +164,7 @@ export class RangeWriter {
   }
 
   async #writeSegment(): Promise<boolean> {
-    const { archive, range, packing, retrying, time, isExclusive } = this.#options;
+    const { archive, range, retrying, time, isExclusive } = this.#options;
     if (!isExclusive && this.#tail.sequence > 0) {
       await sleep(time, this.#writtenMs + settleMs - time.nowMs());
       const { sequence, checksum } = this.#tail;
@@ -171,16 +172,10 @@ export class RangeWriter {
       const isThere = () => retrying(() => archive.at(names.segment(range.number, sequence)).exists());
       if ((await this.#read(sequence))?.checksum !== checksum && (await isThere())) return false;
     }
-    const { header, count } = this.#nextHeader();
-    const body: Uint8Array[] = [];
-    const entries = this.#queue.slice(0, count).map((batch) => batch.entries);
-    for await (const piece of pack(entries, packing)) body.push(piece);
-    const { bytes, checksum } = encodeSegment(header, body);
-    const file = archive.at(names.segment(range.number, header.sequence));
+    // After an outage, the segment is built again with all that has arrived meanwhile.
+    const { header, count, checksum, isWritten } = await retrying(() => this.#createSegment());
     // The file that is there may also be from an earlier attempt whose response was lost.
-    const stored = (await retrying(() => file.write([bytes])))
-      ? { header, checksum }
-      : await this.#read(header.sequence);
+    const stored = isWritten ? { header, checksum } : await this.#read(header.sequence);
     if (stored?.header.previous !== this.#tail.checksum) {
       if (stored !== undefined)
         this.#options.onFork(
@@ -200,6 +195,17 @@ export class RangeWriter {
       );
     this.#queueBytes = this.#queue.reduce((sum, batch) => sum + batch.entries.length, 0);
     return true;
+  }
+
+  async #createSegment() {
+    const { archive, range, packing } = this.#options;
+    const { header, count } = this.#nextHeader();
+    const body: Uint8Array[] = [];
+    const entries = this.#queue.slice(0, count).map((batch) => batch.entries);
+    for await (const piece of pack(entries, packing)) body.push(piece);
+    const { bytes, checksum } = encodeSegment(header, body);
+    const isWritten = await archive.at(names.segment(range.number, header.sequence)).write([bytes]);
+    return { header, count, checksum, isWritten };
   }
 
   async #read(sequence: number): Promise<Segment | undefined> {
@@ -239,7 +245,7 @@ export class RangeWriter {
     const coveredMs = coveredAfter(
       before,
       tail.coveredMs,
-      completeMs - (period === before.period ? before.completeMs : period.sinceMs),
+      period === before.period ? completeMs - before.completeMs : 0,
     );
     const header = {
       rangeId: range.id,
