@@ -126,6 +126,7 @@ for (const released of releases) {
     if (hasArchive) {
       await first.until("the Job has a Pod too", async () => (await archiverPods()).length === 2);
       await first.kubectl("delete", "deployment", "first-archiver");
+      await first.kubectl("delete", "pods", "-l", "etcdlike.io/snapshot=first.archive");
       await untilArchivedBy("first-archive-");
     }
     await helm("upgrade", "one", chart, ...values);
