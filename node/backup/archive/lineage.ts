@@ -3,7 +3,7 @@
 
 import { unknownCluster } from "./catalog.ts";
 import type { BaseRecord } from "./format.ts";
-import type { RangeState } from "./spans.ts";
+import type { RangeState, Span } from "./spans.ts";
 
 /** Returns the range whose history this one continues, after a gap or a restore. `ranges` are in the order of their numbers. */
 export function predecessorOf(ranges: readonly RangeState[], { record }: RangeState): RangeState | undefined {
@@ -69,13 +69,23 @@ export function windowStartOf(
   for (const [i, range] of line.entries()) {
     if (overlaps(range, line[i - 1])) continue;
     for (const span of range.spans.toReversed()) {
-      const sinceMs = (base: BaseRecord) => coveredMs + Math.max(0, span.coveredMs - base.coveredMs);
+      const sinceMs = (base: BaseRecord) => coveredMs + coveredSince(base, span);
       const base = span.bases.findLast((one) => sinceMs(one) >= windowMs);
       if (base !== undefined) return { range, base, expired: line.slice(i + 1).reverse() };
       coveredMs = sinceMs(span.bases[0] as BaseRecord);
     }
   }
   return undefined;
+}
+
+/** The counts of two archivers can meet in one span after a loss, so the times have to bear the count out. */
+function coveredSince({ mark, period, coveredMs }: BaseRecord, span: Span): number {
+  let passedMs = 0;
+  for (const { period: own, first, last } of span.times) {
+    if (own.sequence >= period.sequence)
+      passedMs += last.timeMs - (own.sequence > period.sequence ? first : mark).timeMs;
+  }
+  return Math.max(0, Math.min(span.coveredMs - coveredMs, passedMs));
 }
 
 /** Two archivers can write two ranges of one cluster for a while, and that time must not count twice. */

@@ -34,7 +34,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: "the window is measured by the member's clock",
-    ...{ breaks: "rule 2", file: "lineage.ts", from: "span.coveredMs - base.coveredMs" },
+    ...{ breaks: "rule 2", file: "lineage.ts", from: "coveredSince(base, span)" },
     to: "span.times.at(-1).last.timeMs - base.mark.timeMs",
   },
   {
