@@ -86,7 +86,7 @@ export function isRefusedLogin(error: unknown): boolean {
 }
 
 /** Whether a member refuses a call because the caller is not signed in. */
-export function isSignedOut(error: unknown): boolean {
+function isSignedOut(error: unknown): boolean {
   return error instanceof MemberError && signedOutTexts.includes(error.text);
 }
 

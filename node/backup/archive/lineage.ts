@@ -6,7 +6,7 @@ import type { BaseRecord } from "./format.ts";
 import type { RangeState, Span } from "./spans.ts";
 
 /** Returns the range whose history this one continues, after a gap or a restore. `ranges` are in the order of their numbers. */
-export function predecessorOf(ranges: readonly RangeState[], { record }: RangeState): RangeState | undefined {
+function predecessorOf(ranges: readonly RangeState[], { record }: RangeState): RangeState | undefined {
   const { reason, timeline, number, clusterId, parent } = record;
   // While a volume was unmounted, another cluster may have used the same numbers.
   const isEarlier = ({ record: one }: RangeState) =>
