@@ -51,7 +51,12 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: "any cluster is archived",
-    ...{ breaks: "rule 3", file: "archiver.ts", from: 'best.kind !== "foreign" || hasConsent', to: "true" },
+    ...{
+      breaks: "rule 3",
+      file: "archiver.ts",
+      from: 'kind === "foreign" || this.#isCopy(option)',
+      to: "false",
+    },
   },
   {
     name: "an idle cluster gets no new base",
