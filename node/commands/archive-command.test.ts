@@ -174,6 +174,15 @@ test("--check turns a stale archive and a negative verdict into exit code 1", as
     assert.equal((await archive(...argv, stored)).exitCode, exitCode, argv.join(" "));
 });
 
+test("rehearse --check reports damage that the rehearsed restore does not read", async (t) => {
+  const { location } = copy(t);
+  rmSync(join(location, names.segment(1, 5)));
+  assert.equal((await rehearsed(location, "--to-revision=3")).isSound, true);
+  const { exitCode, stdout } = await archive("rehearse", location, "--to-revision=3", "--check");
+  assert.equal(exitCode, 1);
+  assert.match(JSON.parse(stdout).verification.message, /0005\.seg is missing/);
+});
+
 test("the only timeline that can be restored is not deleted", async (t) => {
   const { location } = copy(t);
   const { exitCode, stderr } = await archive("delete", location, "--timeline=1", "--yes");

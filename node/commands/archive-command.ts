@@ -326,6 +326,8 @@ async function runRehearsal(context: Context): Promise<Result> {
     const overview = await overviewOf(archive);
     const [stale] = isLatest && !isCompared ? stalenessOf(given, overview) : [];
     if (stale !== undefined) throw new ArchiveError(stale);
+    const [damage] = given.isSet("check") ? damageOf(overview) : [];
+    if (damage !== undefined) throw new ArchiveError(damage);
     const restored = await inWorkspace(workplaceOf(context, tmpdir()), async (workspace) =>
       cluster === undefined
         ? restoreOnTrial(await restoringOf({ archive, overview, workspace }, target), { loginCheck })
