@@ -26,6 +26,12 @@ test("kubectl and helm talk to a real API server", async () => {
   assert.equal((await helm("list", "-o", "json")).trim(), "[]");
 });
 
+test("Helm 3 is available beside Helm 4", async () => {
+  const helm = await helmFor(bed.adminKubeconfig, bed.folder, "helm-3");
+  assert.match(await helm("version", "--short"), /^v3\./);
+  assert.equal((await helm("list", "-o", "json")).trim(), "[]");
+});
+
 test("the controller manager collects what an owner leaves behind", async () => {
   await kubectl("create", "configmap", "owner");
   const uid = await kubectl("get", "configmap", "owner", "-o", "jsonpath={.metadata.uid}");

@@ -22,9 +22,13 @@ export async function kubectlFor(kubeconfig: string): Promise<Cli> {
   return cli(await kubernetesTool("kubectl"), kubeconfig, []);
 }
 
-/** Helm with folders of its own below `home`, so that nothing of the user's is read or written. */
-export async function helmFor(kubeconfig: string, home: string): Promise<Cli> {
-  return cli(await kubernetesTool("helm"), kubeconfig, [
+/** Helm 4 or 3 with folders of its own below `home`, so that nothing of the user's is read or written. */
+export async function helmFor(
+  kubeconfig: string,
+  home: string,
+  tool: "helm" | "helm-3" = "helm",
+): Promise<Cli> {
+  return cli(await kubernetesTool(tool), kubeconfig, [
     ["HELM_CACHE_HOME", `${home}/cache`],
     ["HELM_CONFIG_HOME", `${home}/config`],
     ["HELM_DATA_HOME", `${home}/data`],
