@@ -116,6 +116,9 @@ export class MessagePiece {
   }
 }
 
+/** The metadata entry, and HTTP header, whose value `true` overrides `--membership-manager`. */
+export const membershipOverride = "etcdlike-membership-override";
+
 /** The units of a client's timeout (`grpc-timeout`), in milliseconds. */
 export const timeoutUnitMs: Readonly<Record<string, number>> = {
   H: 3_600_000,

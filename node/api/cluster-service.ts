@@ -4,7 +4,7 @@ import type { MembershipChange } from "../core/membership/change.ts";
 import { bootstrapMemberId, type Sha1 } from "../core/membership/identity.ts";
 import { decodeMembers, type Member } from "../core/membership/member.ts";
 import { parsePeerUrls } from "../core/membership/peer-urls.ts";
-import { type NodeId, nodeId } from "../lib/ids.ts";
+import { hexId, type NodeId, nodeId } from "../lib/ids.ts";
 import { codecs } from "../wire/codecs.ts";
 import type {
   MemberAddRequest,
@@ -20,11 +20,14 @@ import type {
   MemberUpdateResponse,
   ResponseHeader,
 } from "../wire/rpc.ts";
-import type { Call } from "./call.ts";
-import { type ApiErrorName, apiError, blockedPeerUrl } from "./errors.ts";
+import { type Call, membershipOverride } from "./call.ts";
+import { type ApiErrorName, apiError, blockedPeerUrl, managedMembership } from "./errors.ts";
 import type { LeaderAsker, LeaderCalls } from "./leader-calls.ts";
 import type { MemberApi } from "./member-api.ts";
 import { Reconfiguration } from "./reconfiguration.ts";
+
+/** The client chooses the peer URLs, so a log line has only their beginning. */
+const loggedMemberCharsMax = 256;
 
 export interface ClusterServiceOptions {
   readonly api: MemberApi;
@@ -35,6 +38,8 @@ export interface ClusterServiceOptions {
   readonly isStrictWithLearners: boolean;
   /** `--blocked-peer-urls`. */
   readonly blockedPeerUrls?: readonly string[];
+  /** `--membership-manager`. */
+  readonly manager?: string;
   readonly sha1: Sha1;
   /**
    * Returns the wall clock in seconds. It is part of a new member's id, so a member that is added again gets another
@@ -65,12 +70,13 @@ export class ClusterService {
     return { header: this.#header(), members: this.#api.replica.members.list().map(memberMessage) };
   }
 
-  async memberAdd({ peerURLs, isLearner }: MemberAddRequest): Promise<MemberAddResponse> {
+  async memberAdd({ peerURLs, isLearner }: MemberAddRequest, call: Call): Promise<MemberAddResponse> {
     const peerUrls = parsePeerUrls(peerURLs);
     if (peerUrls === undefined) throw apiError("badMemberUrls");
     const { sha1, nowSeconds, blockedPeerUrls = [] } = this.#options;
     const blocked = peerUrls.find((url) => blockedPeerUrls.includes(url));
     if (blocked !== undefined) throw blockedPeerUrl(blocked);
+    this.#requireManager("add", peerUrls.join(","), call);
     const id = bootstrapMemberId(peerUrls, String(Math.floor(nowSeconds())), sha1);
     refuse(this.#reconfiguration.refusalOfAdd({ isLearner }));
     const member: Member = { id, name: "", peerUrls, clientUrls: [], isLearner };
@@ -79,7 +85,8 @@ export class ClusterService {
     return { header: this.#header(), member: memberMessage(member), members };
   }
 
-  async memberRemove({ ID }: MemberRemoveRequest): Promise<MemberRemoveResponse> {
+  async memberRemove({ ID }: MemberRemoveRequest, call: Call): Promise<MemberRemoveResponse> {
+    this.#requireManager("remove", hexId(ID), call);
     const id = nodeId(ID);
     refuse(this.#reconfiguration.refusalOfRemove(id));
     const members = await this.#change({ kind: "remove", id });
@@ -98,6 +105,7 @@ export class ClusterService {
   }
 
   async memberPromote({ ID }: MemberPromoteRequest, call: Call): Promise<MemberPromoteResponse> {
+    this.#requireManager("promote", hexId(ID), call);
     const members = this.#api.replica.isLeader
       ? await this.promoteHere(ID)
       : await this.#promoteAtLeader(ID, call.metadata.get("token") ?? call.metadata.get("authorization"));
@@ -125,6 +133,19 @@ export class ClusterService {
       const isUp = isLearner && name !== "" && replica.activeSinceMs(id) !== undefined;
       return isUp && this.#reconfiguration.hasCaughtUp(id);
     })?.id;
+  }
+
+  /** Throws an ApiError if the membership is managed and the request lacks the override. Peers never get here. */
+  #requireManager(change: MembershipChange["kind"], member: string, call: Call): void {
+    const { manager = "" } = this.#options;
+    if (manager === "" || call.metadata.get(membershipOverride) === "true") return;
+    this.#api.options.log.warn("rejected a membership change because --membership-manager is set", {
+      change,
+      member: member.slice(0, loggedMemberCharsMax),
+      remote: call.address ?? "",
+      user: this.#api.callers.nameOf(call),
+    });
+    throw managedMembership(manager);
   }
 
   async #promoteAtLeader(ID: bigint, authorization: string | undefined): Promise<readonly Member[]> {

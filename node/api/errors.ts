@@ -214,6 +214,14 @@ export function blockedPeerUrl(url: string): ApiError {
   );
 }
 
+/** The error for a membership change that --membership-manager forbids. */
+export function managedMembership(manager: string): ApiError {
+  return new ApiError(
+    "FailedPrecondition",
+    `etcdlike: membership is managed by ${manager} (to override, see --membership-manager)`,
+  );
+}
+
 /**
  * Returns the text that a Go client prints for an error. A watch's cancel reason has this form, and clients compare it.
  */

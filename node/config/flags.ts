@@ -340,6 +340,12 @@ const ownFlags: readonly FlagSpec[] = [
     "true",
     "Also reject adding a learner while losing one more voter would cause a loss of quorum. Requires --strict-reconfig-check.",
   ),
+  flag(
+    "membership-manager",
+    "string",
+    "",
+    "If set, reject requests to add, remove or promote a member with an error that includes this text, unless they have the header `etcdlike-membership-override: true`.",
+  ),
   ...secondaryPeerFlags,
   flag(
     "termination-log",

@@ -52,6 +52,8 @@ export interface MemberConfig {
   readonly strictReconfigCheck: boolean;
   readonly strictLearnerCheck: boolean;
   readonly blockedPeerUrls: readonly string[];
+  /** Empty if any client may change the membership. */
+  readonly membershipManager: string;
   readonly secondaryPeers: SecondaryPeers;
   readonly enableGrpcGateway: boolean;
   readonly forceNewCluster: boolean;
@@ -244,6 +246,7 @@ export function buildConfig(settings: Settings, { notices, isFile }: ConfigSourc
     exitOnClusterMismatch: get("exit-on-cluster-mismatch"),
     strictReconfigCheck: get("strict-reconfig-check"),
     strictLearnerCheck: get("strict-learner-check"),
+    membershipManager: get("membership-manager"),
     enableGrpcGateway: get("enable-grpc-gateway"),
     forceNewCluster: get("force-new-cluster"),
     skipsV2Check: get<string>("v2-deprecation") === "write-only-skip-check",

@@ -85,6 +85,7 @@ export function createServices({
       isStrict: config.strictReconfigCheck,
       isStrictWithLearners: config.strictLearnerCheck,
       blockedPeerUrls: config.blockedPeerUrls,
+      manager: config.membershipManager,
       sha1,
       nowSeconds: () => Date.now() / 1000,
     }),

@@ -6,7 +6,7 @@
 
 import { posix } from "node:path";
 import { Readable } from "node:stream";
-import { timeoutUnitMs } from "../../../api/call.ts";
+import { membershipOverride, timeoutUnitMs } from "../../../api/call.ts";
 import { ApiError } from "../../../api/errors.ts";
 import type { LocalCall, LocalCalls } from "../../../api/local-calls.ts";
 import { type HttpRequest, type HttpResponse, wholeResponse } from "../../../lib/net/http-exchange.ts";
@@ -188,11 +188,11 @@ function overridden(request: HttpRequest): HttpRequest {
 
 const metadataPrefix = "grpc-metadata-";
 
-/** Returns the fields that the service gets as metadata: the token, and fields whose names mark them as metadata. */
+/** Returns the fields that the service gets as metadata: the token, the override, and fields with the metadata prefix. */
 function metadataOf({ headers }: HttpRequest): ReadonlyMap<string, string> {
   const metadata = new Map<string, string>();
   for (const [name, value] of Object.entries(headers)) {
-    if (name === "authorization") metadata.set(name, value);
+    if (name === "authorization" || name === membershipOverride) metadata.set(name, value);
     else if (name.startsWith(metadataPrefix) && !name.endsWith("-bin")) {
       metadata.set(name.slice(metadataPrefix.length), value);
     }

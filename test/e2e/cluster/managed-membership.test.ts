@@ -1,0 +1,121 @@
+// `--membership-manager`, with real members, etcdctl, and the curl commands of docs/clustering.md.
+import assert from "node:assert/strict";
+import { execFile } from "node:child_process";
+import { readFile } from "node:fs/promises";
+import { join } from "node:path";
+import { test } from "node:test";
+import { promisify } from "node:util";
+import { eventually } from "../../../node/lib/testing/eventually.ts";
+import { TestClient } from "../../conformance/client.ts";
+import type { Message } from "../../conformance/messages.ts";
+import { etcdctl, startMember } from "../snapshot/support.ts";
+import { expectAgreement, membersOf, TestCluster } from "../support/clusters.ts";
+import { succeed } from "../support/kv.ts";
+
+const manager = "EtcdLikeCluster shop/shop-etcd: change its spec.replicas";
+const text = `etcdlike: membership is managed by ${manager} (to override, see --membership-manager)`;
+const override = { "etcdlike-membership-override": "true" };
+const learner = { peerURLs: ["http://127.0.0.1:1"], isLearner: true };
+const timeout = 300_000;
+
+/** Runs the shell block with this index in the manual's section, and returns its output. */
+async function runDocumented(index: number, env: Readonly<Record<string, string>>): Promise<string> {
+  const page = await readFile(join(import.meta.dirname, "../../../docs/clustering.md"), "utf8");
+  const section = page.split(/^## /m).find((part) => part.startsWith("Managed membership")) ?? "";
+  const script = [...section.matchAll(/^```sh\n([^`]*)^```$/gm)][index]?.[1];
+  assert.ok(script);
+  return (await promisify(execFile)("sh", ["-ec", script], { env: { ...process.env, ...env } })).stdout;
+}
+
+test("a managed member changes the membership only with the override", { timeout }, async (t) => {
+  const member = await startMember(t, {
+    kind: "etcdlike",
+    env: { ETCD_MEMBERSHIP_MANAGER: manager },
+    flags: ["--bcrypt-cost=4"],
+  });
+  const client = new TestClient(member.endpoint);
+  t.after(() => client.close());
+  const addLearner = async (metadata: Readonly<Record<string, string>>) => {
+    const added = await client.call("MemberAdd", learner, { ...override, ...metadata });
+    assert.ok(added.ok);
+    return (added.response["member"] as Message)["ID"] as bigint;
+  };
+  const ID = await addLearner({});
+  const changes = [
+    ["add", "other", "--learner", "--peer-urls=http://127.0.0.1:2"],
+    ["remove", ID.toString(16)],
+    ["promote", ID.toString(16)],
+  ];
+  const rejections = async () =>
+    (await readFile(member.logFile, "utf8"))
+      .split("\n")
+      .filter((line) => line.includes("rejected a membership change"))
+      .map((line) => JSON.parse(line) as Record<string, unknown>);
+
+  await t.test("etcdctl prints the message and does not retry, and nothing is proposed", async () => {
+    const { raftIndex } = await succeed(client, "Status", {});
+    for (const words of changes) {
+      await assert.rejects(etcdctl(member, "member", ...words), (error) => String(error).includes(text));
+    }
+    assert.equal((await succeed(client, "Status", {}))["raftIndex"], raftIndex);
+    await eventually("the log has the last one", async () => (await rejections()).length >= 3);
+    assert.deepEqual(
+      (await rejections()).map(({ level, change, member, remote }) => [level, change, member, remote]),
+      [
+        ["warn", "add", "http://127.0.0.1:2", "127.0.0.1"],
+        ["warn", "remove", ID.toString(16), "127.0.0.1"],
+        ["warn", "promote", ID.toString(16), "127.0.0.1"],
+      ],
+    );
+  });
+
+  await t.test("the gateway rejects a change, and only the value true overrides", async () => {
+    const response = await fetch(`${member.clientUrl}/v3/cluster/member/remove`, {
+      method: "POST",
+      headers: { "etcdlike-membership-override": "false" },
+      body: JSON.stringify({ ID: String(ID) }),
+    });
+    const { code, message } = (await response.json()) as Message;
+    assert.deepEqual([response.status, code, message], [400, 9, text]);
+  });
+
+  await t.test("a peer URL can be updated", async () => {
+    await succeed(client, "MemberUpdate", { ID, peerURLs: ["http://127.0.0.1:3"] });
+  });
+
+  await t.test("the documented override removes a member", async () => {
+    await runDocumented(0, { ENDPOINT: member.clientUrl, ID: ID.toString(16) });
+    assert.equal((await membersOf(client)).length, 1);
+  });
+
+  await t.test("permissions are checked first, and root needs the override too", async () => {
+    const id = (await addLearner({})).toString(16);
+    for (const words of ["user add root:pw", "user grant-role root root", "user add web:pw", "auth enable"]) {
+      await etcdctl(member, ...words.split(" "));
+    }
+    const { token } = await succeed(client, "Authenticate", { name: "web", password: "pw" });
+    for (const metadata of [{}, override]) {
+      const outcome = await client.call("MemberRemove", { ID }, { token: String(token), ...metadata });
+      assert.deepEqual(outcome, { ok: false, code: 7, text: "etcdserver: permission denied" });
+    }
+    await assert.rejects(etcdctl(member, "--user=root:pw", "member", "remove", id), /is managed by/);
+    await eventually("the log names root", async () => (await rejections()).at(-1)?.["user"] === "root");
+    await runDocumented(1, { ENDPOINT: member.clientUrl, ID: id, PASSWORD: "pw" });
+    assert.doesNotMatch(await etcdctl(member, "--user=root:pw", "member", "list"), new RegExp(id));
+  });
+});
+
+test("a managed leader accepts the changes that come through an etcd member", { timeout }, async (t) => {
+  const cluster = await TestCluster.start(t, { kinds: ["etcd", "etcdlike"] });
+  const [etcd, ours] = [cluster.place(0), cluster.place(1)];
+  await ours.stop();
+  await ours.start("existing", { flags: [`--membership-manager=${manager}`] });
+  await cluster.moveLeader(ours);
+  assert.deepEqual(await ours.client.call("MemberAdd", learner), { ok: false, code: 9, text });
+
+  const joined = await cluster.join("etcd", etcd, { isLearner: true });
+  await cluster.promote(joined, etcd);
+  await expectAgreement(cluster);
+  await cluster.remove(joined, etcd);
+  assert.equal((await membersOf(ours.client)).length, 2);
+});
