@@ -4,7 +4,7 @@ kind: CustomResourceDefinition
 metadata:
   name: etcdlikedefrags.etcdlike.io
   annotations:
-    etcdlike.io/schema-revision: "18"
+    etcdlike.io/schema-revision: "19"
 spec:
   group: etcdlike.io
   scope: Namespaced

@@ -58,7 +58,7 @@ export const bootstrapSpec = object(
     description:
       "Initial data of the cluster. Set exactly one of adoptFrom, migrateFrom and restoreFrom. If " +
       "bootstrap is unset, the cluster starts empty. Immutable once the cluster is formed, except for " +
-      "the fields of migrateFrom.",
+      "the fields of migrateFrom. It can be removed after a completed migration.",
     rules: [
       {
         rule: "[has(self.adoptFrom), has(self.migrateFrom), has(self.restoreFrom)].filter(given, given).size() == 1",

@@ -224,6 +224,24 @@ export const clusterStatus = object(
     accounts: optional(accountsRecord),
     operation: optional(operation),
     migration: optional(migrationStatus),
+    secretCopies: optional(
+      list(
+        object(
+          {
+            name: name("Name of the copy."),
+            missingOriginal: optional(name("Name of the original, if it no longer exists.")),
+          },
+          { description: "A Secret that the operator has copied." },
+        ),
+        {
+          description:
+            "Copies of the password and the JWT key of a migration's source. The operator and the members " +
+            "use them instead of the Secrets that the spec names.",
+          maxItems: 2,
+          keys: ["name"],
+        },
+      ),
+    ),
     lastRestore: optional(
       object(
         {

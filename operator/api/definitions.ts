@@ -50,6 +50,11 @@ const partOf = (version: string, index: number) => `int(${version}.split('.')[${
 const isNextMinor = (than: string) => `${partOf("self.spec.version", 1)} - ${partOf(than, 1)} in [0, 1]`;
 
 const migrates = (root: string) => `(has(${root}.spec.bootstrap) && has(${root}.spec.bootstrap.migrateFrom))`;
+const isIndependentOfSource =
+  `${migrates("oldSelf")} && has(oldSelf.status.migration) && oldSelf.status.migration.phase == 'Completed' && ` +
+  "(!has(oldSelf.spec.bootstrap.migrateFrom.credentialsSecretRef) || " +
+  "(has(self.spec.auth) && has(self.spec.auth.credentialsSecretRef)) || " +
+  "(has(oldSelf.status.secretCopies) && oldSelf.status.secretCopies.exists(one, one.name.endsWith('-root-copy'))))";
 const isUnchanged = (field: string) => {
   const [now, before] = ["self", "oldSelf"].map((root) => `${root}.spec.bootstrap.migrateFrom.${field}`);
   return `has(${now}) == has(${before}) && (!has(${now}) || ${now} == ${before})`;
@@ -80,10 +85,13 @@ const definitions: readonly Definition[] = [
       {
         rule:
           "!has(oldSelf.status) || !has(oldSelf.status.clusterId) || " +
+          `(!has(self.spec.bootstrap) && ${isIndependentOfSource}) || ` +
           "(has(self.spec.bootstrap) == has(oldSelf.spec.bootstrap) && " +
           `(!has(self.spec.bootstrap) || self.spec.bootstrap == oldSelf.spec.bootstrap || ` +
           `(${migrates("self")} && ${migrates("oldSelf")})))`,
-        message: "spec.bootstrap cannot change once the cluster is formed",
+        message:
+          "spec.bootstrap cannot change once the cluster is formed; migrateFrom can be removed when the " +
+          "migration is completed and status.secretCopies lists the password",
       },
       {
         rule:

@@ -5,7 +5,7 @@ export const version = "v1alpha1";
 export const apiVersion = `${group}/${version}`;
 
 /** This number goes up with every change of a schema. */
-export const schemaRevision = 18;
+export const schemaRevision = 19;
 /**
  * The revision of the first release. The operator refuses to act while the API server has definitions of a lower one.
  * They would prune fields that the operator depends on, such as its record of the operation in flight. It goes on
@@ -18,6 +18,8 @@ export const accountsRevision = 7;
 export const archiveConditionRevision = 18;
 /** From this revision on the CRDs accept LoginRefused as the health of a member. */
 export const loginHealthRevision = 18;
+/** From this revision on the CRDs keep status.secretCopies, and accept the checks UpgradeHook and Hashes. */
+export const takeoverRevision = 19;
 export const schemaRevisionAnnotation = `${group}/schema-revision`;
 
 /** Kind, plural and short name of every custom resource. */
@@ -81,6 +83,8 @@ export const annotations = {
   deliveredFrom: `${group}/delivered-from`,
   /** On Services: an entry of spec.services.aliases asked for it. */
   alias: `${group}/alias`,
+  /** On the copy of a Secret: the name of the original. */
+  copyOf: `${group}/copy-of`,
   quarantineReason: `${group}/quarantine-reason`,
   /** On a snapshot: a new value asks for another verification. */
   verify: `${group}/verify`,

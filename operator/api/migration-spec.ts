@@ -99,8 +99,8 @@ export const migrationSpec = object(
     credentialsSecretRef: optional(
       credentialsRef(
         "Secret in the same namespace with the credentials of a user that has the root role in the " +
-          "source. The operator keeps using it after the migration, in the place of " +
-          "spec.auth.credentialsSecretRef.",
+          "source. The operator copies them into the Secret NAME-root-copy, and keeps using that copy " +
+          "after the migration.",
       ),
     ),
     tls: optional(tls),

@@ -63,7 +63,7 @@ export const clusterReasons = {
     ...problems,
     ...refusals,
   ],
-  Degraded: ["AllHealthy", "MemberUnhealthy", "CertificateProblem", ...alarms, "Alarm"],
+  Degraded: ["AllHealthy", "MemberUnhealthy", "CertificateProblem", "SecretMissing", ...alarms, "Alarm"],
   AllMembersUpdated: ["Updated", "Outdated"],
   VersionsCompatible: ["Compatible", "OperatorTooOld", "MemberTooOld"],
   AuthReady: ["Enabled", "Disabled", "Changing", "SecretMissing", "SecretUnfit", "LoginRefused", "Unknown"],

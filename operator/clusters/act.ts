@@ -17,6 +17,7 @@ import { type Endpoint, MemberError, type Members } from "../member/port.ts";
 import { type AuthChange, passwordKeyOf, rootUser } from "../model/accounts.ts";
 import type { Observation, Orphan } from "../model/observation.ts";
 import { memberLabelsOf, ownerOf } from "../model/owner.ts";
+import { copyNameOf } from "../model/secret-copies.ts";
 import { volumeClaimOf, volumeOwnersOf } from "../render/volume.ts";
 import { actOnCertificates, type CertificatePorts } from "./act-certificates.ts";
 import { defragment, defragObject, writeDefrag } from "./act-defragment.ts";
@@ -29,6 +30,7 @@ import { endpointOf } from "./endpoint.ts";
 import { type LastWritePorts, stopMembers } from "./last-writes.ts";
 import { makeSecret } from "./passwords.ts";
 import { create, done, ifThere, type Outcome, patch, remove, resize } from "./requests.ts";
+import { writeCopy } from "./secret-copies.ts";
 
 export interface ActPorts extends CertificatePorts, LastWritePorts {
   /** A random one. */
@@ -184,6 +186,11 @@ export async function perform(ports: ActPorts, observation: Observation, action:
       return done;
     case "MakePassword":
       return makeSecret(client, observation.cluster, action.place, ports.makePassword());
+    case "CopySecret": {
+      const { cluster, outdatedCopies = [] } = observation;
+      const copy = outdatedCopies.find(({ purpose }) => copyNameOf(cluster, purpose) === action.name);
+      return writeCopy(client, cluster, must(copy, "a Secret that is copied was read"));
+    }
     case "KeepPassword":
       return ifThere(
         patch(client, at(kinds.secret, action.name), {

@@ -1,21 +1,24 @@
 // The key that spec.auth.jwt names, and whether it verifies a token.
+
 import { constants, createPrivateKey, createPublicKey, type KeyObject, verify } from "node:crypto";
 import type { Cluster } from "../model/objects.ts";
-import type { SecretReader } from "./secret-reader.ts";
+import { jwtPlaceOf } from "../model/secret-copies.ts";
 import { type Secret, textOf } from "./secrets.ts";
 
 /** Returns the public key, or why there is none; undefined without spec.auth.jwt. */
 export async function readJwtKey(
-  secrets: SecretReader,
   cluster: Cluster,
+  read: (name: string) => Promise<Secret | undefined>,
 ): Promise<KeyObject | string | undefined> {
-  if (cluster.spec.auth?.jwt === undefined) return undefined;
-  const { secretName, key } = cluster.spec.auth.jwt;
-  const secret = await secrets.read(cluster.metadata.namespace, secretName);
+  const place = jwtPlaceOf(cluster);
+  if (place === undefined) return undefined;
+  const { secretName, key } = place;
+  const secret = await read(secretName);
   return secret === undefined ? `Secret ${secretName} does not exist` : publicKeyIn(secret, key);
 }
 
-function publicKeyIn(secret: Secret, key: string): KeyObject | string {
+/** Returns the public half of the private key under `key`, or why there is none. */
+export function publicKeyIn(secret: Secret, key: string): KeyObject | string {
   const pem = textOf(secret, key);
   if (pem === undefined) return `Secret ${secret.metadata.name} has no ${key}`;
   try {

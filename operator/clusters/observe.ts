@@ -1,6 +1,6 @@
 // Reads everything that a decision about one cluster needs, once.
 
-import { memberFinalizer } from "../api/group.ts";
+import { memberFinalizer, takeoverRevision } from "../api/group.ts";
 import type { KubeClient } from "../kube/client.ts";
 import { type KubeObject, kinds } from "../kube/objects.ts";
 import { findBrokenReference } from "../kube/references.ts";
@@ -23,6 +23,7 @@ import type { Memory } from "./memory.ts";
 import { type ObservedSource, observeSource } from "./observe-source.ts";
 import { orphansOf } from "./orphans.ts";
 import { loginType, readPasswords } from "./passwords.ts";
+import { observeCopies, originalNameOf } from "./secret-copies.ts";
 import type { SecretReader } from "./secret-reader.ts";
 import { accessOf, givenSecretFactOf, givenSecretNamesOf, type Secret, secretFactOf } from "./secrets.ts";
 import { type ClusterState, objectFactOf, podFactOf, volumeFactOf } from "./state.ts";
@@ -48,7 +49,18 @@ export interface ObservePorts {
 }
 
 export async function observe(ports: ObservePorts, state: ClusterState): Promise<Observation> {
-  const cluster = must(state.cluster, "a cluster that is observed exists");
+  const stored = must(state.cluster, "a cluster that is observed exists");
+  // A changed spec may have a field of CRDs that were applied a moment ago.
+  const crdRevision = await ports.crdRevision.read({
+    isFresh: stored.metadata.generation !== stored.status?.observedGeneration,
+  });
+  const readSecret = async (name: string) =>
+    state.secrets.find(({ metadata }) => metadata.name === name) ??
+    ports.secrets.read(stored.metadata.namespace, name);
+  const { cluster, outdatedCopies } =
+    (crdRevision ?? takeoverRevision) < takeoverRevision
+      ? { cluster: stored, outdatedCopies: [] }
+      : await observeCopies(stored, state.secrets, readSecret);
   const ownedByUs = (object: { metadata: { ownerReferences?: readonly { uid: string }[] } }) =>
     object.metadata.ownerReferences?.some((owner) => owner.uid === cluster.metadata.uid) === true;
   const own = state.members.filter(ownedByUs);
@@ -61,7 +73,9 @@ export async function observe(ports: ObservePorts, state: ClusterState): Promise
   for (const { metadata } of state.secrets) ports.secrets.forget(cluster.metadata.namespace, metadata.name);
   const authorities = await unlabelledAuthorities(ports.secrets, state, cluster);
   const owned = [...state.secrets, ...authorities].filter(isOf([cluster, ...members, ...state.users]));
-  const made = owned.filter(({ type }) => type !== loginType && type !== bindingType);
+  const made = owned.filter(
+    (one) => one.type !== loginType && one.type !== bindingType && originalNameOf(one) === undefined,
+  );
   const unlabelledSecrets = authorities.map(({ metadata }) => metadata.name);
   const given = await givenSecrets(ports, cluster);
   const secrets = [...made, ...given];
@@ -82,7 +96,7 @@ export async function observe(ports: ObservePorts, state: ClusterState): Promise
   const reachable = pods.filter(
     (pod) => pod.address !== undefined && !isOver(pod.phase) && names.has(pod.name),
   );
-  const jwt = await readJwtKey(ports.secrets, cluster);
+  const jwt = await readJwtKey(cluster, readSecret);
   const spec = migrationOf(cluster);
   const jwtKey = typeof jwt === "object" ? jwt : undefined;
   const observed = spec && (await observeSource(ports, { cluster, spec, logins, pods: state.pods, jwtKey }));
@@ -146,10 +160,8 @@ export async function observe(ports: ObservePorts, state: ClusterState): Promise
         ? await authOf(ports, endpointOf(reach, participating))
         : { auth: undefined }),
     settings: ports.settings,
-    // A changed spec may have a field of CRDs that were applied a moment ago.
-    crdRevision: await ports.crdRevision.read({
-      isFresh: cluster.metadata.generation !== cluster.status?.observedGeneration,
-    }),
+    crdRevision,
+    outdatedCopies,
   };
   const hashes = await hashesOf(ports, observation);
   const brokenReference = await brokenReferenceOf(ports, observation);

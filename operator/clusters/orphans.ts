@@ -1,10 +1,11 @@
 // When a cluster is deleted with `--cascade=orphan`, the API server takes the owner off its members, Services, policies
 // and Secrets, and members go on serving. A cluster that is declared again under the name has them back. Objects that
 // come back from a backup have no owner either, Pods and the Secrets of users included.
+
 import { clusterLabels } from "../api/group.ts";
 import { type KubeObject, kinds } from "../kube/objects.ts";
 import {
-  credentialsRefOf,
+  namedCredentialsOf,
   operatorPlaceOf,
   ownSecretNamesOf,
   placeOf,
@@ -14,6 +15,7 @@ import { userBindingNameOf } from "../model/bindings.ts";
 import type { Cluster, User } from "../model/objects.ts";
 import type { Orphan, VolumeFact } from "../model/observation.ts";
 import { ownerIn } from "../model/owner.ts";
+import { copyNameOf } from "../model/secret-copies.ts";
 import { isMadeSecretName, userSecretNameOf } from "../model/tls-names.ts";
 import { leavesData } from "../model/volumes.ts";
 import { objectNamesOf } from "../render/objects.ts";
@@ -82,11 +84,12 @@ function secretsOf(
   { secrets }: ClusterState,
   volumes: readonly VolumeFact[],
 ): readonly KubeObject[] {
-  const given = [...givenSecretNamesOf(cluster), credentialsRefOf(cluster)?.name];
+  const given = [...givenSecretNamesOf(cluster), namedCredentialsOf(cluster)?.name];
   const logins = [
     operatorPlaceOf(cluster).secret,
+    copyNameOf(cluster, "jwt"),
     // Root's password has no owner as long as it may outlive the cluster.
-    ...(leavesData(cluster, volumes) ? [] : [rootSecretNameOf(cluster)]),
+    ...(leavesData(cluster, volumes) ? [] : [rootSecretNameOf(cluster), copyNameOf(cluster, "root")]),
   ];
   return secrets.filter(isMade).filter(({ metadata: { name } }) => {
     return !given.includes(name) && (logins.includes(name) || isMadeSecretName(cluster, name));

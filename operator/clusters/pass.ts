@@ -15,6 +15,7 @@ import { memberFinalizer } from "../api/group.ts";
 import { isAnother, isStatus, type KubeClient, patchTypes } from "../kube/client.ts";
 import { kinds, resourcePath } from "../kube/objects.ts";
 import { type Refusal, refusalOf } from "../kube/refusal.ts";
+import { must } from "../lib/assert.ts";
 import { canonical } from "../lib/canonical.ts";
 import { describeError } from "../lib/log.ts";
 import { isWithin } from "../lib/time.ts";
@@ -77,17 +78,20 @@ export async function pass(ports: PassPorts, namespace: string, name: string): P
   await releaseMembers(ports, ofEarlier(cached));
   let observation = await observe(ports, cached);
   let decision = decide(observation);
+  // The observation's cluster already has some fields of the new status.
+  let stored = must(cached.cluster, "a cluster that is not gone exists");
   if (needsFreshReading(decision)) {
     const fresh = await ports.readFresh(namespace, name);
     if (isGone(fresh)) return 0;
     observation = await observe(ports, { ...fresh, deliveries: cached.deliveries ?? [] });
     decision = decide(observation);
+    stored = fresh.cluster ?? stored;
   }
-  const cluster = await writeStatus(ports, observation, decision.status);
+  const cluster = await writeStatus(ports, stored, decision.status);
   if (cluster === undefined) return 0;
   await writeMemberStatuses(ports, observation, decision.status);
   await writeAccountStatuses(ports, decision.accounts);
-  announce(ports, observation.cluster, decision);
+  announce(ports, stored, decision);
   if (decision.action === undefined) return decision.requeueAfterMs;
   // A binding is rendered from what its decision saw: the new status may already lack a password.
   const isBinding = decision.action.kind === "WriteBinding";
@@ -126,7 +130,7 @@ async function act(ports: PassPorts, observation: Observation, action: Action): 
     if (action.kind === "ChangeAccounts") {
       const { accounts: _, ...status } = observation.cluster.status ?? {};
       const accounts = action.record === undefined ? {} : { accounts: action.record };
-      await writeStatus(ports, observation, { ...status, ...accounts });
+      await writeStatus(ports, observation.cluster, { ...status, ...accounts });
     }
     if (outcome.kind === "Done") {
       if (outcome.ignored !== undefined) {
@@ -142,7 +146,7 @@ async function act(ports: PassPorts, observation: Observation, action: Action): 
         ...observation.cluster.status,
         operation: { ...operation, order: "RemoveFirst" as const },
       };
-      await writeStatus(ports, observation, status);
+      await writeStatus(ports, observation.cluster, status);
     }
     return refusedMs;
   } catch (error) {
@@ -256,7 +260,7 @@ async function tellRuns({ client }: PassPorts, runs: readonly Defrag[]): Promise
 /** Writes it if it differs. Returns the cluster as it is now; undefined when somebody else wrote meanwhile. */
 async function writeStatus(
   { client }: PassPorts,
-  { cluster }: Observation,
+  cluster: Cluster,
   status: ClusterStatus,
 ): Promise<Cluster | undefined> {
   if (canonical(cluster.status ?? {}) === canonical(status)) return cluster;
@@ -327,6 +331,12 @@ function announce(ports: PassPorts, cluster: Cluster, { status, step }: Decision
     ports.tell(cluster, { type: "Normal", reason: "RotatingAuthority", message: step.action.why });
   } else if (step.kind === "Act" && step.action.kind === "IssueCertificate") {
     ports.tell(cluster, { type: "Normal", reason: "IssuingCertificate", message: step.action.why });
+  }
+  for (const { name, missingOriginal } of status.secretCopies ?? []) {
+    const before = cluster.status?.secretCopies?.find((one) => one.name === name);
+    if (missingOriginal === undefined || missingOriginal === before?.missingOriginal) continue;
+    const message = `Secret ${missingOriginal} was deleted. The cluster is not affected, because it uses the copy ${name}`;
+    ports.tell(cluster, { type: "Warning", reason: "OriginalSecretDeleted", message });
   }
   for (const { type, status: now, reason, message } of status.conditions ?? []) {
     const before = cluster.status?.conditions?.find((one) => one.type === type)?.status;

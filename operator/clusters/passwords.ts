@@ -57,7 +57,7 @@ export async function readPasswords(
  * In the place of root's password there may be any user with the role root: somebody enabled authentication by hand, and
  * this may be the operator's only login. Root gets its password only from a Secret that names root.
  */
-function loginOf(secret: Secret, place: PasswordPlace, cluster: Cluster): Login | undefined {
+export function loginOf(secret: Secret, place: PasswordPlace, cluster: Cluster): Login | undefined {
   const isNamed = place.user === rootUser && place.passwordKey === undefined;
   const name = isNamed ? (textOf(secret, loginKeys.name) ?? "") : place.user;
   const { problem, password } = passwordFactOf(secret, { ...place, user: name }, cluster);

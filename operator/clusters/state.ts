@@ -1,5 +1,6 @@
 // The objects of one cluster as the API server has them, from the copies or by fresh lists, and the observation
 // that is made from them.
+
 import { annotations, instanceLabel, labels, resources } from "../api/group.ts";
 import type { KubeObject } from "../kube/objects.ts";
 import { amountOf } from "../lib/quantity.ts";
@@ -15,6 +16,7 @@ import {
 } from "../model/pod-problems.ts";
 import { agentResultOf, type Restore, type Snapshot } from "../model/snapshot-objects.ts";
 import { parseVolumeRecord } from "../model/volume-record.ts";
+import { jwtVolume } from "../render/jwt.ts";
 import { learnersVariable } from "../render/member-env.ts";
 import { memberContainer, restoreContainer } from "../render/pod.ts";
 import type { Secret } from "./secrets.ts";
@@ -45,6 +47,10 @@ export interface ClusterState {
 export interface Pod extends KubeObject {
   readonly spec?: {
     readonly nodeName?: string;
+    readonly volumes?: readonly {
+      readonly name: string;
+      readonly secret?: { readonly secretName: string };
+    }[];
     readonly containers?: readonly {
       readonly name: string;
       readonly args?: readonly string[];
@@ -113,6 +119,7 @@ export function podFactOf(pod: Pod): PodFact {
     ...pick("restoreError", restoreErrorOf(restore)),
     ...pick("restoredFrom", (restored?.chosen?.uri ?? restored?.archiveUri)?.slice(0, 2_048)),
     ...(args.some((arg) => arg.startsWith("--advertise-client-urls=http://")) ? { isPlaintext: true } : {}),
+    ...pick("jwtSecret", pod.spec?.volumes?.find(({ name }) => name === jwtVolume)?.secret?.secretName),
     ...(learnersMax >= 2 ? { takesTwoLearners: true } : {}),
   };
 }

@@ -1,6 +1,8 @@
 // Users and roles inside a cluster: as members tell them, as changes, and the Secrets that hold passwords.
+
 import { operatorUser } from "../api/group.ts";
 import type { Cluster, User } from "./objects.ts";
+import { copyNameOf, usesCopy } from "./secret-copies.ts";
 
 /** Keys in [key, rangeEnd) as hexadecimal bytes, in etcd's form: no rangeEnd for one key, 00 for no end. */
 export interface Permission {
@@ -65,8 +67,13 @@ export function passwordKeyOf({ user, secret }: Pick<PasswordPlace, "user" | "se
 export const rootUser = "root";
 
 /** Returns the Secret that spec names for the operator to authenticate with. */
-export function credentialsRefOf({ spec }: Cluster) {
+export function namedCredentialsOf({ spec }: Cluster) {
   return spec.auth?.credentialsSecretRef ?? spec.bootstrap?.migrateFrom?.credentialsSecretRef;
+}
+
+/** Returns the Secret that the spec names, or the cluster's copy of it. */
+export function credentialsRefOf(cluster: Cluster): ReturnType<typeof namedCredentialsOf> {
+  return usesCopy(cluster, "root") ? { name: copyNameOf(cluster, "root") } : namedCredentialsOf(cluster);
 }
 
 export function rootPlaceOf(cluster: Cluster): PasswordPlace {

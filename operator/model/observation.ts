@@ -11,6 +11,7 @@ import type { SecretFact } from "./certificates.ts";
 import type { ExitReason } from "./exits.ts";
 import type { Cluster, Defrag, Member, Role, User } from "./objects.ts";
 import type { BrokenReference } from "./references.ts";
+import type { OutdatedCopy } from "./secret-copies.ts";
 import type { Restore, Snapshot } from "./snapshot-objects.ts";
 import type { VolumeRecord } from "./volume-record.ts";
 
@@ -67,6 +68,7 @@ export interface Observation {
   readonly source?: SourceFact;
   /** Why the key that spec.auth.jwt names cannot be used. */
   readonly jwtProblem?: string;
+  readonly outdatedCopies?: readonly OutdatedCopy[];
   readonly settings: Settings;
   /** The schema revision of the installed CRDs; undefined when it could not be read. */
   readonly crdRevision?: number | undefined;
@@ -168,6 +170,8 @@ export interface PodFact {
   readonly isPlaintext?: true;
   /** Its member accepts a second learner. */
   readonly takesTwoLearners?: true;
+  /** The Secret from which it mounts the JWT key. */
+  readonly jwtSecret?: string;
 }
 
 /** A problem that Kubernetes reports about a Pod or a claim. */

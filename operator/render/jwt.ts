@@ -1,10 +1,13 @@
 // Gives a member's Pod the key of spec.auth.jwt.
+
 import type { Json } from "../api/schema.ts";
 import type { Cluster } from "../model/objects.ts";
+import { jwtPlaceOf } from "../model/secret-copies.ts";
 import { fileMode } from "./tls.ts";
 
 type JsonObject = { readonly [key: string]: Json };
 
+export const jwtVolume = "jwt";
 const folder = "/etc/etcdlike/jwt";
 const file = "key.pem";
 
@@ -17,10 +20,23 @@ interface JwtParts {
 
 export function jwtPartsOf({ spec }: Cluster): JwtParts {
   if (spec.auth?.jwt === undefined) return { authToken: undefined, mounts: [], volumes: [] };
-  const { secretName, key, signMethod, ttlSeconds } = spec.auth.jwt;
+  const { signMethod, ttlSeconds } = spec.auth.jwt;
   return {
     authToken: `jwt,priv-key=${folder}/${file},sign-method=${signMethod},ttl=${ttlSeconds}s`,
-    mounts: [{ name: "jwt", mountPath: folder, readOnly: true }],
-    volumes: [{ name: "jwt", secret: { secretName, defaultMode: fileMode, items: [{ key, path: file }] } }],
+    mounts: [{ name: jwtVolume, mountPath: folder, readOnly: true }],
+    volumes: [volumeOf(spec.auth.jwt)],
   };
+}
+
+/** Makes a Pod's spec mount the cluster's copy of the key. This is not part of the hash: running members need no restart. */
+export function withJwtCopy(spec: JsonObject, cluster: Cluster): JsonObject {
+  const place = jwtPlaceOf(cluster);
+  const volumes = (spec["volumes"] as readonly JsonObject[]).map((one) =>
+    place !== undefined && one["name"] === jwtVolume ? volumeOf(place) : one,
+  );
+  return { ...spec, volumes };
+}
+
+function volumeOf({ secretName, key }: { readonly secretName: string; readonly key: string }): JsonObject {
+  return { name: jwtVolume, secret: { secretName, defaultMode: fileMode, items: [{ key, path: file }] } };
 }

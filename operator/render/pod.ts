@@ -25,7 +25,7 @@ import { secondsForStore, storeBytesOf } from "../model/time-limits.ts";
 import { agentResourcesOf } from "./agent-resources.ts";
 import { type Access, accessTo, identityEnvOf, latestArgsOf, pointArgsOf } from "./artifact.ts";
 import { imageOf } from "./image.ts";
-import { jwtPartsOf } from "./jwt.ts";
+import { jwtPartsOf, jwtVolume, withJwtCopy } from "./jwt.ts";
 import { loginEnvOf, rootPasswordEnvOf } from "./login.ts";
 import { declaredVariablesOf, defaultVariablesOf, withVariables } from "./member-env.ts";
 import { migrationListenerOf, sourcePeerUrlsOf } from "./migration.ts";
@@ -88,7 +88,10 @@ export function podOf(
       withNamedKeys(
         withVariables(
           withPlacement(
-            podSpecOf(observation, member, secondsForStore(startSecondsMax, storeBytesOf(cluster))),
+            withJwtCopy(
+              podSpecOf(observation, member, secondsForStore(startSecondsMax, storeBytesOf(cluster))),
+              cluster,
+            ),
             cluster,
             name,
           ),
@@ -105,7 +108,7 @@ export function podOf(
 /** Mounts only the named keys of Secrets with certificates. This is not part of the hash: running members need no restart. */
 function withNamedKeys(spec: JsonObject): JsonObject {
   const volumes = (spec["volumes"] as readonly JsonObject[]).map((volume) =>
-    volume["secret"] === undefined || volume["name"] === "jwt"
+    volume["secret"] === undefined || volume["name"] === jwtVolume
       ? volume
       : { ...volume, secret: { ...(volume["secret"] as JsonObject), items: tlsItems } },
   );

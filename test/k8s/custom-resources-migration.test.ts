@@ -85,3 +85,32 @@ test("the goal of a migration can change, but not to Abort once old members leav
   await enter("Removing");
   assert.match(await errorOf("moving", migrating({ goal: "Abort" })), /cannot be aborted/);
 });
+
+test("migrateFrom can be removed once the migration is completed and the password is copied", async () => {
+  const setStatus = (status: object) =>
+    kubectl(
+      "patch",
+      "elc",
+      "moved",
+      "--subresource=status",
+      "--type=merge",
+      "-p",
+      JSON.stringify({ status }),
+    );
+  const inPhase = (phase: string) => ({
+    clusterId: "c1",
+    migration: { phase, since: "2026-01-01T00:00:00Z" },
+  });
+  const secretCopies = [{ name: "moved-root-copy" }];
+  assert.equal(await errorOf("moved", migrating({ credentialsSecretRef: { name: "old" } })), "");
+  for (const status of [
+    { ...inPhase("Securing"), secretCopies },
+    { ...inPhase("Completed"), secretCopies: null },
+  ]) {
+    await setStatus(status);
+    assert.match(await errorOf("moved", {}), /migrateFrom can be removed when the migration is completed/);
+  }
+  await setStatus({ secretCopies });
+  assert.equal(await errorOf("moved", {}), "");
+  assert.match(await errorOf("moved", migrating({})), /spec.bootstrap cannot change/);
+});

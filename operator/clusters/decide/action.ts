@@ -92,6 +92,8 @@ export type Action = { readonly why: string } & (
   | { readonly kind: "DisarmCorrupt"; readonly id: string }
   /** Makes the Secret with a random password; never touches one that is there. */
   | { readonly kind: "MakePassword"; readonly place: PasswordPlace }
+  /** Writes the copy with this name from the observation, so that no action holds a password. */
+  | { readonly kind: "CopySecret"; readonly name: string }
   /** Lets the Secret outlive the cluster, as it was seen at `resourceVersion`. */
   | { readonly kind: "KeepPassword"; readonly name: string; readonly resourceVersion: string }
   /** The entries are rendered when it is done, so that no action holds a password. */
@@ -153,6 +155,7 @@ export function isAboutCertificates(action: Action): action is Action & Certific
 export function isQuiet(action: Action): boolean {
   const kinds: readonly Action["kind"][] = [
     "MakePassword",
+    "CopySecret",
     "ChangeAccounts",
     "RecordOnVolume",
     "WriteBinding",

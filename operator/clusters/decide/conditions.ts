@@ -20,6 +20,7 @@ import { objectsVerdict } from "./objects.ts";
 import { quotaVerdict } from "./quota.ts";
 import { reachVerdict } from "./reach.ts";
 import { refusalOfStep } from "./refused.ts";
+import { missingSecretOf } from "./secret-copies.ts";
 import { versionsVerdict } from "./versions.ts";
 import { isHealthyVoter, lostQuorumText, type MemberView, type View } from "./view.ts";
 
@@ -243,6 +244,8 @@ function degradedOf(view: View, { problems }: CertificatesReport): ClusterVerdic
     const reason = refusingAlarms.get(alarm.alarm) ?? "Alarm";
     return { type, holds: true, reason, message: `${whoRaised(alarm)} raised ${alarm.alarm}` };
   }
+  const missing = missingSecretOf(view.observation);
+  if (missing !== undefined) return { type, holds: true, reason: "SecretMissing", message: missing };
   const ill = isHibernating(view.observation.cluster)
     ? []
     : view.members.filter((one) => one.health !== "Healthy" && !isBeingMade(view, one));

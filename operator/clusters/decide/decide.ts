@@ -9,6 +9,7 @@ import { isHibernating, migrationOf } from "../../model/migration.ts";
 import { initialClusterOf, memberOfPeerUrl, schemeOf } from "../../model/names.ts";
 import type { Observation } from "../../model/observation.ts";
 import { withLastCreation } from "../../model/restore-order.ts";
+import { jwtPlaceOf } from "../../model/secret-copies.ts";
 import { isUsable } from "../../model/volumes.ts";
 import { templateHashOf } from "../../render/pod.ts";
 import { originOf } from "../../render/restore-source.ts";
@@ -34,6 +35,7 @@ import { stepsToRecord, withRestored } from "./record.ts";
 import { Postponed, refusalOfStep } from "./refused.ts";
 import { stepToLatchAgain, stepToRestore } from "./restore.ts";
 import { stepToChangeClass, stepToFree, stepToScale, stepToTidy, stepToWaitForRetry } from "./scaling.ts";
+import { stepsToCopy } from "./secret-copies.ts";
 import { statusOf } from "./status.ts";
 import {
   lostQuorumText,
@@ -82,6 +84,7 @@ function nextStep(view: View, rendered: Rendered, postponed: Postponed): Step {
 /** Yields the steps for the objects that members need, and for those that lead clients to them. */
 function* stepsBeside(view: View): Generator<Step | undefined> {
   yield* stepsToOwn(view);
+  yield* stepsToCopy(view.observation);
   yield stepToLabel(view);
   yield* stepsToObjects(view);
   yield* stepsToCertificates(view.observation);
@@ -196,7 +199,11 @@ function* stepsToCorrect({ observation, members }: View, { templateHash }: Rende
   if (spec.updateStrategy.type === "OnDelete" && status?.clusterId !== undefined) return;
   for (const { name, member, pod } of members) {
     if (member === undefined || pod?.isIdle !== true || pod.isTerminating) continue;
-    if (pod.templateHash === templateHash(name) || obstacleToPod(observation, name) !== undefined) continue;
+    // A Pod from before the JWT key was copied cannot start again once the original is gone.
+    const isCurrent =
+      pod.templateHash === templateHash(name) &&
+      pod.jwtSecret === jwtPlaceOf(observation.cluster)?.secretName;
+    if (isCurrent || obstacleToPod(observation, name) !== undefined) continue;
     const why = "its Pod is not running and does not match the spec";
     yield act({ kind: "DeletePod", name, uid: pod.uid, isReplaced: true, why });
   }

@@ -137,8 +137,8 @@ function checksOf(observation: Observation, spec: MigrationSpec): readonly Migra
 export function migrationRecordOf(observation: Observation, step: Step): Pick<ClusterStatus, "migration"> {
   const { cluster } = observation;
   const migration = step.kind === "Migrate" ? step.migration : cluster.status?.migration;
-  if (migration === undefined || cluster.spec.bootstrap?.migrateFrom === undefined) return {};
   const spec = migrationOf(cluster);
+  if (migration === undefined || (spec === undefined && migration.phase !== "Completed")) return {};
   const isChecking =
     spec !== undefined && isInPhase({ ...cluster, status: { migration } }, "Checking", "Checked");
   return { migration: isChecking ? { ...migration, checks: checksOf(observation, spec) } : migration };

@@ -1,10 +1,13 @@
 // Decides what belongs to the cluster, and what goes with it when it is deleted: its objects, its volumes if spec says
 // so, and root's password only after them. Objects that lost their labels get them back. After a deletion with
 // `--cascade=orphan`, the objects of a cluster of this name go on serving under their new owner.
+
 import { labels, resources } from "../../api/group.ts";
 import { passwordKeyOf, rootPlaceOf, rootSecretNameOf } from "../../model/accounts.ts";
+import { migrationOf } from "../../model/migration.ts";
 import type { Observation } from "../../model/observation.ts";
 import { memberLabelsOf, secretLabelsOf } from "../../model/owner.ts";
+import { usesCopy } from "../../model/secret-copies.ts";
 import { leavesData } from "../../model/volumes.ts";
 import { labelsOfPod } from "../../render/pod.ts";
 import { volumeLabelsOf } from "../../render/volume.ts";
@@ -62,7 +65,8 @@ function* stepsToKeepPassword({ cluster, passwords, volumes }: Observation): Gen
   const resourceVersion = passwords.get(passwordKeyOf(place))?.ownedAt;
   if (resourceVersion === undefined || !leavesData(cluster, volumes)) return;
   // Spec may name the very Secret that the operator made.
-  if (name !== rootSecretNameOf(cluster)) return;
+  const isCopyOfOwnData = usesCopy(cluster, "root") && migrationOf(cluster) === undefined;
+  if (name !== rootSecretNameOf(cluster) && !isCopyOfOwnData) return;
   const why = "the root password is needed to access the data on PVCs that outlive the cluster";
   yield act({ kind: "KeepPassword", name, resourceVersion, why });
 }

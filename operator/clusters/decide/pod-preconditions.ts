@@ -51,6 +51,8 @@ export function obstacleToPod(
   if (image !== undefined) return { reason: "ImageNotAllowed", message: image };
   const template = problemOfPod(observation, member);
   if (template !== undefined) return { reason: "TemplateRefused", message: template };
+  const { jwtProblem } = observation;
+  if (jwtProblem !== undefined) return { reason: "CredentialsMissing", message: jwtProblem };
   const certificate = problemToStart(observation, member);
   return certificate === undefined ? undefined : { reason: "CertificateProblem", message: certificate };
 }

@@ -73,6 +73,7 @@ export function statusOf(
     ...(report.certificates === undefined ? {} : { certificates: report.certificates }),
     ...recorded,
     ...migrationRecordOf(view.observation, step),
+    ...(before.secretCopies === undefined ? {} : { secretCopies: before.secretCopies }),
     ...backupStatusOf(view.observation),
     ...bindingStatusOf(view.observation),
     ...compactionRecordOf(view),

@@ -70,6 +70,8 @@ export class Run {
   readonly warnings: string[] = [];
   readonly fences: { readonly address: string; readonly atMs: number }[] = [];
   holder = 0;
+  /** The schema revision of the CRDs; undefined for the current one. */
+  crdRevision: number | undefined;
   /** Why users and roles cannot be listed. */
   accountsObstacle: string | undefined;
   fetchPage: PassPorts["fetchPage"] = async () => undefined;
@@ -313,7 +315,7 @@ export class Run {
       pki,
       makePassword: () => `password-${++this.#passwords}`,
       secrets: this.#secrets,
-      crdRevision: { read: async () => undefined },
+      crdRevision: { read: async () => this.crdRevision },
       fetchPage: this.fetchPage,
       clock: {
         nowMs: () => world.nowMs,

@@ -6,7 +6,7 @@ metadata:
   labels:
     servicebinding.io/provisioned-service: "true"
   annotations:
-    etcdlike.io/schema-revision: "18"
+    etcdlike.io/schema-revision: "19"
 spec:
   group: etcdlike.io
   scope: Namespaced
@@ -30,8 +30,8 @@ spec:
           x-kubernetes-validations:
             - rule: size(self.metadata.name) <= 43 && self.metadata.name.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$')
               message: metadata.name must be a DNS label of at most 43 characters that starts with a letter
-            - rule: "!has(oldSelf.status) || !has(oldSelf.status.clusterId) || (has(self.spec.bootstrap) == has(oldSelf.spec.bootstrap) && (!has(self.spec.bootstrap) || self.spec.bootstrap == oldSelf.spec.bootstrap || ((has(self.spec.bootstrap) && has(self.spec.bootstrap.migrateFrom)) && (has(oldSelf.spec.bootstrap) && has(oldSelf.spec.bootstrap.migrateFrom)))))"
-              message: spec.bootstrap cannot change once the cluster is formed
+            - rule: "!has(oldSelf.status) || !has(oldSelf.status.clusterId) || (!has(self.spec.bootstrap) && (has(oldSelf.spec.bootstrap) && has(oldSelf.spec.bootstrap.migrateFrom)) && has(oldSelf.status.migration) && oldSelf.status.migration.phase == 'Completed' && (!has(oldSelf.spec.bootstrap.migrateFrom.credentialsSecretRef) || (has(self.spec.auth) && has(self.spec.auth.credentialsSecretRef)) || (has(oldSelf.status.secretCopies) && oldSelf.status.secretCopies.exists(one, one.name.endsWith('-root-copy'))))) || (has(self.spec.bootstrap) == has(oldSelf.spec.bootstrap) && (!has(self.spec.bootstrap) || self.spec.bootstrap == oldSelf.spec.bootstrap || ((has(self.spec.bootstrap) && has(self.spec.bootstrap.migrateFrom)) && (has(oldSelf.spec.bootstrap) && has(oldSelf.spec.bootstrap.migrateFrom)))))"
+              message: spec.bootstrap cannot change once the cluster is formed; migrateFrom can be removed when the migration is completed and status.secretCopies lists the password
             - rule: "!has(oldSelf.status) || !has(oldSelf.status.clusterId) || !(has(self.spec.bootstrap) && has(self.spec.bootstrap.migrateFrom)) || !(has(oldSelf.spec.bootstrap) && has(oldSelf.spec.bootstrap.migrateFrom)) || (has(self.spec.bootstrap.migrateFrom.peerTls) == has(oldSelf.spec.bootstrap.migrateFrom.peerTls) && (!has(self.spec.bootstrap.migrateFrom.peerTls) || self.spec.bootstrap.migrateFrom.peerTls == oldSelf.spec.bootstrap.migrateFrom.peerTls) && has(self.spec.bootstrap.migrateFrom.clusterDomain) == has(oldSelf.spec.bootstrap.migrateFrom.clusterDomain) && (!has(self.spec.bootstrap.migrateFrom.clusterDomain) || self.spec.bootstrap.migrateFrom.clusterDomain == oldSelf.spec.bootstrap.migrateFrom.clusterDomain))"
               message: "peerTls and clusterDomain of migrateFrom cannot change once a member has been added: abort first"
             - rule: "!(has(self.spec.bootstrap) && has(self.spec.bootstrap.migrateFrom)) || self.spec.bootstrap.migrateFrom.goal != 'Abort' || !has(oldSelf.status) || !has(oldSelf.status.migration) || !(oldSelf.status.migration.phase in ['Removing', 'Securing', 'Completed'])"
@@ -1052,7 +1052,7 @@ spec:
                         - destination
                 bootstrap:
                   type: object
-                  description: Initial data of the cluster. Set exactly one of adoptFrom, migrateFrom and restoreFrom. If bootstrap is unset, the cluster starts empty. Immutable once the cluster is formed, except for the fields of migrateFrom.
+                  description: Initial data of the cluster. Set exactly one of adoptFrom, migrateFrom and restoreFrom. If bootstrap is unset, the cluster starts empty. Immutable once the cluster is formed, except for the fields of migrateFrom. It can be removed after a completed migration.
                   x-kubernetes-validations:
                     - rule: "[has(self.adoptFrom), has(self.migrateFrom), has(self.restoreFrom)].filter(given, given).size() == 1"
                       message: exactly one of adoptFrom, migrateFrom and restoreFrom must be set
@@ -1088,7 +1088,7 @@ spec:
                             pattern: ^https?://([A-Za-z0-9][-A-Za-z0-9.]*|\[[0-9a-fA-F:.]+\]):[0-9]{1,5}$
                         credentialsSecretRef:
                           type: object
-                          description: Secret in the same namespace with the credentials of a user that has the root role in the source. The operator keeps using it after the migration, in the place of spec.auth.credentialsSecretRef.
+                          description: Secret in the same namespace with the credentials of a user that has the root role in the source. The operator copies them into the Secret NAME-root-copy, and keeps using that copy after the migration.
                           properties:
                             name:
                               type: string
@@ -2206,6 +2206,27 @@ spec:
                   required:
                     - phase
                     - since
+                secretCopies:
+                  type: array
+                  description: Copies of the password and the JWT key of a migration's source. The operator and the members use them instead of the Secrets that the spec names.
+                  maxItems: 2
+                  x-kubernetes-list-type: map
+                  x-kubernetes-list-map-keys:
+                    - name
+                  items:
+                    type: object
+                    description: A Secret that the operator has copied.
+                    properties:
+                      name:
+                        type: string
+                        description: Name of the copy.
+                        maxLength: 253
+                      missingOriginal:
+                        type: string
+                        description: Name of the original, if it no longer exists.
+                        maxLength: 253
+                    required:
+                      - name
                 lastRestore:
                   type: object
                   description: The last in-place restore, whether it completed or was rejected.

@@ -1,0 +1,42 @@
+// Decides when the copy of a Secret follows its original, and reports Secrets that the cluster needs and that are missing.
+import { operatorUser } from "../../api/group.ts";
+import { credentialsRefOf, passwordKeyOf, rootPlaceOf } from "../../model/accounts.ts";
+import type { Observation } from "../../model/observation.ts";
+import { copyNameOf, usesCopy } from "../../model/secret-copies.ts";
+import { lockOutOf } from "./auth.ts";
+import { act, type Step } from "./decision.ts";
+
+export function* stepsToCopy(observation: Observation): Generator<Step> {
+  for (const { purpose, original, resourceVersion } of observation.outdatedCopies ?? []) {
+    if (purpose === "root" && resourceVersion !== undefined && !mayReplacePassword(observation)) continue;
+    const name = copyNameOf(observation.cluster, purpose);
+    yield act({ kind: "CopySecret", name, why: `copying Secret ${original} to ${name}` });
+  }
+}
+
+/** A chart may generate a new password that the members do not know. It must not overwrite the only one that works. */
+function mayReplacePassword(observation: Observation): boolean {
+  const { cluster, roster } = observation;
+  const { clusterId, accounts } = cluster.status ?? {};
+  if (clusterId === undefined) return true;
+  // The spec names another Secret now. It replaces the copy once the operator gets in without the copy.
+  if (!usesCopy(cluster, "root")) return roster !== undefined;
+  const hasOwnUser = accounts?.users.some(
+    ({ name, password }) => name === operatorUser && password !== undefined,
+  );
+  return (cluster.spec.auth?.enabled === true && hasOwnUser === true) || lockOutOf(observation) !== undefined;
+}
+
+/** Says which Secret will be missed at the next start of a member or the next login. AuthReady covers managed passwords. */
+export function missingSecretOf({ cluster, jwtProblem, passwords, auth }: Observation): string | undefined {
+  if (cluster.status?.clusterId === undefined) return undefined;
+  if (jwtProblem !== undefined)
+    return `${jwtProblem}, and no member can start without the JWT key: restore it, or name another key in spec.auth.jwt`;
+  const place = rootPlaceOf(cluster);
+  const isNeeded =
+    credentialsRefOf(cluster) !== undefined &&
+    cluster.spec.auth?.enabled === undefined &&
+    auth?.isEnabled !== false;
+  if (!isNeeded || passwords.has(passwordKeyOf(place))) return undefined;
+  return `Secret ${place.secret} does not exist: restore it, or name another one in spec.auth.credentialsSecretRef`;
+}

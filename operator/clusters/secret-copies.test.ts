@@ -1,0 +1,132 @@
+// The copies of a source's password and JWT key, and what happens when the originals change or are deleted.
+import assert from "node:assert/strict";
+import { generateKeyPairSync } from "node:crypto";
+import { test } from "node:test";
+import { textOf } from "./secrets.ts";
+import { completed } from "./testing/migration-scenarios.ts";
+import { Run } from "./testing/run.ts";
+import { OldCluster } from "./testing/source.ts";
+
+const jwt = { secretName: "key", key: "jwt.pem", signMethod: "EdDSA", ttlSeconds: 600 };
+
+async function createSecret(run: Run, name: string, entries: Record<string, string>): Promise<void> {
+  const data = Object.fromEntries(Object.entries(entries).map(([key, text]) => [key, btoa(text)]));
+  const body = { metadata: { name }, data };
+  await run.world.api.request({ method: "POST", path: "/api/v1/namespaces/default/secrets", body });
+}
+
+function createKey(run: Run): Promise<void> {
+  const pem = generateKeyPairSync("ed25519").privateKey.export({ type: "pkcs8", format: "pem" });
+  return createSecret(run, "key", { "jwt.pem": String(pem) });
+}
+
+async function takenOver(prepare: (run: Run) => void = () => {}): Promise<Run> {
+  const run = new Run({ spec: {} });
+  const old = new OldCluster(run);
+  prepare(run);
+  old.setGoal("Complete");
+  await completed(run, old);
+  await createKey(run);
+  run.set({ auth: { jwt } });
+  await run.until(() => run.isReady());
+  return run;
+}
+
+const podUids = (run: Run) => run.world.api.all("pods").map(({ metadata }) => metadata.uid);
+const mountedKeys = (run: Run) =>
+  JSON.stringify(run.world.api.all("pods")).match(/"(key|c-jwt-copy)"(?=,"def)/g);
+
+function copiedPassword(run: Run): string | undefined {
+  const copy = run.world.api.get("secrets", "c-root-copy");
+  return copy && textOf(copy, "password");
+}
+
+test("the password is copied during the dry run", async () => {
+  const run = new Run({ spec: {} });
+  const old = new OldCluster(run);
+  old.setGoal("Check");
+  await old.reach("Checked");
+  assert.equal(copiedPassword(run), "secret");
+});
+
+test("the cluster stays ready without the original Secrets, spec.bootstrap and its status", async () => {
+  const run = await takenOver();
+  const before = podUids(run);
+  run.warnings.length = 0;
+  for (const name of ["old", "key"]) run.world.api.erase("secrets", name);
+  await run.passFor(60);
+  assert.ok(run.isReady());
+  assert.deepEqual(
+    run.warnings.map((one) => one.split(" was ")[0]).sort(),
+    ["OriginalSecretDeleted: Secret key", "OriginalSecretDeleted: Secret old"],
+  );
+  run.set({ bootstrap: null, auth: { enabled: true } });
+  await run.replaceAlone();
+  await run.until(() => run.isReady());
+  assert.equal(run.world.accounts.users.get("root")?.password, "secret");
+  assert.deepEqual([podUids(run), mountedKeys(run)], [before, Array(3).fill('"c-jwt-copy"')]);
+});
+
+test("an earlier takeover gets its copies without a restart, and a Pod that cannot start is created again", async () => {
+  const run = await takenOver((one) => Object.assign(one, { crdRevision: 18 }));
+  assert.deepEqual([copiedPassword(run), mountedKeys(run)], [undefined, Array(3).fill('"key"')]);
+  const before = podUids(run);
+  run.crdRevision = undefined;
+  await run.passFor(60);
+  assert.deepEqual([copiedPassword(run), podUids(run)], ["secret", before]);
+  run.world.api.erase("secrets", "key");
+  const [name = ""] = run.world.podNames();
+  run.world.kill(name);
+  run.world.api.edit("pods", name, { status: { containerStatuses: [] } });
+  await run.until(() => mountedKeys(run)?.includes('"c-jwt-copy"') === true && run.isReady());
+});
+
+test("a changed original replaces the copy only when the members reject the copy", async () => {
+  const run = await takenOver();
+  run.world.api.edit("secrets", "old", { data: { "etcd-root-password": btoa("generated") } });
+  await run.passFor(60);
+  assert.deepEqual([copiedPassword(run), run.isReady()], ["secret", true]);
+  run.world.accounts.users.set("root", { password: "generated", roles: ["root"] });
+  await run.until(() => copiedPassword(run) === "generated" && run.isReady());
+});
+
+test("another Secret with a wrong password does not overwrite the copy", async () => {
+  const run = await takenOver();
+  await createSecret(run, "other", { username: "root", password: "wrong" });
+  run.set({ bootstrap: null, auth: { credentialsSecretRef: { name: "other" } } });
+  await run.passFor(60);
+  assert.deepEqual([copiedPassword(run), run.condition("Available")?.reason], ["secret", "LoginRefused"]);
+});
+
+test("with spec.auth.enabled, root's password follows the original, and a lost copy does not change it", async () => {
+  const run = await takenOver();
+  const password = () => run.world.accounts.users.get("root")?.password;
+  run.set({ auth: { enabled: true } });
+  run.world.api.edit("secrets", "old", { data: { "etcd-root-password": btoa("rotated") } });
+  await run.until(() => password() === "rotated");
+  run.set({ bootstrap: null });
+  run.world.api.erase("secrets", "c-root-copy");
+  await run.passFor(60);
+  assert.deepEqual([password(), run.condition("AuthReady")?.reason], ["rotated", "SecretMissing"]);
+});
+
+test("the copy of the password outlives a cluster whose PVCs do", async () => {
+  const run = await takenOver((one) => one.set({ storage: { reclaimPolicy: "Retain" } }));
+  run.world.api.erase("etcdlikeclusters", "c");
+  assert.deepEqual([copiedPassword(run), run.world.api.get("secrets", "c-jwt-copy")], ["secret", undefined]);
+});
+
+test("a missing JWT key is reported while the members run, and no member is stopped for an update", async () => {
+  const run = new Run({ spec: { auth: { jwt } } });
+  await createKey(run);
+  await run.until(() => run.isReady());
+  const before = podUids(run);
+  run.world.api.erase("secrets", "key");
+  await run.until(() => run.condition("Degraded")?.reason === "SecretMissing", 35);
+  assert.match(run.warnings.join(), /SecretMissing: Secret key does not exist, and no member can start/);
+  run.set({ restartedAt: "now" });
+  await run.passFor(30);
+  assert.deepEqual(podUids(run), before);
+  await createKey(run);
+  await run.until(() => run.isReady());
+});

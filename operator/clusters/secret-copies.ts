@@ -1,0 +1,113 @@
+// Reads and writes the copies of model/secret-copies.ts. decide/secret-copies.ts decides when one is written.
+import { annotations } from "../api/group.ts";
+import type { KubeClient } from "../kube/client.ts";
+import { kinds, resourcePath } from "../kube/objects.ts";
+import { namedCredentialsOf, rootUser } from "../model/accounts.ts";
+import { loginKeys } from "../model/names.ts";
+import type { Cluster } from "../model/objects.ts";
+import { ownerOf, secretLabelsOf } from "../model/owner.ts";
+import {
+  type CopyPurpose,
+  copyNameOf,
+  jwtCopyKey,
+  type OutdatedCopy,
+  usesCopy,
+} from "../model/secret-copies.ts";
+import { publicKeyIn } from "./jwt.ts";
+import { loginOf, loginType } from "./passwords.ts";
+import { create, ifThere, type Outcome, patch } from "./requests.ts";
+import { ownerProblemOf, type Secret, textOf } from "./secrets.ts";
+
+export function originalNameOf({ metadata }: Secret): string | undefined {
+  return metadata.annotations?.[annotations.copyOf];
+}
+
+/**
+ * Returns the cluster with status.secretCopies as of now, and the copies that differ from their originals. `labelled` are the
+ * Secrets with the cluster's label, and `read` reads any Secret of the namespace.
+ */
+export async function observeCopies(
+  cluster: Cluster,
+  labelled: readonly Secret[],
+  read: (name: string) => Promise<Secret | undefined>,
+): Promise<{ readonly cluster: Cluster; readonly outdatedCopies: readonly OutdatedCopy[] }> {
+  const { secretCopies: _, ...status } = cluster.status ?? {};
+  const secretCopies: { name: string; missingOriginal?: string }[] = [];
+  const outdatedCopies: OutdatedCopy[] = [];
+  const isTakeover = cluster.spec.bootstrap?.migrateFrom !== undefined || status.migration !== undefined;
+  for (const [purpose, original] of [
+    ["root", namedCredentialsOf(cluster)?.name],
+    ["jwt", cluster.spec.auth?.jwt?.secretName],
+  ] as const) {
+    const name = copyNameOf(cluster, purpose);
+    const copy = labelled.find(
+      (one) =>
+        one.metadata.name === name &&
+        originalNameOf(one) !== undefined &&
+        ownerProblemOf(one, cluster) === undefined,
+    );
+    if (original === undefined || original === name) {
+      // A lost copy stays on record. Otherwise the operator would give root a new random password.
+      if (purpose === "root" && (copy !== undefined || usesCopy(cluster, purpose)))
+        secretCopies.push({ name });
+      continue;
+    }
+    if (copy === undefined && !isTakeover) continue;
+    const secret = await read(original);
+    const isOfOriginal = copy !== undefined && originalNameOf(copy) === original;
+    if (isOfOriginal) secretCopies.push({ name, ...(secret === undefined && { missingOriginal: original }) });
+    const entries = secret && entriesOf(purpose, secret, cluster);
+    if (entries === undefined) continue;
+    if (!isOfOriginal || Object.entries(entries).some(([key, text]) => textOf(copy, key) !== text))
+      outdatedCopies.push({ purpose, original, entries, resourceVersion: copy?.metadata.resourceVersion });
+  }
+  const now = { ...status, ...(secretCopies.length > 0 && { secretCopies }) };
+  return { cluster: Object.keys(now).length === 0 ? cluster : { ...cluster, status: now }, outdatedCopies };
+}
+
+/** Returns the entries of the copy; undefined if the original holds no usable password or key. */
+function entriesOf(
+  purpose: CopyPurpose,
+  original: Secret,
+  cluster: Cluster,
+): OutdatedCopy["entries"] | undefined {
+  if (purpose === "jwt") {
+    const { key = "" } = cluster.spec.auth?.jwt ?? {};
+    return typeof publicKeyIn(original, key) === "string"
+      ? undefined
+      : { [jwtCopyKey]: textOf(original, key) ?? "" };
+  }
+  const { passwordKey } = namedCredentialsOf(cluster) ?? {};
+  const place = {
+    user: rootUser,
+    secret: original.metadata.name,
+    isMade: false,
+    ...(passwordKey && { passwordKey }),
+  };
+  const login = loginOf(original, place, cluster);
+  return login && { [loginKeys.name]: login.name, [loginKeys.password]: login.password };
+}
+
+/** Throws nameTaken if somebody else's Secret has the name. */
+export function writeCopy(
+  client: KubeClient,
+  cluster: Cluster,
+  { purpose, original, entries, resourceVersion }: OutdatedCopy,
+): Promise<Outcome> {
+  const at = { namespace: cluster.metadata.namespace, name: copyNameOf(cluster, purpose) };
+  const marks = { annotations: { [annotations.copyOf]: original } };
+  const data = Object.fromEntries(
+    Object.entries(entries).map(([key, text]) => [key, Buffer.from(text).toString("base64")]),
+  );
+  if (resourceVersion !== undefined)
+    return ifThere(
+      patch(client, resourcePath(kinds.secret, at), { metadata: { ...marks, resourceVersion }, data }),
+    );
+  return create(client, kinds.secret, at.namespace, {
+    apiVersion: "v1",
+    kind: "Secret",
+    type: purpose === "root" ? loginType : "Opaque",
+    metadata: { ...at, ...marks, labels: secretLabelsOf(cluster), ownerReferences: [ownerOf(cluster)] },
+    data,
+  });
+}
