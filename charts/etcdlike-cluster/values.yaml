@@ -4,6 +4,12 @@ nameOverride: ""
 fullnameOverride: ""
 # -- Number of members. It must be odd, or 0 to stop all members.
 replicaCount: 1
+# -- Additional labels for the EtcdLikeCluster, the Secrets, the members' Pods and the other objects that the operator creates.
+commonLabels: {}
+# -- Annotations for the EtcdLikeCluster, the Secrets and the two Services.
+commonAnnotations: {}
+# -- Domain of the Kubernetes cluster. Parent charts read it to build addresses. The operator has its own setting.
+clusterDomain: cluster.local
 
 auth:
   rbac:
@@ -97,7 +103,7 @@ podAntiAffinityPreset: soft
 
 # -- Fields of the EtcdLikeCluster's spec. They take precedence over what the other values set.
 spec: {}
-# -- Values that the chart neither applies nor rejects, such as `image` or `extraEnvVars.ETCD_ENABLE_PPROF`. List here the
+# -- Values that the chart neither applies nor rejects, such as `sidecars` or `extraEnvVars.ETCD_ENABLE_PPROF`. List here the
 # keys that a parent chart keeps in this chart's section for its own use.
 ignoredValues: []
 # -- Whether rendering fails if the operator's CRDs are missing. Turn it off to render the chart without a Kubernetes cluster.

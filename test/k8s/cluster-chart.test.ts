@@ -1,7 +1,7 @@
 // The cluster chart as a dependency of an application's chart, with a real Helm and a real API server.
 import assert from "node:assert/strict";
 import { cpSync, mkdirSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { after, before, test } from "node:test";
 import { stringify } from "yaml";
 import type { Cluster } from "../../operator/model/objects.ts";
@@ -21,13 +21,8 @@ before(async () => {
   kubectl = await kubectlFor(bed.adminKubeconfig);
   helm = await helmFor(bed.adminKubeconfig, bed.folder);
   parent = join(bed.folder, "application");
-  mkdirSync(parent);
+  cpSync(join(import.meta.dirname, "charts", "application"), parent, { recursive: true });
   cpSync(chart, join(parent, "charts", "etcdlike-cluster"), { recursive: true });
-  const dependencies = [{ name: "etcdlike-cluster", alias: "etcd", version: "*", condition: "etcd.enabled" }];
-  writeFileSync(
-    join(parent, "Chart.yaml"),
-    stringify({ apiVersion: "v2", name: "application", version: "1.0.0", dependencies }),
-  );
 });
 after(() => bed.stop());
 
@@ -158,7 +153,7 @@ test("the values that applications set reach the cluster", async () => {
 test("what the chart cannot apply is rejected by name, all at once, unless it is listed as ignored", async () => {
   const foreign = {
     image: { tag: "latest" },
-    prefix: "/gateway",
+    schedulerName: "mine",
     extraEnvVars: [{ name: "ETCD_ENABLE_PPROF", value: "true" }],
   };
   const wrong = {
@@ -171,7 +166,7 @@ test("what the chart cannot apply is rejected by name, all at once, unless it is
       "- auth.rbac.rootPasword is not supported",
       "- image.tag is not supported",
       "- persistence.enabled must be true",
-      "- prefix is not supported",
+      "- schedulerName is not supported",
       "- replicaCount must be 1, 3, 5, 7, 9 or 0, not 2",
       "- auth.token.ttl must be a whole number with the unit s, m or h, not 1h30m",
       "- extraEnvVars.ETCD_ENABLE_PPROF is not supported",
@@ -180,9 +175,141 @@ test("what the chart cannot apply is rejected by name, all at once, unless it is
   });
   await install("gateway", {
     ...foreign,
-    ignoredValues: ["image", "prefix", "extraEnvVars.ETCD_ENABLE_PPROF"],
+    ignoredValues: ["image", "schedulerName", "extraEnvVars.ETCD_ENABLE_PPROF"],
   });
   assert.deepEqual((await specOf("gateway-etcd")).options, {});
+});
+
+/** Saves the seconds that Helm needs to generate an RSA key. */
+const simple = { type: "simple" };
+
+async function dataOf(kind: "configmap" | "secret", name: string): Promise<Record<string, string>> {
+  return JSON.parse(await kubectl("get", kind, name, "-o", "jsonpath={.data}")) as Record<string, string>;
+}
+
+test("a parent with the values of APISIX finds the Service, and root's password if authentication is on", async () => {
+  const values = (create: boolean) => ({
+    ...{ replicaCount: 3, service: { port: 2379 }, prefix: "/routes", timeout: 30 },
+    image: { registry: "registry.example.com", repository: "mirror/etcd", tag: "3.6" },
+    auth: { rbac: { create, rootPassword: "" }, token: simple, tls: { enabled: false, verify: true } },
+    containerSecurityContext: { enabled: false },
+  });
+  await install("open", values(false));
+  assert.equal(
+    (await dataOf("configmap", "open-connection"))["service"],
+    "open-etcd.default.svc.cluster.local:2379",
+  );
+  assert.equal((await specOf("open-etcd")).auth, undefined);
+
+  await install("closed", values(true));
+  const { passwordSecret = "", passwordKey = "" } = await dataOf("configmap", "closed-connection");
+  const { auth, image } = await specOf("closed-etcd");
+  assert.deepEqual(auth?.credentialsSecretRef, { name: passwordSecret, passwordKey });
+  assert.deepEqual(Object.keys(await dataOf("secret", passwordSecret)), [passwordKey]);
+  assert.equal(image.repository, undefined);
+});
+
+test("a parent with the values of Milvus finds the host name of each member", async () => {
+  await install("vectors", {
+    ...{ name: "etcd", replicaCount: 3, service: { port: 2379, peerPort: 2380 }, pdb: { create: false } },
+    image: { repository: "vendor/etcd", tag: "3.5", pullPolicy: "IfNotPresent" },
+    auth: { rbac: { enabled: false, create: false }, token: { enabled: false } },
+    ...{ livenessProbe: { enabled: true, timeoutSeconds: 10 }, readinessProbe: { periodSeconds: 20 } },
+  });
+  const { replicas, services } = await specOf("vectors-etcd");
+  const { name, ordinals } = services.aliases?.[1] ?? {};
+  assert.deepEqual(
+    (await dataOf("configmap", "vectors-connection"))["members"]?.trim().split(" "),
+    Array.from(
+      { length: replicas },
+      (_, i) => `${ordinals?.prefix}-${i}.${name}.default.svc.cluster.local:2379`,
+    ),
+  );
+});
+
+test("other subcharts keep the common.names.fullname of their own library, however deep it is", async () => {
+  const copy = join(bed.folder, "with-library");
+  cpSync(parent, copy, { recursive: true });
+  const queue = join(copy, "charts", "queue");
+  const coordinator = join(queue, "charts", "coordinator");
+  const library = join(coordinator, "charts", "common");
+  mkdirSync(join(library, "templates"), { recursive: true });
+  for (const folder of [queue, coordinator, library])
+    writeFileSync(
+      join(folder, "Chart.yaml"),
+      stringify({ apiVersion: "v2", name: basename(folder), version: "1.0.0" }),
+    );
+  writeFileSync(
+    join(library, "templates", "_names.tpl"),
+    '{{ define "common.names.fullname" }}theirs{{ end }}',
+  );
+  const rendered = await helm("template", "shop", copy, "--set=etcd.requireOperator=false");
+  assert.match(rendered, /passwordSecret: theirs$/m);
+  assert.match(rendered, /^kind: EtcdLikeCluster\nmetadata:\n {2}name: "shop-etcd"$/m);
+});
+
+test("dots in the name of a release become dashes", async () => {
+  await install("my.app", { auth: { token: simple } });
+  assert.equal((await dataOf("configmap", "my.app-connection"))["passwordSecret"], "my-app-etcd");
+  const { services, auth } = await specOf("my-app-etcd");
+  assert.deepEqual(
+    [services.aliases?.map(({ name }) => name), auth?.credentialsSecretRef?.name],
+    [["my-app-etcd", "my-app-etcd-headless"], "my-app-etcd"],
+  );
+});
+
+test("values that Bitnami's chart renders as templates are rendered, and common metadata is applied", async () => {
+  const release = "{{ .Release.Name }}";
+  const near = (name: string) => ({
+    podAffinity: { requiredDuringSchedulingIgnoredDuringExecution: [{ topologyKey: name }] },
+  });
+  await install(
+    "tpl",
+    {
+      commonLabels: { team: release, tier: "common" },
+      commonAnnotations: { owner: '{{ include "common.names.fullname" . }}', note: "common" },
+      ...{ podLabels: { tier: `pod-${release}` }, podAnnotations: { revision: "{{ .Release.Revision }}" } },
+      ...{ nodeSelector: `pool: ${release}`, tolerations: [{ key: release }], affinity: near(release) },
+      resources: { limits: { memory: "{{ .Values.global.memory }}" } },
+      service: { annotations: { note: release }, headless: { annotations: { more: release } } },
+      extraEnvVars: [{ name: "ETCD_SNAPSHOT_COUNT", value: "{{ mul 2 500 }}" }],
+      auth: {
+        rbac: { rootPassword: "{{ as it is }}" },
+        token: simple,
+        client: {
+          secureTransport: true,
+          existingSecret: `${release}-tls`,
+          certFilename: "tls.crt",
+          certKeyFilename: "tls.key",
+        },
+      },
+    },
+    { global: { memory: "1Gi" } },
+  );
+  const { template, services, options, tls, objectLabels } = await specOf("tpl-etcd");
+  assert.deepEqual(template, {
+    ...{ labels: { team: "tpl", tier: "pod-tpl" }, annotations: { revision: "1" }, affinity: near("tpl") },
+    ...{
+      nodeSelector: { pool: "tpl" },
+      tolerations: [{ key: "tpl" }],
+      resources: { limits: { memory: "1Gi" } },
+    },
+    terminationGracePeriodSeconds: 30,
+  });
+  assert.deepEqual(
+    services.aliases?.map(({ annotations }) => annotations),
+    [
+      { owner: "tpl-etcd", note: "tpl" },
+      { owner: "tpl-etcd", note: "common", more: "tpl" },
+    ],
+  );
+  assert.deepEqual(
+    [objectLabels, options.snapshotCount, tls.client.secretName],
+    [{ team: "tpl", tier: "common" }, 1_000, "tpl-tls"],
+  );
+  const owners = "jsonpath={.items[*].metadata.annotations.owner}";
+  assert.equal(await kubectl("get", "elc,secrets", "-l=team=tpl", "-o", owners), "tpl-etcd tpl-etcd");
+  assert.equal(atob((await dataOf("secret", "tpl-etcd"))["etcd-root-password"] ?? ""), "{{ as it is }}");
 });
 
 test("the chart does not start an empty cluster in the place of etcd's data", async () => {

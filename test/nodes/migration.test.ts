@@ -153,8 +153,7 @@ describe("migrations", { concurrency: true }, () => {
     const { subject, chart } = migration;
     await migration.begin({});
     const values = "--set=replicaCount=3,persistence.size=1Gi,auth.token.ttl=1h";
-    const replaceChart = () =>
-      chart.helm("upgrade", clusterChart, values, "--take-ownership", "--force-conflicts");
+    const replaceChart = () => chart.helm("upgrade", clusterChart, values);
     await assert.rejects(replaceChart(), /the migration of EtcdLikeCluster v35-etcd is in phase/);
     await migration.abortAt("paused", inPhase("Paused"));
     await migration.confirm();
@@ -166,6 +165,9 @@ describe("migrations", { concurrency: true }, () => {
     await subject.kubectl("scale", `statefulset/${subject.name}`, "--replicas=1");
     await migration.expectNoRejoin();
 
+    const instructions = await replaceChart().catch((error: Error) => error.message);
+    for (const [, patch] of instructions.matchAll(/^kubectl patch .* --patch '(.*)'$/gm))
+      await subject.kubectl("patch", `elc/${subject.name}`, "--type=merge", `--patch=${patch}`);
     await replaceChart();
     await assert.rejects(subject.read(`statefulset/${subject.name}`), /NotFound/);
     await subject.until("the chart's spec is applied", async () => {

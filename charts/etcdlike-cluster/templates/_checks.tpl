@@ -7,9 +7,11 @@ auth.token.signMethod auth.token.ttl auth.client.secureTransport auth.client.ena
 persistence.size persistence.storageClass persistence.accessModes
 service.type service.port service.ports.client service.annotations service.labels service.headless.annotations
 networkPolicy.enabled networkPolicy.allowExternal autoCompactionMode autoCompactionRetention logLevel extraEnvVars
-resources podLabels podAnnotations nodeSelector tolerations affinity priorityClassName podAntiAffinityPreset
+commonLabels commonAnnotations resources podLabels podAnnotations nodeSelector tolerations affinity priorityClassName podAntiAffinityPreset
 auth.rbac.allowNoneAuthentication auth.client.useAutoTLS auth.peer.secureTransport auth.peer.useAutoTLS auth.peer.enableAuthentication
-clusterDomain initialClusterState removeMemberOnContainerTermination
+clusterDomain initialClusterState removeMemberOnContainerTermination preUpgradeJob
+livenessProbe readinessProbe startupProbe containerSecurityContext.enabled pdb.create name prefix timeout auth.tls
+{{- if regexMatch "(^|/)etcd$" (toString (dig "repository" "" (kindIs "map" .Values.image | ternary .Values.image dict))) }} image{{ end }}
 {{- end -}}
 
 {{/* Values that are accepted only if they ask for what the operator does anyway. */}}
@@ -19,7 +21,6 @@ auth.client.certFilename: tls.crt
 auth.client.certKeyFilename: tls.key
 disasterRecovery.enabled: "false"
 metrics.enabled: "false"
-pdb.create: "true"
 persistence.accessMode: ReadWriteOnce
 persistence.enabled: "true"
 resourcesPreset: none
@@ -113,9 +114,10 @@ volumePermissions.enabled: "false"
 {{- $cluster := lookup "etcdlike.io/v1alpha1" "EtcdLikeCluster" $namespace $name -}}
 {{- $phase := dig "status" "migration" "phase" "Checking" $cluster -}}
 {{- if and (dig "spec" "bootstrap" "migrateFrom" nil $cluster) (ne $phase "Completed") -}}
-{{- fail (printf "the migration of EtcdLikeCluster %s is in phase %s: wait until it is Completed" $name $phase) -}}
+{{- fail (printf "the migration of EtcdLikeCluster %s is in phase %s: wait until it is Completed before you replace the chart, which removes the old members' StatefulSet" $name $phase) -}}
 {{- end -}}
-{{- if and (not $cluster) (or (lookup "apps/v1" "StatefulSet" $namespace $full) (lookup "v1" "PersistentVolumeClaim" $namespace (printf "data-%s-0" $full))) -}}
+{{- if $cluster }}{{ include "etcdlike-cluster.checkAdoption" (merge (dict "Live" $cluster) .) -}}
+{{- else if or (lookup "apps/v1" "StatefulSet" $namespace $full) (lookup "v1" "PersistentVolumeClaim" $namespace (printf "data-%s-0" $full)) -}}
 {{- fail (printf "StatefulSet %s or its PVCs exist, and this chart would start an empty cluster in its place. Migrate it to an EtcdLikeCluster named %s first (spec.bootstrap.migrateFrom), or delete the StatefulSet and the PVCs data-%s-*." $full $name $full) -}}
 {{- end -}}
 {{- else if .Values.requireOperator -}}

@@ -1,7 +1,8 @@
 {{/* The name that Bitnami's chart would give to its objects. */}}
 {{- define "etcdlike-cluster.fullname" -}}
 {{- $name := .Values.nameOverride | default (eq .Chart.Name "etcdlike-cluster" | ternary "etcd" .Chart.Name) -}}
-{{- $full := contains $name .Release.Name | ternary .Release.Name (printf "%s-%s" .Release.Name $name) -}}
+{{- $release := regexReplaceAll "-?\\.[-.]*" .Release.Name "-" -}}
+{{- $full := contains $name $release | ternary $release (printf "%s-%s" $release $name) -}}
 {{- .Values.fullnameOverride | default $full | trunc 63 | trimSuffix "-" -}}
 {{- end -}}
 
@@ -11,10 +12,27 @@
 {{- le (len $full) 43 | ternary $full (printf "%s-%s" (trunc 34 $full) (sha256sum $full | trunc 8)) -}}
 {{- end -}}
 
-{{- define "etcdlike-cluster.labels" -}}
-app.kubernetes.io/name: etcdlike-cluster
-app.kubernetes.io/instance: {{ .Release.Name | quote }}
-app.kubernetes.io/managed-by: {{ .Release.Service | quote }}
+{{/* The labels and annotations of the chart's own objects. */}}
+{{- define "etcdlike-cluster.metadata" -}}
+{{- $values := include "etcdlike-cluster.values" . | fromJson -}}
+labels: {{ merge (dict "app.kubernetes.io/managed-by" .Release.Service) $values.commonLabels (dict "app.kubernetes.io/name" "etcdlike-cluster" "app.kubernetes.io/instance" .Release.Name) | toJson }}
+annotations: {{ toJson $values.commonAnnotations }}
+{{- end -}}
+
+{{/* Gives the values as JSON, after rendering those that Bitnami's chart treats as templates. Each may also be a string of YAML. */}}
+{{- define "etcdlike-cluster.values" -}}
+{{- $all := toJson .Values | fromJson -}}
+{{- range $key := list "commonLabels" "commonAnnotations" }}{{ if or (has $key $all.ignoredValues) (not (get $all $key)) }}{{ $_ := set $all $key dict }}{{ end }}{{ end -}}
+{{- $places := list (list $all "commonLabels" "commonAnnotations" "podLabels" "podAnnotations" "affinity" "nodeSelector" "tolerations" "resources" "extraEnvVars") (list $all.service "labels" "annotations") (list $all.service.headless "annotations") (list $all.auth.client "existingSecret") -}}
+{{- range $place := $places }}{{ range $key := rest $place -}}
+{{- $value := get (first $place) $key -}}
+{{- if or (contains "{{" (toJson $value)) (and (kindIs "string" $value) (contains ":" $value)) -}}
+{{- $parsed := tpl (kindIs "string" $value | ternary $value (toYaml $value)) $ | nindent 2 | print "value:" | fromYaml -}}
+{{- if $parsed.Error }}{{ fail (printf "%s is not valid YAML after its templates are rendered: %s" $key $parsed.Error) }}{{ end -}}
+{{- $_ := set (first $place) $key ($parsed.value | default dict) -}}
+{{- end -}}
+{{- end }}{{ end -}}
+{{- toJson $all -}}
 {{- end -}}
 
 {{/* Takes the root context, a Secret's name and a key. Gives the value in base64, or nothing. */}}

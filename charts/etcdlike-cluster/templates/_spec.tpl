@@ -49,12 +49,15 @@ storage:
   storageClassName: {{ quote . }}
   {{- end }}
 {{- $template := dict }}
-{{- range $field, $value := merge (dict "labels" .Values.podLabels "annotations" .Values.podAnnotations) (pick .Values "resources" "nodeSelector" "tolerations" "affinity" "priorityClassName") }}
+{{- range $field, $value := merge (dict "labels" (merge dict (.Values.podLabels | default dict) .Values.commonLabels) "annotations" .Values.podAnnotations) (pick .Values "resources" "nodeSelector" "tolerations" "affinity" "priorityClassName") }}
 {{- if $value }}{{ $_ := set $template $field $value }}{{ end }}
 {{- end }}
 template: {{ toJson $template }}
 {{- if eq .Values.podAntiAffinityPreset "hard" }}
 spread: { mode: Required, topologyKeys: [kubernetes.io/hostname] }
+{{- end }}
+{{- with .Values.commonLabels }}
+objectLabels: {{ toJson . }}
 {{- end }}
 services:
   aliases:
@@ -63,10 +66,10 @@ services:
       type: {{ quote .type }}
       port: {{ .port | default .ports.client | int }}
       labels: {{ .labels | default dict | toJson }}
-      annotations: {{ .annotations | default dict | toJson }}
+      annotations: {{ merge dict (.annotations | default dict) $.Values.commonAnnotations | toJson }}
     - name: {{ printf "%s-headless" $full | trunc 63 | trimSuffix "-" | quote }}
       ordinals: { prefix: {{ quote $full }} }
-      annotations: {{ .headless.annotations | default dict | toJson }}
+      annotations: {{ merge dict (.headless.annotations | default dict) $.Values.commonAnnotations | toJson }}
     {{- end }}
 access:
   {{- if not .Values.networkPolicy.enabled }}

@@ -7,7 +7,7 @@ kind: Secret
 metadata:
   name: {{ quote $full }}
   namespace: {{ quote $.Release.Namespace }}
-  labels: {{- include "etcdlike-cluster.labels" $ | nindent 4 }}
+  {{- include "etcdlike-cluster.metadata" $ | nindent 2 }}
 data:
   etcd-root-password: {{ include "etcdlike-cluster.text" .rbac.rootPassword | b64enc | default $stored | default (randAlphaNum 32 | b64enc) | quote }}
 {{- end }}
@@ -20,7 +20,7 @@ kind: Secret
 metadata:
   name: {{ quote $name }}
   namespace: {{ quote $.Release.Namespace }}
-  labels: {{- include "etcdlike-cluster.labels" $ | nindent 4 }}
+  {{- include "etcdlike-cluster.metadata" $ | nindent 2 }}
 data:
   {{ quote .token.privateKey.filename }}: {{ if $stored }}{{ quote $stored }}{{ else }}{{ genPrivateKey "rsa" | b64enc | quote }}{{ end }}
 {{- end }}

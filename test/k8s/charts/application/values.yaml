@@ -1,0 +1,3 @@
+etcd:
+  service:
+    port: 2379
