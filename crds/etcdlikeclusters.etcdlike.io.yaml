@@ -1695,6 +1695,9 @@ spec:
                           default: 1000000000
                           minimum: 0
                           maximum: 1000000000000
+                membershipProtection:
+                  type: boolean
+                  description: Whether members reject additions, removals and promotions that do not come from the operator. If unset, status.membershipProtection applies. It needs spec.version 0.3.0 or newer. Changing it triggers a rolling update.
                 restartedAt:
                   type: string
                   description: Set this to a new value, usually the current time, to trigger a rolling restart of the members.
@@ -1789,6 +1792,50 @@ spec:
                   enum:
                     - OwnNamespace
                   description: Which clients may connect if spec.access is unset. It is missing on clusters that were open to all clients before spec.access existed.
+                membershipProtection:
+                  type: boolean
+                  description: The default of spec.membershipProtection. It is true, except on clusters that were created before that field existed.
+                aliases:
+                  type: array
+                  description: Addresses of the Services of spec.services.aliases. A deleted one gets them again.
+                  maxItems: 8
+                  x-kubernetes-list-type: map
+                  x-kubernetes-list-map-keys:
+                    - name
+                  items:
+                    type: object
+                    description: A Service as it was last seen.
+                    properties:
+                      name:
+                        type: string
+                        description: Name of the Service.
+                        maxLength: 253
+                      type:
+                        type: string
+                        description: Type of the Service.
+                        maxLength: 253
+                      clusterIPs:
+                        type: array
+                        description: Its cluster IPs.
+                        maxItems: 2
+                        x-kubernetes-list-type: atomic
+                        items:
+                          type: string
+                          description: An IP address, or None.
+                          maxLength: 253
+                      portName:
+                        type: string
+                        description: Name of its port.
+                        maxLength: 253
+                      nodePort:
+                        type: integer
+                        format: int32
+                        description: Its node port.
+                        minimum: 0
+                    required:
+                      - name
+                      - type
+                      - clusterIPs
                 leader:
                   type: string
                   description: Name of the member that is the Raft leader.
@@ -2124,7 +2171,7 @@ spec:
                       description: Time when the current phase started.
                     checks:
                       type: array
-                      description: Results of the checks that precede the first change.
+                      description: Results of the checks. All but Hashes precede the first change.
                       maxItems: 16
                       x-kubernetes-list-type: map
                       x-kubernetes-list-map-keys:
@@ -2144,7 +2191,9 @@ spec:
                               - FaultTolerance
                               - Authentication
                               - HandOver
+                              - UpgradeHook
                               - Peers
+                              - Hashes
                             description: Name of the check.
                           passed:
                             type: boolean

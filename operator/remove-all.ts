@@ -1,6 +1,6 @@
 // `etcdlike-operator remove-all`: deletes everything that is declared, and waits until the operator has let it go. The
 // chart runs it before it deletes the definitions and the operator itself, after which nobody would take finalizers off.
-import { archiveFinalizer, memberFinalizer, snapshotFinalizer } from "./api/group.ts";
+import { archiveFinalizer, memberFinalizer, migrationFinalizer, snapshotFinalizer } from "./api/group.ts";
 import { isAnother, isStatus, type KubeClient, patchTypes } from "./kube/client.ts";
 import { type KubeObject, kinds, type Resource, resourcePath } from "./kube/objects.ts";
 import { type Clock, pause } from "./lib/clock.ts";
@@ -28,7 +28,12 @@ const rounds: readonly Round[] = [
   { declared: [kinds.cluster], made: [kinds.member], patienceMs: 60_000 },
 ];
 const pollMs = 1_000;
-const ownFinalizers: readonly string[] = [archiveFinalizer, memberFinalizer, snapshotFinalizer];
+const ownFinalizers: readonly string[] = [
+  archiveFinalizer,
+  memberFinalizer,
+  migrationFinalizer,
+  snapshotFinalizer,
+];
 
 interface Found {
   readonly resource: Resource;

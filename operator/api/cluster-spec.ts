@@ -345,6 +345,14 @@ export const clusterSpec = object(
     monitoring,
     backup: optional(backupSpec),
     bootstrap: optional(bootstrapSpec),
+    membershipProtection: optional(
+      boolean({
+        description:
+          "Whether members reject additions, removals and promotions that do not come from the operator. " +
+          "If unset, status.membershipProtection applies. It needs spec.version 0.3.0 or newer. Changing " +
+          "it triggers a rolling update.",
+      }),
+    ),
     restartedAt: optional(
       smallText(
         "Set this to a new value, usually the current time, to trigger a rolling restart of the members.",

@@ -116,6 +116,19 @@ const operation = object(
 
 export type Operation = Infer<typeof operation>;
 
+const aliasStatus = object(
+  {
+    name: name("Name of the Service."),
+    type: name("Type of the Service."),
+    clusterIPs: list(name("An IP address, or None."), { description: "Its cluster IPs.", maxItems: 2 }),
+    portName: optional(name("Name of its port.")),
+    nodePort: optional(count("Its node port.")),
+  },
+  { description: "A Service as it was last seen." },
+);
+
+export type AliasStatus = Infer<typeof aliasStatus>;
+
 /** The operator changes and deletes no user or role that is not here. */
 const accountsRecord = object(
   {
@@ -204,6 +217,20 @@ export const clusterStatus = object(
         description:
           "Which clients may connect if spec.access is unset. It is missing on clusters that were open " +
           "to all clients before spec.access existed.",
+      }),
+    ),
+    membershipProtection: optional(
+      boolean({
+        description:
+          "The default of spec.membershipProtection. It is true, except on clusters that were created " +
+          "before that field existed.",
+      }),
+    ),
+    aliases: optional(
+      list(aliasStatus, {
+        description: "Addresses of the Services of spec.services.aliases. A deleted one gets them again.",
+        maxItems: 8,
+        keys: ["name"],
       }),
     ),
     leader: optional(name("Name of the member that is the Raft leader.")),

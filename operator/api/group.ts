@@ -18,7 +18,7 @@ export const accountsRevision = 7;
 export const archiveConditionRevision = 18;
 /** From this revision on the CRDs accept LoginRefused as the health of a member. */
 export const loginHealthRevision = 18;
-/** From this revision on the CRDs keep status.secretCopies, and accept the checks UpgradeHook and Hashes. */
+/** From this revision on the CRDs keep status.secretCopies and status.aliases, and accept the checks UpgradeHook and Hashes. */
 export const takeoverRevision = 19;
 export const schemaRevisionAnnotation = `${group}/schema-revision`;
 
@@ -83,6 +83,10 @@ export const annotations = {
   deliveredFrom: `${group}/delivered-from`,
   /** On Services: an entry of spec.services.aliases asked for it. */
   alias: `${group}/alias`,
+  /** On a migration's source StatefulSet, set by users: `disabled` says that its chart's pre-upgrade hook does not run. */
+  preUpgradeHook: `${group}/pre-upgrade-hook`,
+  /** On clusters, set by users: `true` lets a deletion go on in the middle of a migration. */
+  forceDelete: `${group}/force-delete`,
   /** On the copy of a Secret: the name of the original. */
   copyOf: `${group}/copy-of`,
   quarantineReason: `${group}/quarantine-reason`,
@@ -119,6 +123,9 @@ export const memberFinalizer = `${group}/member`;
 
 /** On clusters with a continuous archive: the archiver stores the last write before it is deleted with the cluster. */
 export const archiveFinalizer = `${group}/archive`;
+
+/** On clusters in a migration: the new members leave the source before they are deleted with the cluster. */
+export const migrationFinalizer = `${group}/migration`;
 
 /** On snapshots: the operator removes the stored file, if it is to go, before the object is deleted. */
 export const snapshotFinalizer = `${group}/snapshot`;

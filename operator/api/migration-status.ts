@@ -32,7 +32,9 @@ const check = object(
         "FaultTolerance",
         "Authentication",
         "HandOver",
+        "UpgradeHook",
         "Peers",
+        "Hashes",
       ],
       { description: "Name of the check." },
     ),
@@ -68,7 +70,7 @@ export const migrationStatus = object(
     since: dateTime("Time when the current phase started."),
     checks: optional(
       list(check, {
-        description: "Results of the checks that precede the first change.",
+        description: "Results of the checks. All but Hashes precede the first change.",
         maxItems: 16,
         keys: ["name"],
       }),

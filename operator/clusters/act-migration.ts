@@ -1,8 +1,10 @@
 // Performs the actions that only a migration needs.
+import { annotations as notes } from "../api/group.ts";
 import type { Json } from "../api/schema.ts";
 import { fieldManager, isAnother, isStatus, type KubeClient } from "../kube/client.ts";
 import { type KubeObject, kinds, resourcePath } from "../kube/objects.ts";
 import { must, never } from "../lib/assert.ts";
+import { secondTime } from "../lib/time.ts";
 import type { Observation } from "../model/observation.ts";
 import { ownerOf } from "../model/owner.ts";
 import { checkPodOf, sourceSnapshotOf } from "../render/migration.ts";
@@ -49,7 +51,7 @@ export async function actOnMigration(
   }
 }
 
-/** Returns the merge patch. The Service keeps its cluster IP, its type, and the labels and annotations that it has. */
+/** Returns the merge patch. The Service keeps its cluster IP, its type, its node port, and the labels and annotations that it has. */
 function takeOverOf(
   observation: Observation,
   { name, uid }: { readonly name: string; readonly uid: string },
@@ -73,6 +75,7 @@ function takeOverOf(
       // Helm and Argo CD would otherwise delete the Service together with the source's chart.
       annotations: {
         ...annotations,
+        [notes.writtenAt]: secondTime(observation.nowMs),
         "helm.sh/resource-policy": "keep",
         "argocd.argoproj.io/sync-options": "Prune=false,Delete=false",
       },

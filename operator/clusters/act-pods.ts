@@ -24,7 +24,9 @@ export async function createPod(
   } catch (error) {
     if (!isStatus(error, 400) || !error.message.includes("strict decoding error")) throw error;
     const outcome = await create(client, kinds.pod, namespace, pod);
-    return outcome.kind === "Done" ? { ...outcome, ignored: error.message } : outcome;
+    return outcome.kind === "Done"
+      ? { ...outcome, warning: { reason: "UnknownField", message: error.message } }
+      : outcome;
   }
 }
 

@@ -27,6 +27,7 @@ import { createPod, tryPod } from "./act-pods.ts";
 import { deleteBinding, writeBinding } from "./bindings.ts";
 import { type Action, isAboutCertificates } from "./decide/action.ts";
 import { endpointOf } from "./endpoint.ts";
+import { updateFinalizers } from "./finalizers.ts";
 import { type LastWritePorts, stopMembers } from "./last-writes.ts";
 import { makeSecret } from "./passwords.ts";
 import { create, done, ifThere, type Outcome, patch, remove, resize } from "./requests.ts";
@@ -47,7 +48,7 @@ export async function perform(ports: ActPorts, observation: Observation, action:
   const at = (resource: Resource, name: string) => resourcePath(resource, { namespace, name });
   switch (action.kind) {
     case "CreateObject":
-      return createObject(client, observation, action.object);
+      return createObject(ports, observation, action.object);
     case "ApplyObject":
       return applyObject(client, observation, action.object, action.uid);
     case "DeleteAlias":
@@ -57,6 +58,9 @@ export async function perform(ports: ActPorts, observation: Observation, action:
     case "CreateCheckPod":
     case "CreateSnapshot":
       return actOnMigration(client, observation, action);
+    case "ReleaseCluster":
+      await updateFinalizers(ports, observation.cluster, []);
+      return done;
     case "OwnObject":
       return own(client, observation, action.object);
     case "LabelObject": {

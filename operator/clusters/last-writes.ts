@@ -1,8 +1,8 @@
 // Gets the last acknowledged write into the continuous archive before all members stop, for a restore or a deletion. The
 // operator fences client writes on every member, and waits until the archiver reports that it has stored everything up to
 // the fence. Nothing is recorded: the fence expires by itself, and an operator that restarts sets it again.
-import { archiveFinalizer, labels } from "../api/group.ts";
-import { ApiError, type KubeClient } from "../kube/client.ts";
+import { labels } from "../api/group.ts";
+import type { KubeClient } from "../kube/client.ts";
 import { kinds, resourcePath } from "../kube/objects.ts";
 import { type Clock, pause } from "../lib/clock.ts";
 import { describeError } from "../lib/log.ts";
@@ -14,7 +14,7 @@ import type { Observation } from "../model/observation.ts";
 import { isAtLeast030 } from "../model/releases.ts";
 import { archiveLabelOf } from "../render/archive.ts";
 import { endpointOf } from "./endpoint.ts";
-import { ifThere, patch, remove } from "./requests.ts";
+import { ifThere, remove } from "./requests.ts";
 import type { Pod } from "./state.ts";
 
 export interface LastWritePorts {
@@ -92,32 +92,4 @@ async function archiveStatusOf({ client, fetchPage }: LastWritePorts, { metadata
   const address = items.find(({ status }) => status?.phase === "Running")?.status?.podIP;
   const text = address && (await fetchPage(hostPort(address, metricsPort), "/status"));
   return archiverReportOf(text ?? "")?.reported;
-}
-
-export function hasArchiveFinalizer(cluster: Cluster | undefined): cluster is Cluster {
-  return cluster?.metadata.finalizers?.includes(archiveFinalizer) === true;
-}
-
-/**
- * Adds or removes the finalizer that keeps the archiver running during a deletion. Resolves to true if it has changed the
- * cluster. A rejection, for example by RBAC rules of an earlier release, only causes a warning.
- */
-export async function updateArchiveFinalizer(ports: LastWritePorts, cluster: Cluster): Promise<boolean> {
-  const { spec, metadata } = cluster;
-  const { namespace, name, resourceVersion, deletionTimestamp, finalizers = [] } = metadata;
-  const isWanted = spec.backup?.continuous !== undefined && isAtLeast030(spec.version) && !deletionTimestamp;
-  if (isWanted === finalizers.includes(archiveFinalizer)) return false;
-  const others = finalizers.filter((one) => one !== archiveFinalizer);
-  const body = {
-    metadata: { resourceVersion, finalizers: isWanted ? [...others, archiveFinalizer] : others },
-  };
-  try {
-    await ifThere(patch(ports.client, resourcePath(kinds.cluster, { namespace, name }), body));
-    return true;
-  } catch (error) {
-    if (!(error instanceof ApiError) || deletionTimestamp !== undefined) throw error;
-    const message = `cannot update the finalizer ${archiveFinalizer}: ${error.message}`;
-    ports.tell(cluster, { type: "Warning", reason: "FinalizerNotUpdated", message });
-    return false;
-  }
 }

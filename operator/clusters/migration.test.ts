@@ -21,7 +21,7 @@ test("a dry run reports every check and changes nothing", async () => {
   old.setGoal("Check");
   await old.reach("Checked");
   await run.passFor(120);
-  assert.equal(old.migration?.checks?.filter(({ passed }) => passed).length, 9);
+  assert.equal(old.migration?.checks?.filter(({ passed }) => passed).length, 10);
   assert.match(run.condition("Ready")?.message ?? "", /all checks passed/);
   assert.deepEqual([old.state, run.world.history, run.world.api.all("etcdlikesnapshots")], [before, [], []]);
   assert.ok(await run.isAtRest());
@@ -108,6 +108,7 @@ for (const [count, replicas, votersAtPause] of [
       [run.condition("Ready")?.reason, run.condition("Available")?.reason],
       ["MigrationPaused", "QuorumHealthy"],
     );
+    assert.equal(run.condition("Degraded")?.status, "False");
     assert.deepEqual([old.replicas, old.hostNames, run.warnings], [count, [], []]);
     assert.ok(await run.isAtRest());
     old.setGoal("Complete");

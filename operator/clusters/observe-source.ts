@@ -1,4 +1,5 @@
 // Reads the source of a migration: its members, its StatefulSet, and the Pod that checks the peer connections.
+
 import type { KeyObject } from "node:crypto";
 import { annotations } from "../api/group.ts";
 import type { MigrationSpec } from "../api/migration-spec.ts";
@@ -24,6 +25,7 @@ import { readJwt } from "./jwt.ts";
 import type { SecretReader } from "./secret-reader.ts";
 import { ownerProblemOf, secretFactOf, textOf } from "./secrets.ts";
 import type { Pod } from "./state.ts";
+import { upgradeHookOf } from "./upgrade-hook.ts";
 
 interface Ports {
   readonly client: KubeClient;
@@ -49,9 +51,12 @@ export async function observeSource(ports: Ports, given: Given): Promise<Observe
   const { cluster, spec, pods, logins } = given;
   const checkPod = pods.find(({ metadata }) => metadata.name === checkPodNameOf(cluster));
   const name = spec.takeOver?.statefulSet;
+  const named = name === undefined ? undefined : await statefulSetOf(ports.client, cluster, name);
   const objects = {
     ...(checkPod === undefined ? {} : { checkPod: checkPodFactOf(checkPod) }),
-    ...(name === undefined ? {} : { statefulSet: await statefulSetOf(ports.client, cluster, name) }),
+    ...(named === undefined
+      ? {}
+      : { statefulSet: typeof named === "string" ? named : statefulSetFactOf(named) }),
   };
   const access = await accessOf(ports, given);
   if (typeof access === "string") {
@@ -70,9 +75,15 @@ export async function observeSource(ports: Ports, given: Given): Promise<Observe
           voter.answer.token,
           given,
         );
+  const isBeforeJoining = cluster.status?.clusterId === undefined;
+  // Without takeOver, the name of a member tells that of its StatefulSet.
+  const guessed = /^([a-z0-9][-a-z0-9]*)-\d+$/.exec(roster?.members[0]?.name ?? "")?.[1];
+  const statefulSet =
+    isBeforeJoining && (named ?? (guessed && (await statefulSetOf(ports.client, cluster, guessed))));
   return {
     source: {
       ...objects,
+      ...(typeof statefulSet === "object" && { hook: await upgradeHookOf(ports.client, statefulSet) }),
       ...reach.source,
       roster,
       ...(problem === undefined ? {} : { problem }),
@@ -190,22 +201,25 @@ async function statefulSetOf(
   client: KubeClient,
   cluster: Cluster,
   name: string,
-): Promise<StatefulSetFact | string> {
+): Promise<StatefulSet | string> {
   try {
     const path = resourcePath(kinds.statefulSet, { namespace: cluster.metadata.namespace, name });
-    const { metadata, spec } = (await client.request({ method: "GET", path })) as StatefulSet;
-    const owner = metadata.ownerReferences?.find(({ controller }) => controller === true);
-    return {
-      uid: metadata.uid ?? "",
-      replicas: spec?.replicas ?? 1,
-      deletesVolumes: spec?.persistentVolumeClaimRetentionPolicy?.whenScaled === "Delete",
-      ...(owner === undefined ? {} : { controller: `${owner.kind} ${owner.name}` }),
-    };
+    return (await client.request({ method: "GET", path })) as StatefulSet;
   } catch (error) {
     if (isStatus(error, 404)) return `StatefulSet ${name} does not exist`;
     if (isStatus(error, 403)) return `the operator may not read StatefulSet ${name}: upgrade its chart`;
     throw error;
   }
+}
+
+function statefulSetFactOf({ metadata, spec }: StatefulSet): StatefulSetFact {
+  const owner = metadata.ownerReferences?.find(({ controller }) => controller === true);
+  return {
+    uid: metadata.uid ?? "",
+    replicas: spec?.replicas ?? 1,
+    deletesVolumes: spec?.persistentVolumeClaimRetentionPolicy?.whenScaled === "Delete",
+    ...(owner === undefined ? {} : { controller: `${owner.kind} ${owner.name}` }),
+  };
 }
 
 function checkPodFactOf({ metadata, status }: Pod): CheckPodFact {

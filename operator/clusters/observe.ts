@@ -272,6 +272,27 @@ async function hashesOf({ members }: ObservePorts, observation: Observation): Pr
   return new Map(found.flatMap(([name, hash]) => (hash === undefined ? [] : [[name, hash] as const])));
 }
 
+/** Hashes all members that respond. A result only serves for the same members, goal and phase of the migration. */
+export function compareMembers(
+  { members }: ObservePorts,
+  observation: Observation,
+): Promise<Observation["comparison"]> {
+  const { cluster, probes } = observation;
+  const names = Object.keys(probes).filter((name) => probes[name]?.isAnswered === true);
+  const voter = names.find((name) => probes[name]?.isAnswered === true && probes[name].isParticipating);
+  const loginAt = endpointOf(observation, must(voter, "members are compared with a quorum in reach"));
+  const key = [
+    cluster.metadata.uid,
+    cluster.status?.migration?.since,
+    migrationOf(cluster)?.goal,
+    ...names,
+  ].join();
+  return members.hashAll(
+    key,
+    new Map(names.map((name) => [name, { ...endpointOf(observation, name), loginAt }])),
+  );
+}
+
 async function authOf(
   { members }: ObservePorts,
   at: Endpoint,

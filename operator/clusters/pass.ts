@@ -11,7 +11,7 @@
 // - The operator authenticates as a user of its own, so that it can change root's password, and as root if that fails.
 
 import type { ClusterStatus } from "../api/cluster-status.ts";
-import { memberFinalizer } from "../api/group.ts";
+import { archiveFinalizer, memberFinalizer } from "../api/group.ts";
 import { isAnother, isStatus, type KubeClient, patchTypes } from "../kube/client.ts";
 import { kinds, resourcePath } from "../kube/objects.ts";
 import { type Refusal, refusalOf } from "../kube/refusal.ts";
@@ -20,6 +20,7 @@ import { canonical } from "../lib/canonical.ts";
 import { describeError } from "../lib/log.ts";
 import { isWithin } from "../lib/time.ts";
 import { MemberError } from "../member/port.ts";
+import { holdsDeletion } from "../model/migration.ts";
 import type { Cluster, Defrag, Member } from "../model/objects.ts";
 import type { Observation } from "../model/observation.ts";
 import { reportsWithoutCluster, writeAccountStatuses } from "./account-status.ts";
@@ -29,9 +30,10 @@ import { type Action, isAboutCertificates, isGrave, memberOf, subjectOf } from "
 import { decide } from "./decide/decide.ts";
 import type { Decision, Step } from "./decide/decision.ts";
 import { statusWithoutCluster } from "./decide/defragment.ts";
-import { hasArchiveFinalizer, stopMembers, updateArchiveFinalizer, warnOfLastWrites } from "./last-writes.ts";
+import { hasOwnFinalizer, updateFinalizers } from "./finalizers.ts";
+import { stopMembers, warnOfLastWrites } from "./last-writes.ts";
 import { memberStatusesOf } from "./member-status.ts";
-import { type ObservePorts, observe } from "./observe.ts";
+import { compareMembers, type ObservePorts, observe } from "./observe.ts";
 import type { Remains } from "./readers.ts";
 import type { ClusterState } from "./state.ts";
 
@@ -59,7 +61,7 @@ export async function pass(ports: PassPorts, namespace: string, name: string): P
   if (isGone(cached)) {
     const remains = await ports.readRemains(namespace, name);
     if (!isGone(remains)) return 0;
-    if (hasArchiveFinalizer(remains.cluster)) return finalize(ports, remains.cluster);
+    if (hasOwnFinalizer(remains.cluster)) return finalize(ports, remains.cluster);
     await releaseMembers(ports, remains.members);
     for (const { metadata } of cached.deliveries ?? []) {
       await deleteBinding(
@@ -74,16 +76,24 @@ export async function pass(ports: PassPorts, namespace: string, name: string): P
   }
   const other = otherOperatorOf(ports, cached.cluster);
   if (other !== undefined) return otherOperatorMs;
-  if (cached.cluster !== undefined && (await updateArchiveFinalizer(ports, cached.cluster))) return 0;
+  if (cached.cluster !== undefined && (await updateFinalizers(ports, cached.cluster))) return 0;
   await releaseMembers(ports, ofEarlier(cached));
   let observation = await observe(ports, cached);
   let decision = decide(observation);
+  if (decision.step.kind === "Wait" && decision.step.needsComparison === true) {
+    observation = { ...observation, comparison: await compareMembers(ports, observation) };
+    decision = decide(observation);
+  }
   // The observation's cluster already has some fields of the new status.
   let stored = must(cached.cluster, "a cluster that is not gone exists");
   if (needsFreshReading(decision)) {
     const fresh = await ports.readFresh(namespace, name);
     if (isGone(fresh)) return 0;
-    observation = await observe(ports, { ...fresh, deliveries: cached.deliveries ?? [] });
+    const isSame = fresh.cluster?.metadata.resourceVersion === stored.metadata.resourceVersion;
+    observation = {
+      ...(await observe(ports, { ...fresh, deliveries: cached.deliveries ?? [] })),
+      comparison: isSame ? observation.comparison : undefined,
+    };
     decision = decide(observation);
     stored = fresh.cluster ?? stored;
   }
@@ -103,7 +113,8 @@ async function finalize(ports: PassPorts, cluster: Cluster): Promise<number> {
   const { namespace, name, uid, finalizers = [], deletionTimestamp = "" } = cluster.metadata;
   // With --cascade=orphan the members go on. Once that finalizer is gone, the cluster owns none of them any more.
   try {
-    const state = finalizers.includes("orphan") ? undefined : await ports.readFresh(namespace, name);
+    const isArchived = finalizers.includes(archiveFinalizer) && !finalizers.includes("orphan");
+    const state = !isArchived ? undefined : await ports.readFresh(namespace, name);
     if (state?.cluster?.metadata.uid === uid) {
       const observation = await observe(ports, state);
       const isOwned = (pod: string) => observation.members.some(({ metadata }) => metadata.name === pod);
@@ -117,7 +128,7 @@ async function finalize(ports: PassPorts, cluster: Cluster): Promise<number> {
     if (isWithin(finalizeRetryMs, deletionTimestamp, ports.clock.wallMs())) throw error;
     warnOfLastWrites(ports, cluster, describeError(error));
   }
-  await updateArchiveFinalizer(ports, cluster);
+  await updateFinalizers(ports, cluster);
   return 0;
 }
 
@@ -133,10 +144,8 @@ async function act(ports: PassPorts, observation: Observation, action: Action): 
       await writeStatus(ports, observation.cluster, { ...status, ...accounts });
     }
     if (outcome.kind === "Done") {
-      if (outcome.ignored !== undefined) {
-        const event = { type: "Warning", reason: "UnknownField", message: outcome.ignored } as const;
-        ports.tell(observation.cluster, event);
-      }
+      if (outcome.warning !== undefined)
+        ports.tell(observation.cluster, { type: "Warning", ...outcome.warning });
       return 0;
     }
     const operation = observation.cluster.status?.operation;
@@ -211,7 +220,9 @@ function needsFreshReading({ step, status }: Decision): boolean {
 }
 
 function isGone({ cluster }: Pick<ClusterState, "cluster">): boolean {
-  return cluster === undefined || cluster.metadata.deletionTimestamp !== undefined;
+  return (
+    cluster === undefined || (cluster.metadata.deletionTimestamp !== undefined && !holdsDeletion(cluster))
+  );
 }
 
 /** Members of a cluster that was deleted, and declared again before they were gone. */
@@ -309,6 +320,7 @@ function isNews({ status }: Cluster, { reason, message }: Step & { readonly kind
 
 /** Events for what changed: an operation that began or ended, and conditions that turned bad or good. */
 function announce(ports: PassPorts, cluster: Cluster, { status, step }: Decision): void {
+  if (step.warning !== undefined) ports.tell(cluster, { type: "Warning", ...step.warning });
   if (step.kind === "Begin") {
     const { type, member, reason } = step.operation;
     ports.tell(cluster, { type: "Normal", reason: `${type}Started`, message: `${member}: ${reason}` });

@@ -7,11 +7,11 @@ import { amountOf } from "../lib/quantity.ts";
 import type { VolumeClaim } from "./state.ts";
 
 /**
- * `ignored`: what Kubernetes has left out. `NotYet`: the members refuse for now. `Unhealthy`: they take no new member while one
+ * `warning` becomes an Event. `NotYet`: the members refuse for now. `Unhealthy`: they take no new member while one
  * is away.
  */
 export type Outcome =
-  | { readonly kind: "Done"; readonly ignored?: string }
+  | { readonly kind: "Done"; readonly warning?: { readonly reason: string; readonly message: string } }
   | { readonly kind: "NotYet" | "Unhealthy"; readonly message: string };
 
 export const done: Outcome = { kind: "Done" };

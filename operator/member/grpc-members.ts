@@ -1,7 +1,9 @@
 // The adapter that calls etcd's gRPC API with grpc-js. Connections are kept by address and credentials; when there are
 // too many, the least recently used are closed.
+
 import { createHash } from "node:crypto";
 import { isIP } from "node:net";
+import { setTimeout as sleep } from "node:timers/promises";
 import { checkServerIdentity, createSecureContext } from "node:tls";
 import {
   create,
@@ -46,10 +48,12 @@ import {
   StatusRequestSchema,
   StatusResponseSchema,
 } from "../../proto/gen/etcdserverpb/rpc_pb.ts";
+import { must } from "../lib/assert.ts";
 import { realClock } from "../lib/real-clock.ts";
 import type { AuthChange, AuthState } from "../model/accounts.ts";
-import type { Probe, Roster } from "../model/observation.ts";
+import type { HashResult, Probe, Roster } from "../model/observation.ts";
 import { AuthCalls } from "./grpc-auth.ts";
+import { hashAll } from "./hash-all.ts";
 import { HistoryCache } from "./history.ts";
 import { KvHashes } from "./kv-hashes.ts";
 import { askLastLog } from "./last-log.ts";
@@ -71,6 +75,7 @@ const changeTimeoutMs = 10_000;
 const connectionsMax = 1_000;
 // Hashes and defragmentations take as long as the store is large. This limit only ends a call that nobody waits for any more.
 const wholeStoreTimeoutMs = 24 * 3_600_000;
+const hashPauseMs = 250;
 const defragmentWaitMs = 5_000;
 
 const methods = {
@@ -100,6 +105,7 @@ export class GrpcMembers implements Members {
   readonly #connections = new Map<string, Connection>();
   readonly #defragmentations = new LongCalls(defragmentWaitMs);
   readonly #hashes = new KvHashes();
+  readonly #comparisons = new KvHashes<ReadonlyMap<string, HashResult>>();
   readonly #auth = new AuthCalls((at, method, message, timeoutMs) =>
     this.#call(at, method, message, timeoutMs),
   );
@@ -214,6 +220,17 @@ export class GrpcMembers implements Members {
     });
   }
 
+  hashAll(key: string, members: ReadonlyMap<string, Endpoint>): ReturnType<Members["hashAll"]> {
+    const ask = async (member: string, revision: number) => {
+      const at = must(members.get(member), "only the given members are asked");
+      const found = await this.#call(at, methods.hashKv, { revision: BigInt(revision) }, wholeStoreTimeoutMs);
+      // etcd 3.5 has no hashRevision.
+      const hashed = found.hashRevision || (found.header?.revision ?? 0n);
+      return { revision: Number(hashed), compactRevision: Number(found.compactRevision), hash: found.hash };
+    };
+    return this.#comparisons.of(key, () => hashAll([...members.keys()], ask, () => sleep(hashPauseMs)));
+  }
+
   async fenceWrites(at: Endpoint, ttlSeconds: number): Promise<number> {
     const { header } = await this.#call(
       at,
@@ -318,6 +335,8 @@ function unary<I extends DescMessage, O extends DescMessage>(
     metadata = new Metadata(),
   }: { readonly timeoutMs: number; readonly metadata?: Metadata | undefined },
 ): Promise<MessageShape<O>> {
+  // Members with --membership-manager recognize the operator by this.
+  metadata.set("etcdlike-membership-override", "true");
   return new Promise((resolve, reject) => {
     client.makeUnaryRequest(
       path,

@@ -5,10 +5,10 @@ const waitMs = 5_000;
 const freshMs = 60_000;
 const answersMax = 1_000;
 
-export class KvHashes {
+export class KvHashes<T = string> {
   readonly #nowMs: () => number;
   readonly #calls: LongCalls;
-  readonly #answers = new Map<string, { readonly atMs: number; readonly hash: string | undefined }>();
+  readonly #answers = new Map<string, { readonly atMs: number; readonly hash: T | undefined }>();
 
   constructor(nowMs: () => number = () => performance.now(), callWaitMs: number = waitMs) {
     this.#nowMs = nowMs;
@@ -16,7 +16,7 @@ export class KvHashes {
   }
 
   /** Resolves to undefined while the member has not answered, or when it cannot. */
-  async of(member: string, ask: () => Promise<string>): Promise<string | undefined> {
+  async of(member: string, ask: () => Promise<T>): Promise<T | undefined> {
     const known = this.#answers.get(member);
     if (known !== undefined && this.#nowMs() - known.atMs < freshMs) return known.hash;
     this.#answers.delete(member);

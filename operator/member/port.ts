@@ -1,6 +1,6 @@
 // The port to the members: the part of etcd's API that the operator uses. The adapter is grpc-members.ts.
 import type { AuthChange, AuthState } from "../model/accounts.ts";
-import type { Login, MemberAccess, Probe, Roster } from "../model/observation.ts";
+import type { HashResult, Login, MemberAccess, Probe, Roster } from "../model/observation.ts";
 
 /** A member's report about itself. The member list is there only if the member has a quorum. */
 export interface Answer {
@@ -49,6 +49,14 @@ export interface Members {
   defragment(at: Endpoint): Promise<Defragmentation>;
   /** Returns the hash of the member's keys, with the revisions that belong to it. Undefined while it is not known. */
   hashKv(at: Endpoint): Promise<string | undefined>;
+  /**
+   * Hashes the keys of all these members at one revision. Resolves to undefined while that runs: ask again with the same
+   * `key`. A learner that serves no hashes is left out.
+   */
+  hashAll(
+    key: string,
+    members: ReadonlyMap<string, Endpoint>,
+  ): Promise<ReadonlyMap<string, HashResult> | undefined>;
   /** Makes the member reject client writes for this time. Resolves to a revision that no acknowledged write exceeds. */
   fenceWrites(at: Endpoint, ttlSeconds: number): Promise<number>;
   /** Clears an alarm of a member. */

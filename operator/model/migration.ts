@@ -2,6 +2,7 @@
 //
 // Until the last member of the source has left, the new members have a second peer listener with the source's kind of TLS, and
 // the member list knows them by its URL. Then their URLs change to the usual listener, and a rolling update closes the second.
+import { annotations, migrationFinalizer } from "../api/group.ts";
 import { endpointPattern, type MigrationSpec } from "../api/migration-spec.ts";
 import { type Migration, sourceUrlMax } from "../api/migration-status.ts";
 import { hostOf, memberOfPeerUrl, peerUrlOf } from "./names.ts";
@@ -35,6 +36,18 @@ export function isInPhase({ status }: Cluster, ...phases: readonly MigrationPhas
 export function isJoined(cluster: Cluster): boolean {
   return (
     isInPhase(cluster, ...joinedPhases) && cluster.status?.clusterId === cluster.status?.migration?.clusterId
+  );
+}
+
+/** Whether the cluster is being deleted, and has to leave the source first. With --cascade=orphan its members go on. */
+export function holdsDeletion(cluster: Cluster): boolean {
+  const { deletionTimestamp, finalizers = [], annotations: notes } = cluster.metadata;
+  const isHeld = finalizers.includes(migrationFinalizer) && !finalizers.includes("orphan");
+  return (
+    deletionTimestamp !== undefined &&
+    isHeld &&
+    notes?.[annotations.forceDelete] !== "true" &&
+    isJoined(cluster)
   );
 }
 

@@ -62,6 +62,8 @@ export interface Observation {
   readonly authError?: string;
   /** The hash of each member's keys, by its name. Asked for while the alarm CORRUPT stands. */
   readonly hashes?: ReadonlyMap<string, string>;
+  /** The KV hashes at one revision, by member name. They are only read when a decision asks for them. */
+  readonly comparison?: ReadonlyMap<string, HashResult> | undefined;
   /** The binding Secrets that exist, and the certificates that go into them. */
   readonly bindings?: Bindings;
   /** The cluster that spec.bootstrap.migrateFrom names, until the migration is completed. */
@@ -79,6 +81,8 @@ export interface Observation {
   /** The actions that were refused and have not been done since, oldest first. */
   readonly refusals?: readonly RefusedAction[];
 }
+
+export type HashResult = { readonly hash: string } | { readonly hash?: undefined; readonly error: string };
 
 export interface Orphan {
   readonly kind: string;
@@ -313,7 +317,15 @@ export interface SourceFact {
   /** The StatefulSet that takeOver names, or why it cannot be read. */
   readonly statefulSet?: StatefulSetFact | string;
   readonly checkPod?: CheckPodFact;
+  /** Read before the first change, if the source is a StatefulSet of the namespace. */
+  readonly hook?: HookFact;
 }
+
+/** Whether the source's chart has a hook that removes members. `InChart`: it has one by default, and no Helm release tells more. */
+export type HookFact =
+  | { readonly kind: "None" | "Declared"; readonly statefulSet: string }
+  | { readonly kind: "InRelease"; readonly release: string; readonly job: string }
+  | { readonly kind: "InChart"; readonly chart: string };
 
 export type SourceAuth =
   | { readonly kind: "Disabled" | "SimpleToken" }

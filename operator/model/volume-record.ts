@@ -8,6 +8,8 @@ export interface VolumeRecord {
   readonly quotaBackendBytes?: number;
   /** Whether clients may connect from anywhere while spec.access is absent. */
   readonly isOpen: boolean;
+  /** status.membershipProtection. */
+  readonly isProtected?: true;
   /** status.restored. */
   readonly restored: readonly string[];
   /** `accountNoteOf` each user and role that the operator manages. The names themselves might not fit. */
@@ -26,7 +28,7 @@ export function parseVolumeRecord(text: string | undefined): VolumeRecord | unde
   } catch {
     return undefined;
   }
-  const { quotaBackendBytes, isOpen, restored, accounts } = fields;
+  const { quotaBackendBytes, isOpen, isProtected, restored, accounts } = fields;
   if (
     typeof isOpen !== "boolean" ||
     !areNotes(restored, restoredMax) ||
@@ -38,6 +40,7 @@ export function parseVolumeRecord(text: string | undefined): VolumeRecord | unde
   return {
     ...(hasQuota ? { quotaBackendBytes: Number(quotaBackendBytes) } : {}),
     isOpen,
+    ...(isProtected === true && { isProtected }),
     restored,
     accounts,
   };

@@ -1,5 +1,6 @@
 // The Services of spec.services.aliases. A headless one gets its host names from an EndpointSlice that the operator writes,
 // because Kubernetes would only publish the names of the Pods themselves.
+import type { AliasStatus } from "../api/cluster-status.ts";
 import { labels } from "../api/group.ts";
 import type { Json } from "../api/schema.ts";
 import type { Alias } from "../api/services-spec.ts";
@@ -19,12 +20,39 @@ export function awaitsHandOver({ cluster, objects }: Observation, { name }: Alia
   return isNamed && objects[`Service/${name}`]?.owner === "Other";
 }
 
+interface ServiceSpec {
+  readonly type?: string;
+  readonly clusterIPs?: readonly string[];
+  readonly ports?: readonly { readonly name?: string; readonly port: number; readonly nodePort?: number }[];
+}
+
+/** Returns the addresses that the alias' Service has, or had when it was last seen. */
+export function aliasStatusOf(observation: Observation, alias: Alias): AliasStatus | undefined {
+  const { name } = alias;
+  const fact = observation.objects[`Service/${name}`];
+  const { type = "ClusterIP", clusterIPs, ports = [] } = (fact?.content["spec"] ?? {}) as ServiceSpec;
+  const port = ports.find((one) => one.port === alias.port) ?? ports[0];
+  if (clusterIPs === undefined || (fact?.owner !== "Ours" && !awaitsHandOver(observation, alias)))
+    return observation.cluster.status?.aliases?.find((one) => one.name === name);
+  return {
+    name,
+    type,
+    clusterIPs,
+    ...(port?.name && { portName: port.name }),
+    ...(port?.nodePort && { nodePort: port.nodePort }),
+  };
+}
+
 /** `members` is the selector of the cluster's Pods. */
 export function aliasSpecOf(
-  { port, type, ordinals }: Alias,
+  observation: Observation,
+  alias: Alias,
   members: Readonly<Record<string, string>>,
 ): JsonObject {
-  const ports = [{ name: "client", port, targetPort: "client", protocol: "TCP" }];
+  const { port, type, ordinals } = alias;
+  // Kubernetes gives a port another node port when its name changes.
+  const { portName: name } = aliasStatusOf(observation, alias) ?? { portName: "client" };
+  const ports = [{ ...(name && { name }), port, targetPort: "client", protocol: "TCP" }];
   if (ordinals === undefined) {
     return {
       ...(type === undefined ? {} : { type }),
@@ -66,6 +94,8 @@ export function sliceFieldsOf(observation: Observation, alias: Alias): JsonObjec
   return {
     addressType: settings.isIpv6 === true ? "IPv6" : "IPv4",
     endpoints,
-    ports: [{ name: "client", port: clientPort, protocol: "TCP" }],
+    ports: [
+      { name: aliasStatusOf(observation, alias)?.portName ?? "client", port: clientPort, protocol: "TCP" },
+    ],
   };
 }

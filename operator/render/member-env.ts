@@ -4,7 +4,7 @@
 import type { Json } from "../api/schema.ts";
 import { isJoined } from "../model/migration.ts";
 import type { Cluster } from "../model/objects.ts";
-import { isAtLeast020 } from "../model/releases.ts";
+import { isAtLeast020, isAtLeast030 } from "../model/releases.ts";
 import { sourcePeerUrlsOf } from "./migration.ts";
 
 type JsonObject = { readonly [key: string]: Json };
@@ -12,14 +12,18 @@ type Variables = Readonly<Record<string, string | undefined>>;
 
 export const learnersVariable = "ETCD_MAX_LEARNERS";
 
-/** Returns what spec.options sets. A change of it is a rolling update. */
-export function declaredVariablesOf({ spec }: Cluster): Variables {
+/** Returns what the spec sets. A change of it is a rolling update. */
+export function declaredVariablesOf({ metadata, spec, status }: Cluster): Variables {
+  const isProtected =
+    (spec.membershipProtection ?? status?.membershipProtection) === true && isAtLeast030(spec.version);
+  const manager = `EtcdLikeCluster ${metadata.namespace}/${metadata.name}: change its spec.replicas, or delete an EtcdLikeMember to replace it`;
   const {
     logLevel,
     compatibleVersion,
     corruptionCheck: { intervalSeconds, afterCompaction } = {},
   } = spec.options;
   return {
+    ETCD_MEMBERSHIP_MANAGER: isProtected ? manager : undefined,
     ETCD_LOG_LEVEL: logLevel,
     ETCD_COMPATIBLE_VERSION: compatibleVersion,
     ETCD_CORRUPT_CHECK_TIME: intervalSeconds === undefined ? undefined : `${intervalSeconds}s`,

@@ -180,7 +180,7 @@ export function aliasServiceOf(observation: Observation, alias: Alias): JsonObje
     apiVersion: "v1",
     kind: "Service",
     metadata: metadataOf(observation, alias.name, extra),
-    spec: aliasSpecOf(alias, selectorOf(observation)),
+    spec: aliasSpecOf(observation, alias, selectorOf(observation)),
   };
 }
 

@@ -21,7 +21,7 @@ groups:
           summary: "Member {{ $labels.namespace }}/{{ $labels.pod }} has no leader"
           description: "The member has had no leader for a minute. It is partitioned from its peers, or the cluster has lost quorum."
       - alert: EtcdlikeMembersMissing
-        expr: "max by (namespace, cluster) (etcdlike_cluster_desired_members) > max by (namespace, cluster) (etcdlike_cluster_healthy_members)"
+        expr: "max by (namespace, cluster) (etcdlike_cluster_desired_members) > max by (namespace, cluster) (etcdlike_cluster_healthy_members) unless on (namespace, cluster) etcdlike_cluster_condition{condition=\"Progressing\", reason=\"MigrationPaused\"}"
         for: 15m
         labels:
           severity: warning
@@ -69,7 +69,7 @@ groups:
           summary: "Writes to member {{ $labels.namespace }}/{{ $labels.pod }} are failing"
           description: "{{ $value | humanize }} proposals per second are failing."
       - alert: EtcdlikeOperationStuck
-        expr: "max by (namespace, cluster, reason) (etcdlike_cluster_condition{condition=\"Progressing\", reason!=\"Idle\"}) == 0"
+        expr: "max by (namespace, cluster, reason) (etcdlike_cluster_condition{condition=\"Progressing\", reason!~\"Idle|MigrationPaused\"}) == 0"
         for: 10m
         labels:
           severity: warning
@@ -77,7 +77,7 @@ groups:
           summary: "An operation on cluster {{ $labels.namespace }}/{{ $labels.cluster }} is stuck"
           description: "The Progressing condition is False with the reason {{ $labels.reason }}. Its message gives the cause."
       - alert: EtcdlikeStorageNotReady
-        expr: "max by (namespace, cluster, reason) (etcdlike_cluster_condition{condition=\"StorageReady\", reason=~\".*\"}) == 0"
+        expr: "max by (namespace, cluster, reason) (etcdlike_cluster_condition{condition=\"StorageReady\", reason=~\".*\"}) == 0 unless on (namespace, cluster) etcdlike_cluster_condition{condition=\"Progressing\", reason=\"MigrationPaused\"}"
         for: 30m
         labels:
           severity: warning

@@ -1,6 +1,7 @@
 // Refuses most calls on a learner: it has no vote and may be far behind, so clients should ask other members. A learner
-// serves only serializable reads, its status, its usage, and snapshots.
+// serves only serializable reads, its status, its usage, and snapshots. The operator also gets its KV hash.
 
+import { membershipOverride } from "../../api/call.ts";
 import { apiError } from "../../api/errors.ts";
 import type { RangeRequest } from "../../wire/rpc.ts";
 import { services } from "../../wire/services.ts";
@@ -20,8 +21,10 @@ export function refusedOnLearners(routes: readonly Route[], isLearner: () => boo
 
 function served(route: Route, isLearner: () => boolean): Route {
   const isRange = route.path === services.kv.range.path;
-  return gated(route, (request) => {
+  const isHash = route.path === services.maintenance.hashKV.path;
+  return gated(route, (request, call) => {
     if (!isLearner() || (isRange && (request as RangeRequest).serializable)) return;
+    if (isHash && call.metadata.get(membershipOverride) === "true") return;
     throw apiError("notSupportedForLearner");
   });
 }

@@ -29,6 +29,8 @@ export type Action = { readonly why: string } & (
       readonly replicas: number;
     }
   | { readonly kind: "CreateCheckPod" | "CreateSnapshot"; readonly name: string }
+  /** Removes the operator's finalizers from the cluster with this name, although its migration is not aborted. */
+  | { readonly kind: "ReleaseCluster"; readonly name: string }
   /** Makes the cluster the owner of what one of its name left behind. */
   | { readonly kind: "OwnObject"; readonly object: Orphan }
   /** Puts back the labels by which it is found. */
@@ -231,6 +233,7 @@ export function memberOf(action: Action): string | undefined {
 export function isGrave(action: Action): boolean {
   switch (action.kind) {
     case "OwnObject":
+    case "ReleaseCluster":
     case "DeleteAlias":
     case "TakeOverService":
     case "ScaleStatefulSet":

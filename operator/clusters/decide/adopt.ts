@@ -2,6 +2,7 @@
 // names, and with them the peer URLs, stand on the volumes. Only on request, and only those of the cluster named.
 
 import type { Operation } from "../../api/cluster-status.ts";
+import { sourceEntriesOf } from "../../model/migration.ts";
 import { peerUrlOf } from "../../model/names.ts";
 import type { Observation, VolumeFact } from "../../model/observation.ts";
 import { isOverdue } from "../../model/time-limits.ts";
@@ -28,7 +29,21 @@ export function stepBeforeAdopting(view: View): Step | undefined {
     if (kept.every(isGoing)) {
       return wait(`waiting for the PVCs of a previous cluster with this name to be deleted: ${listOf(kept)}`);
     }
-    const ids = [...new Set(kept.flatMap(({ clusterId }) => (clusterId === undefined ? [] : [clusterId])))];
+    const roster = observation.source?.roster;
+    const ofSource = sourceEntriesOf(observation.cluster, roster);
+    if (roster !== undefined && ofSource.length > 0) {
+      const left = roster.members
+        .filter((one) => !ofSource.includes(one))
+        .map(({ id }) => `etcdctl member remove ${id}`);
+      return wait(
+        `PVCs of an earlier attempt exist, and the source still has its own members: ${listOf(kept)}. ` +
+          `${left.length === 0 ? "Delete" : `Run ${left.join(" and ")} on a member of the source, then delete`} these PVCs`,
+        "VolumesExist",
+      );
+    }
+    const ids = [...new Set(kept.flatMap(({ clusterId }) => clusterId ?? []))].filter(
+      (id) => adoptableOf(observation, id).length > 0,
+    );
     const way = ids.map((id) => `spec.bootstrap.adoptFrom.clusterId: ${id}`).join(" or ");
     return wait(
       `PVCs of a previous cluster with this name exist, and a new cluster must not reuse them: ${listOf(kept)}. ` +

@@ -5,7 +5,7 @@
 import type { Operation } from "../../api/cluster-status.ts";
 import { instanceLabel, labels } from "../../api/group.ts";
 import { isWithin } from "../../lib/time.ts";
-import { isHibernating, migrationOf } from "../../model/migration.ts";
+import { holdsDeletion, isHibernating, migrationOf } from "../../model/migration.ts";
 import { initialClusterOf, memberOfPeerUrl, schemeOf } from "../../model/names.ts";
 import type { Observation } from "../../model/observation.ts";
 import { withLastCreation } from "../../model/restore-order.ts";
@@ -24,7 +24,7 @@ import { stepAtIgnoredFence, stepToFence } from "./fence.ts";
 import { stepToGrow } from "./grow.ts";
 import { reasonToReplace } from "./healing.ts";
 import { learnersOf, newName } from "./joining.ts";
-import { holdsRestores, stepOfMigration, stepToTurn } from "./migration.ts";
+import { holdsRestores, stepOfDeletion, stepOfMigration, stepToTurn } from "./migration.ts";
 import { stepBeforeJoining } from "./migration-start.ts";
 import { selectsByOther, stepBeforePeerService, stepsToObjects } from "./objects.ts";
 import { stepOf } from "./operations.ts";
@@ -60,7 +60,7 @@ export function decide(observed: Observation): Decision {
   const postponed = new Postponed(view);
   const step = withPodPreconditions(view, nextStep(view, { templateHash }, postponed));
   // Members are healed first, even if users cannot be changed.
-  const isFree = postponed.isFree(step) && !observation.cluster.spec.paused;
+  const isFree = postponed.isFree(step) && !cluster.spec.paused && !holdsDeletion(cluster);
   const accounts = isFree ? postponed.firstOf(stepsToAccounts(view)) : undefined;
   const { tried, told } = postponed.turnOf(accounts ?? step);
   const binding =
@@ -76,6 +76,13 @@ function nextStep(view: View, rendered: Rendered, postponed: Postponed): Step {
   const { observation } = view;
   const { cluster } = observation;
   if (cluster.spec.paused) return wait("spec.paused is set", "Paused");
+  if (holdsDeletion(cluster)) {
+    const step = stepOfDeletion(view);
+    // Members are kept running while the deletion is on hold, unless the garbage collector is deleting them.
+    const members = view.members.filter(({ member }) => member?.metadata.deletionTimestamp === undefined);
+    const isOnHold = step.kind === "Wait" && step.reason !== "Waiting";
+    return (isOnHold ? postponed.firstOf([stepToPods({ ...view, members }, undefined)]) : undefined) ?? step;
+  }
   const mismatch = schemeMismatch(view);
   if (mismatch !== undefined) return wait(mismatch, "NotSafe");
   return postponed.firstOf(stepsBeside(view)) ?? mainStep(view, rendered, postponed);

@@ -20,8 +20,10 @@ export interface Decision {
   readonly requeueAfterMs: number;
 }
 
-/** The next step towards what spec says. At most one thing is ever done at a time. */
-export type Step =
+/** The next step towards what spec says. At most one thing is ever done at a time. `warning` becomes an Event. */
+export type Step = { readonly warning?: { readonly reason: string; readonly message: string } } & StepKind;
+
+type StepKind =
   /** Do this. */
   | { readonly kind: "Act"; readonly action: Action; readonly operation?: Operation }
   /** Record this before its first step is decided. */
@@ -39,8 +41,13 @@ export type Step =
   | { readonly kind: "Migrate"; readonly migration: Migration }
   /** This restore is never begun. */
   | { readonly kind: "RefuseRestore"; readonly name: string; readonly uid: string; readonly message: string }
-  /** Nothing can be done now. */
-  | { readonly kind: "Wait"; readonly reason: WaitReason; readonly message: string }
+  /** Nothing can be done now. `needsComparison`: decide again with the KV hashes of all members. */
+  | {
+      readonly kind: "Wait";
+      readonly reason: WaitReason;
+      readonly message: string;
+      readonly needsComparison?: true;
+    }
   /** Nothing has to be done. */
   | { readonly kind: "Rest" };
 

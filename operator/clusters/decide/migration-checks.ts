@@ -1,5 +1,6 @@
 // The checks that precede the first change of a migration's source. Their messages stay the same while nothing changes, because
 // they are part of the status.
+import { annotations } from "../../api/group.ts";
 import type { MigrationSpec } from "../../api/migration-spec.ts";
 import { type MigrationCheck, sourceMembersMax } from "../../api/migration-status.ts";
 import type { Json } from "../../api/schema.ts";
@@ -9,7 +10,7 @@ import { credentialsRefOf, passwordKeyOf, rootPlaceOf } from "../../model/accoun
 import { quotaBytesFor } from "../../model/disk-space.ts";
 import { checkPodNameOf, isEndpointUrl, migrationSchemeOf, sourceEntriesOf } from "../../model/migration.ts";
 import { ordinalNamesOf, unnamedOf } from "../../model/names.ts";
-import type { Observation, Probe, RosterEntry } from "../../model/observation.ts";
+import type { HookFact, Observation, Probe, RosterEntry } from "../../model/observation.ts";
 import { quorumOf } from "../../model/quorum.ts";
 import { isAtLeast020 } from "../../model/releases.ts";
 import { hasTls } from "../../model/tls-names.ts";
@@ -50,6 +51,7 @@ export function sourceChecksOf(observation: Observation, spec: MigrationSpec): r
     checkOf("FaultTolerance", toleranceCheckOf(observation, toleranceOf(entries.length))),
     checkOf("Authentication", authenticationOf(observation)),
     checkOf("HandOver", handOverOf(observation, spec, entries)),
+    checkOf("UpgradeHook", hookCheckOf(source.hook)),
   ];
 }
 
@@ -62,7 +64,7 @@ export function finalChecksOf(observation: Observation, spec: MigrationSpec): re
   ];
 }
 
-function checkOf(name: MigrationCheck["name"], result: Result): MigrationCheck {
+export function checkOf(name: MigrationCheck["name"], result: Result): MigrationCheck {
   return { name, passed: result.passed, message: plainLine(result.message).slice(0, 1_024) };
 }
 
@@ -179,6 +181,32 @@ function handOverOf(observation: Observation, spec: MigrationSpec, entries: read
   return passed(
     names.length === 0 ? "no object of the source is changed" : `to be taken over: ${names.join(", ")}`,
   );
+}
+
+function hookCheckOf(hook: HookFact | undefined): Result {
+  const danger = "removes all members that are not Pods of the StatefulSet";
+  const annotate = `annotate the StatefulSet with ${annotations.preUpgradeHook}=disabled`;
+  switch (hook?.kind) {
+    case undefined:
+      return passed("not checked, because the source is no StatefulSet of this namespace");
+    case "None":
+      return passed(`StatefulSet ${hook.statefulSet} has no known pre-upgrade hook`);
+    case "Declared":
+      return passed(
+        `StatefulSet ${hook.statefulSet} is annotated with ${annotations.preUpgradeHook}=disabled`,
+      );
+    case "InRelease":
+      return failed(
+        `the hook ${hook.job} of Helm release ${hook.release} ${danger} at every upgrade: first upgrade the release with ` +
+          "preUpgradeJob.enabled=false, and with updateStrategy.type=OnDelete so that no Pod restarts (in a parent " +
+          "chart, both are below etcd). Keep these values",
+      );
+    case "InChart":
+      return failed(
+        `the chart ${hook.chart} has a pre-upgrade hook that ${danger}, and Argo CD runs it at every sync: set ` +
+          `preUpgradeJob.enabled=false, then ${annotate}`,
+      );
+  }
 }
 
 /** Returns the ordinal of the Pod of a StatefulSet that has this name; undefined for another name. */

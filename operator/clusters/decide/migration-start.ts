@@ -1,5 +1,7 @@
 // The part of a migration that changes nothing in the source: the checks and the snapshot.
+
 import type { ClusterStatus } from "../../api/cluster-status.ts";
+import { takeoverRevision } from "../../api/group.ts";
 import type { MigrationSpec } from "../../api/migration-spec.ts";
 import { type Migration, type MigrationCheck, sourceMembersMax } from "../../api/migration-status.ts";
 import { secondTime } from "../../lib/time.ts";
@@ -17,6 +19,8 @@ import type { Observation, Roster } from "../../model/observation.ts";
 import { checkPodOf } from "../../render/migration.ts";
 import { act, type Step, wait } from "./decision.ts";
 import { obstacleToPeerCheck, peerCheckOf, sourceChecksOf, toleranceOf } from "./migration-checks.ts";
+import { hashCheckOf } from "./migration-hashes.ts";
+import type { View } from "./view.ts";
 
 /** A check of the peer connections that has failed is repeated when its Pod is this old. */
 const peerRetryMs = 90_000;
@@ -80,7 +84,7 @@ export function stepBeforeJoining(observation: Observation, spec: MigrationSpec)
   );
 }
 
-function stepAtFailure({ name, message }: MigrationCheck): Step {
+export function stepAtFailure({ name, message }: MigrationCheck): Step {
   return wait(`migration check ${name} failed: ${message}`, "MigrationBlocked");
 }
 
@@ -134,12 +138,20 @@ function checksOf(observation: Observation, spec: MigrationSpec): readonly Migra
 }
 
 /** Returns status.migration as it is after the step. */
-export function migrationRecordOf(observation: Observation, step: Step): Pick<ClusterStatus, "migration"> {
-  const { cluster } = observation;
+export function migrationRecordOf(view: View, step: Step): Pick<ClusterStatus, "migration"> {
+  const { observation } = view;
+  const { cluster, crdRevision = takeoverRevision } = observation;
   const migration = step.kind === "Migrate" ? step.migration : cluster.status?.migration;
   const spec = migrationOf(cluster);
   if (migration === undefined || (spec === undefined && migration.phase !== "Completed")) return {};
   const isChecking =
     spec !== undefined && isInPhase({ ...cluster, status: { migration } }, "Checking", "Checked");
-  return { migration: isChecking ? { ...migration, checks: checksOf(observation, spec) } : migration };
+  const hashes = hashCheckOf(view);
+  const checks = [
+    ...(isChecking ? checksOf(observation, spec) : (migration.checks ?? [])).filter(
+      ({ name }) => name !== hashes?.name,
+    ),
+    ...(hashes === undefined ? [] : [hashes]),
+  ].filter(({ name }) => crdRevision >= takeoverRevision || (name !== "Hashes" && name !== "UpgradeHook"));
+  return { migration: checks.length === 0 ? migration : { ...migration, checks } };
 }

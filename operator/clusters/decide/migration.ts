@@ -3,6 +3,7 @@
 // operations. migration-start.ts has what precedes the first change. Tested by migration.test.ts and crash-safety.test.ts.
 //
 // Until the phase Removing, nothing of the source is changed but its member list and its leader, and an abort undoes both.
+import { annotations, resources } from "../../api/group.ts";
 import type { MigrationSpec } from "../../api/migration-spec.ts";
 import type { Migration, SourceMember } from "../../api/migration-status.ts";
 import { must } from "../../lib/assert.ts";
@@ -15,15 +16,18 @@ import { act, begin, type Step, wait } from "./decision.ts";
 import { reasonToReplace } from "./healing.ts";
 import { holdsPromotion, learnersOf, stepBack } from "./joining.ts";
 import { finalChecksOf, ordinalOf } from "./migration-checks.ts";
-import { enter, sourceRecordOf, stepToDeleteCheckPod } from "./migration-start.ts";
+import { hashCheckOf } from "./migration-hashes.ts";
+import { enter, sourceRecordOf, stepAtFailure, stepToDeleteCheckPod } from "./migration-start.ts";
 import { stepToMoveLeader } from "./operations.ts";
-import { stepToAdd, stepToTidy } from "./scaling.ts";
-import { isHealthyVoter, knownNameOf, type MemberView, mayRemove, type View } from "./view.ts";
+import { stepToAdd, stepToTidy, withRemovalWarning } from "./scaling.ts";
+import { hasLeft, isHealthyVoter, knownNameOf, type MemberView, mayRemove, type View } from "./view.ts";
 
 /** kube-proxy needs a moment to follow a Service that was taken over. */
 const serviceSettleMs = 5_000;
 /** Clients may cache the address of a member's host name this long. They can use the other names meanwhile. */
 const nameSettleMs = 30_000;
+/** A deletion waits this long for a quorum when no new member has a Pod any more, as in a namespace that is being deleted. */
+const deletionPatienceMs = 120_000;
 const hourMs = 3_600_000;
 
 /** Returns a change of the record that precedes everything else, also an operation in progress. */
@@ -50,6 +54,32 @@ export function stepToTurn(view: View): Step | undefined {
   return operation === undefined ? enter(observation, "Aborting") : { kind: "Finish", isUndone: true };
 }
 
+/** Returns the next step of a cluster that is deleted while its members are part of the source. */
+export function stepOfDeletion(view: View): Step {
+  const { observation, hasQuorum, sources } = view;
+  const { cluster, orphans = [], pods, nowMs } = observation;
+  const { name, deletionTimestamp = "" } = cluster.metadata;
+  const release = (why: string) => act({ kind: "ReleaseCluster", name, why });
+  if (orphans.some(({ kind }) => kind === resources.member.kind)) return release("its members were orphaned");
+  if (!hasQuorum && pods.length === 0 && !isWithin(deletionPatienceMs, deletionTimestamp, nowMs)) {
+    const message = "the migration was not aborted: the new members are gone, and the source has no quorum";
+    return { ...release(message), warning: { reason: "MigrationNotAborted", message } };
+  }
+  const isConfirmed = isInPhase(cluster, "Removing", "Securing") || (hasQuorum && sources.length === 0);
+  if (isConfirmed || !hasQuorum) {
+    return wait(
+      `the deletion is on hold, because the migration cannot be aborted ${isConfirmed ? "any more" : "without quorum"}. To keep ` +
+        "the members, run kubectl delete --cascade=orphan and apply the manifest again. To delete them, although the " +
+        `source may depend on them, annotate the cluster with ${annotations.forceDelete}=true`,
+      "MigrationBlocked",
+    );
+  }
+  if (cluster.status?.operation !== undefined) return { kind: "Finish", isUndone: true };
+  return isInPhase(cluster, "Aborting")
+    ? stepOfAborting(view, "the cluster is being deleted")
+    : enter(observation, "Aborting");
+}
+
 /** Whether a restore has to wait: it would stop members that the source counts on. */
 export function holdsRestores({ observation: { cluster } }: View): boolean {
   return isJoined(cluster) && isInPhase(cluster, "Joining", "Paused", "Aborting");
@@ -65,13 +95,13 @@ export function stepOfMigration(view: View, spec: MigrationSpec): Step {
   if (cleared !== undefined) return cleared;
   switch (migration.phase) {
     case "Aborting":
-      return stepOfAborting(view);
+      return stepOfAborting(view, "spec.bootstrap.migrateFrom.goal is Abort");
     case "Removing":
       return stepOfRemoving(view, spec, migration);
     case "Securing":
       return stepOfSecuring(view);
     default:
-      return stepOfJoining(view, spec, migration);
+      return stepToRecordLeft(view, migration) ?? stepOfJoining(view, spec, migration);
   }
 }
 
@@ -88,10 +118,19 @@ function stepOfJoining(view: View, spec: MigrationSpec, { phase }: Migration): S
   const leading = members.some(isHealthyVoter) ? stepToLead(view) : undefined;
   const next = joining ?? leading;
   if (next !== undefined) return next;
-  if (!isConfirmed) return enter(observation, "Paused");
-  const failed = finalChecksOf(observation, spec).find(({ passed }) => !passed);
+  const failed = isConfirmed ? finalChecksOf(observation, spec).find(({ passed }) => !passed) : undefined;
   if (failed !== undefined)
     return wait(`not removing the source's members: ${failed.message}`, "MigrationBlocked");
+  const hashes = hashCheckOf(view);
+  if (hashes === undefined)
+    return {
+      kind: "Wait",
+      reason: "Waiting",
+      message: "comparing the KV hashes of all members",
+      needsComparison: true,
+    };
+  if (!hashes.passed) return stepAtFailure(hashes);
+  if (!isConfirmed) return enter(observation, "Paused");
   // The source may have gained or replaced members since the start.
   return enter(observation, "Removing", { members: sourceRecordOf(observation, observation.roster).members });
 }
@@ -130,10 +169,6 @@ function stepToJoin(view: View): Step | undefined {
   return stepToAdd(view);
 }
 
-function hasLeft({ entry, pod, member }: MemberView): boolean {
-  return entry === undefined && (pod !== undefined || member?.spec.initialCluster !== undefined);
-}
-
 /** A new member that is past healing leaves at once, because it lowers the fault tolerance. Another joins afterwards. */
 function stepToDrop(view: View): Step | undefined {
   for (const one of view.members) {
@@ -149,8 +184,7 @@ function stepToLead(view: View): Step | undefined {
   return leader && stepToMoveLeader(view, leader, "the new members take over the leadership", view.members);
 }
 
-function stepOfAborting(view: View): Step {
-  const why = "spec.bootstrap.migrateFrom.goal is Abort";
+function stepOfAborting(view: View, why: string): Step {
   // Those that cannot vote go first.
   const [next] = view.members.toSorted((a, b) => Number(isHealthyVoter(a)) - Number(isHealthyVoter(b)));
   if (next === undefined) return enter(view.observation, "Aborted");
@@ -224,7 +258,9 @@ function stepToRecordLeft({ observation, sources }: View, migration: Migration):
   if (migration.members?.some(isGone) !== true) return undefined;
   const leftAt = secondTime(observation.nowMs);
   const members = migration.members.map((one) => (isGone(one) ? { ...one, leftAt } : one));
-  return { kind: "Migrate", migration: { ...migration, members } };
+  const step = { kind: "Migrate", migration: { ...migration, members } } as const;
+  const names = migration.members.filter(isGone).map(({ name }) => name);
+  return migration.phase === "Removing" ? step : withRemovalWarning(step, names);
 }
 
 /** Stops the Pods of members that have left, before their start scripts try to rejoin. */

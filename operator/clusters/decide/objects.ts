@@ -1,11 +1,14 @@
 // The Services, the disruption budget and the network policy: made where they are missing, put right where somebody
 // changed them, and never touched where the name is another's.
 
-import { annotations, labels } from "../../api/group.ts";
+import type { ClusterStatus } from "../../api/cluster-status.ts";
+import { annotations, labels, takeoverRevision } from "../../api/group.ts";
 import type { ClusterVerdictOf } from "../../api/reasons.ts";
 import type { Json } from "../../api/schema.ts";
+import { canonical } from "../../lib/canonical.ts";
 import type { Cluster } from "../../model/objects.ts";
 import type { ObjectFact } from "../../model/observation.ts";
+import { aliasStatusOf } from "../../render/aliases.ts";
 import { objectKey, peerServiceKey, renderedObjects } from "../../render/objects.ts";
 import { act, type Step, wait } from "./decision.ts";
 import { refusalOfStep } from "./refused.ts";
@@ -13,6 +16,7 @@ import type { View } from "./view.ts";
 
 /** An object that is changed back within this time is reported instead of corrected again. */
 const correctionMs = 60_000;
+const aliasCorrectionMs = 1_000;
 
 type JsonObject = { readonly [key: string]: Json };
 
@@ -40,20 +44,42 @@ function compare({ observation, voters }: View): readonly Compared[] {
     const key = objectKey(object);
     const fact = observation.objects[key];
     const difference =
-      fact && (differenceOf(comparedPartOf(object), fact.content) ?? selectorDifferenceOf(object, fact));
+      fact &&
+      (differenceOf(comparedPartOf(object), fact.content) ??
+        (object["kind"] === "Service" && hasOtherSelector(object, fact) ? "spec.selector" : undefined));
     return { key, object, fact, difference, isChanged: fact?.hash === hash };
   });
 }
 
 export function* stepsToObjects(view: View): Generator<Step> {
-  const { nowMs } = view.observation;
+  const { nowMs, cluster } = view.observation;
   for (const { key, object, fact, difference, isChanged } of compared(view)) {
     if (fact === undefined) yield act({ kind: "CreateObject", object, why: `${key} is missing` });
     if (fact?.owner !== "Ours" || difference === undefined) continue;
-    if (isChanged && Math.abs(nowMs - (fact.writtenAtMs ?? 0)) < correctionMs) continue;
+    const ageMs = Math.abs(nowMs - (fact.writtenAtMs ?? 0));
+    const alias = cluster.spec.services.aliases?.find(({ name }) => key === `Service/${name}`);
+    // An upgrade of the source's release puts its selector and its ports back, and clients are cut off until that is undone.
+    if (alias !== undefined && isChanged && ageMs >= aliasCorrectionMs && hasOtherSelector(object, fact)) {
+      yield act({
+        kind: "TakeOverService",
+        name: alias.name,
+        uid: fact.uid,
+        why: `${key} differs: spec.selector`,
+      });
+    }
+    if (isChanged && ageMs < correctionMs) continue;
     yield act({ kind: "ApplyObject", object, uid: fact.uid, why: `${key} differs: ${difference}` });
   }
   yield* stepsToDeleteAliases(view);
+}
+
+/** Records the addresses of the aliases, so that one that somebody deletes, as `helm uninstall` does, gets them again. */
+export function aliasRecordOf({ observation }: View): Pick<ClusterStatus, "aliases"> {
+  const { cluster, crdRevision = takeoverRevision } = observation;
+  const aliases = (cluster.spec.services.aliases ?? []).flatMap(
+    (one) => aliasStatusOf(observation, one) ?? [],
+  );
+  return aliases.length === 0 || crdRevision < takeoverRevision ? {} : { aliases };
 }
 
 function* stepsToDeleteAliases({ observation: { cluster, objects } }: View): Generator<Step> {
@@ -71,10 +97,10 @@ function* stepsToDeleteAliases({ observation: { cluster, objects } }: View): Gen
 }
 
 /** With a further label, such as one that an upgrade of the source's chart puts back, a Service selects no member. */
-function selectorDifferenceOf(object: JsonObject, { content }: ObjectFact): string | undefined {
-  const countOf = (one: JsonObject) =>
-    Object.keys((one["spec"] as JsonObject | undefined)?.["selector"] ?? {}).length;
-  return object["kind"] === "Service" && countOf(content) > countOf(object) ? "spec.selector" : undefined;
+function hasOtherSelector(object: JsonObject, { content }: ObjectFact): boolean {
+  const selectorOf = (one: JsonObject) =>
+    canonical((one["spec"] as JsonObject | undefined)?.["selector"] ?? {});
+  return selectorOf(content) !== selectorOf(object);
 }
 
 /** Whether a Service of the cluster still selects Pods by the uid of one before. */

@@ -33,6 +33,7 @@ import { obstacleToPod } from "./pod-preconditions.ts";
 import { refusalOfStep } from "./refused.ts";
 import { stepOfRestore } from "./restore.ts";
 import {
+  hasLeft,
   hasLostVolume,
   isBeyondRestart,
   isHealthyVoter,
@@ -115,6 +116,8 @@ function stepOfAdd(view: View, operation: Operation): Step {
   if (!isVoter) {
     if (operation.isAbandoned === true)
       return stepBack(view, name, "it did not join in time") ?? retryLater();
+    // Somebody else has removed it. Its data belongs to the removed ID, so it cannot be added again.
+    if (view.hasQuorum && joiner !== undefined && hasLeft(joiner)) return { kind: "Finish", isUndone: true };
     if (isOverdue(view.observation, operation))
       return { kind: "Amend", operation: { ...operation, isAbandoned: true } };
     // A learner whose disk is lost will never catch up.
@@ -170,8 +173,8 @@ function stepOfReplace(view: View, operation: Operation): Step {
   const isVoter = joiner?.entry !== undefined && !joiner.entry.isLearner;
   if (isVoter) return stepAfterReplacing(view, joiner, old, why);
 
-  const hasLeft = view.hasQuorum && old?.entry === undefined;
-  if (!hasLeft) {
+  const isOut = view.hasQuorum && old?.entry === undefined;
+  if (!isOut) {
     const isCured = old !== undefined && isHealthyVoter(old) && !isGivenUp(old) && !hasOtherClass(view, old);
     if (operation.isAbandoned === true) {
       return (
@@ -191,7 +194,7 @@ function stepOfReplace(view: View, operation: Operation): Step {
   const joining = stepToSoundLeader(view, why) ?? stepToLearner(view, newName, slotFor(view, old), why);
   if (joining !== undefined) return joining;
   const learner = must(joiner, "a learner that answers is known");
-  if (!hasLeft) {
+  if (!isOut) {
     if (!hasCaughtUp(view, learner)) return wait(`waiting for ${newName} to catch up`);
     // The only voter cannot leave before there is another.
     if (view.voters.length === 1) return stepToVoter(learner, why) ?? { kind: "Finish" };

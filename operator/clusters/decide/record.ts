@@ -1,5 +1,5 @@
 // Keeps the record on the members' volumes (model/volume-record.ts) in step with the status, and fills the status from it.
-import { accountsMax, restoredMax } from "../../api/cluster-status.ts";
+import { accountsMax, type ClusterStatus, restoredMax } from "../../api/cluster-status.ts";
 import { canonical } from "../../lib/canonical.ts";
 import type { Cluster } from "../../model/objects.ts";
 import type { Observation } from "../../model/observation.ts";
@@ -24,6 +24,21 @@ export function withRestored(cluster: Cluster, { restores, volumes }: Observatio
   return { ...cluster, status: { ...cluster.status, restored: all.slice(0, restoredMax) } };
 }
 
+/** A cluster gets the protection with its first member. One that has lost its status finds it on its PVCs. */
+export function protectionRecordOf(
+  { cluster, volumes }: Observation,
+  step: Step,
+): Pick<ClusterStatus, "membershipProtection"> {
+  const { clusterId, membershipProtection } = cluster.status ?? {};
+  const isFirst =
+    (step.kind === "Begin" && step.operation.type === "Bootstrap") ||
+    (step.kind === "Migrate" && step.migration.phase === "Snapshotting");
+  const isRecorded =
+    membershipProtection === true ||
+    (clusterId === undefined && recordsOf(volumes).some((one) => one.isProtected));
+  return isFirst || isRecorded ? { membershipProtection: true } : {};
+}
+
 export function* stepsToRecord({ observation, members }: View): Generator<Step> {
   const { clusterId, operation } = observation.cluster.status ?? {};
   // An adoption may still choose the quota.
@@ -42,10 +57,16 @@ export function* stepsToRecord({ observation, members }: View): Generator<Step> 
 }
 
 export function volumeRecordOf(observation: Observation): VolumeRecord {
-  const { quotaBackendBytes, accessFrom, restored = [] } = observation.cluster.status ?? {};
+  const {
+    quotaBackendBytes,
+    accessFrom,
+    membershipProtection,
+    restored = [],
+  } = observation.cluster.status ?? {};
   return {
     ...(quotaBackendBytes === undefined ? {} : { quotaBackendBytes }),
     isOpen: accessFrom === undefined,
+    ...(membershipProtection === true && { isProtected: true }),
     restored,
     accounts: accountNotesOf(observation),
   };

@@ -3,7 +3,7 @@ import { begin, type Step, wait } from "./decision.ts";
 import { hasOtherClass } from "./grow.ts";
 import { freeSlot, learnersOf, needsTwoLearners, newName } from "./joining.ts";
 import { retryAfterMs } from "./operations.ts";
-import { compare, isHealthyVoter, type MemberView, mayRemove, type View } from "./view.ts";
+import { compare, hasLeft, isHealthyVoter, type MemberView, mayRemove, type View } from "./view.ts";
 
 /** A learner that nobody wants any more is in the way of every other. */
 export function stepToFree(view: View): Step | undefined {
@@ -27,17 +27,21 @@ export function stepToTidy(view: View): Step | undefined {
   const { name: member, entry } = left;
   // A joiner that was never added waits for its turn; one that was in the cluster has been removed.
   const isRemoved =
-    entry === undefined && (left.member?.metadata.deletionTimestamp !== undefined || hasServed(left));
-  return begin(view.observation, {
-    ...(isRemoved
-      ? { type: "Remove", reason: "it is no longer in the member list" }
-      : { type: "Add", reason: "it was about to join" }),
+    hasLeft(left) || (entry === undefined && left.member?.metadata.deletionTimestamp !== undefined);
+  if (!isRemoved) return begin(view.observation, { type: "Add", member, reason: "it was about to join" });
+  const step = begin(view.observation, {
+    type: "Remove",
     member,
+    reason: "it is no longer in the member list",
   });
+  return hasLeft(left) ? withRemovalWarning(step, [member]) : step;
 }
 
-function hasServed(one: MemberView): boolean {
-  return one.pod !== undefined || one.member?.spec.initialCluster !== undefined;
+export function withRemovalWarning(step: Step, names: readonly string[]): Step {
+  const message =
+    `${names.join(", ")} left the member list without a request of the operator: look for an etcdctl member remove, ` +
+    "for example in the pre-upgrade hook of a Helm chart";
+  return { ...step, warning: { reason: "MemberRemovedExternally", message } };
 }
 
 export function stepToScale(view: View): Step | undefined {

@@ -19,8 +19,10 @@ import type { Decision, Step } from "./decision.ts";
 import { hasOtherClass, storageRecordOf } from "./grow.ts";
 import { compactionRecordOf } from "./history.ts";
 import { migrationRecordOf } from "./migration-start.ts";
+import { aliasRecordOf } from "./objects.ts";
 import { quotaRecordOf } from "./quota.ts";
 import { reachRecordOf } from "./reach.ts";
+import { protectionRecordOf } from "./record.ts";
 import { lowestVersionsOf, releaseOf } from "./versions.ts";
 import { isHealthyVoter, knownNameOf, type MemberView, quorumText, type View } from "./view.ts";
 
@@ -65,6 +67,8 @@ export function statusOf(
     ...storageRecordOf(view),
     ...quotaRecordOf(view, step),
     ...reachRecordOf(view, step),
+    ...protectionRecordOf(view.observation, step),
+    ...aliasRecordOf(view),
     ...(view.leader === undefined ? {} : { leader: knownNameOf(view.leader).slice(0, 253) }),
     ...lowestVersionsOf(members, before),
     ...settledVersionOf(view, updated),
@@ -72,7 +76,7 @@ export function statusOf(
     members,
     ...(report.certificates === undefined ? {} : { certificates: report.certificates }),
     ...recorded,
-    ...migrationRecordOf(view.observation, step),
+    ...migrationRecordOf(view, step),
     ...(before.secretCopies === undefined ? {} : { secretCopies: before.secretCopies }),
     ...backupStatusOf(view.observation),
     ...bindingStatusOf(view.observation),
@@ -136,10 +140,11 @@ function clusterIdOf({ clusterId }: ClusterStatus, step: Step): string | undefin
 
 /** A move to another storage class does not use up the replacements that healing may make. */
 function isHealing(view: View, step: Step): boolean {
-  // During a migration, a member that has failed is removed before another one joins.
-  if (step.kind === "Begin" && step.operation.type === "Remove") return isJoined(view.observation.cluster);
-  if (step.kind !== "Begin" || step.operation.type !== "Replace") return false;
+  if (step.kind !== "Begin") return false;
   const old = view.members.find(({ name }) => name === step.operation.member);
+  // During a migration, a member that has failed is removed before another one joins. One that others removed has not failed.
+  if (step.operation.type === "Remove") return isJoined(view.observation.cluster) && old?.entry !== undefined;
+  if (step.operation.type !== "Replace") return false;
   return old === undefined || old.health !== "Healthy" || !hasOtherClass(view, old);
 }
 

@@ -202,6 +202,11 @@ export function isHealthyVoter(view: MemberView): boolean {
   return view.health === "Healthy" && view.entry !== undefined && !view.entry.isLearner;
 }
 
+/** Whether it was in the member list and no longer is. It is only meaningful with a quorum. */
+export function hasLeft({ entry, pod, member }: MemberView): boolean {
+  return entry === undefined && (pod !== undefined || member?.spec.initialCluster !== undefined);
+}
+
 /** Whether a restart does not cure how it ended. */
 export function isBeyondRestart(view: MemberView): boolean {
   if (view.exitReason === undefined) return false;

@@ -30,6 +30,12 @@ export async function aborted(run: Run, old: OldCluster, before: string): Promis
   assert.equal(run.cluster().status?.clusterId, undefined);
 }
 
+/** Deletes the cluster as kubectl does, so that its finalizers hold it. */
+export async function deleteCluster(run: Run): Promise<void> {
+  const path = "/apis/etcdlike.io/v1alpha1/namespaces/default/etcdlikeclusters/c";
+  await run.world.api.request({ method: "DELETE", path });
+}
+
 export const migrationScenarios = [
   {
     name: "a migration from etcd that pauses and is confirmed",

@@ -6,6 +6,7 @@ import { kinds } from "../../kube/objects.ts";
 import type { Endpoint } from "../../member/port.ts";
 import { bindingType } from "../../model/bindings.ts";
 import type { Cluster, Defrag, Member, Role, User } from "../../model/objects.ts";
+import type { HashResult } from "../../model/observation.ts";
 import type { Restore, Snapshot } from "../../model/snapshot-objects.ts";
 import { Memory } from "../memory.ts";
 import { type PassPorts, pass } from "../pass.ts";
@@ -70,6 +71,7 @@ export class Run {
   readonly warnings: string[] = [];
   readonly fences: { readonly address: string; readonly atMs: number }[] = [];
   holder = 0;
+  hashOf: (member: string) => HashResult = () => ({ hash: "right" });
   /** The schema revision of the CRDs; undefined for the current one. */
   crdRevision: number | undefined;
   /** Why users and roles cannot be listed. */
@@ -309,6 +311,7 @@ export class Run {
         disarm: (at, id, alarm) => guard(() => world.disarm(at, id, alarm)),
         fenceWrites: (at) => guard(() => this.fenceWrites(at)),
         hashKv: (at) => world.hashKv(at),
+        hashAll: async (_, members) => new Map([...members.keys()].map((name) => [name, this.hashOf(name)])),
         readAuth: async (at) => world.accounts.read(at),
         changeAuth: (at, change, password) => guard(async () => world.accounts.change(at, change, password)),
       },

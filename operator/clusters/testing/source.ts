@@ -1,6 +1,8 @@
 // An etcd cluster in a World, laid out as a chart does it: the StatefulSet `old` with the Services `old` and `old-headless`,
 // and a root password. It also stands in for the Pod that checks the peers and for the Job that takes the snapshot.
+
 import type { Migration } from "../../api/migration-status.ts";
+import { must } from "../../lib/assert.ts";
 import type { Snapshot } from "../../model/snapshot-objects.ts";
 import { containerOf } from "./kubelet.ts";
 import type { Source } from "./member-model.ts";
@@ -39,6 +41,8 @@ export class OldCluster implements Source {
   /** No removal may leave less. A test lowers it when it stops members. */
   toleranceMin: number;
   readonly #run: Run;
+  /** Whether a change comes from somebody other than the operator. */
+  #isForeign = false;
 
   constructor(run: Run, count = 3) {
     this.#run = run;
@@ -67,7 +71,7 @@ export class OldCluster implements Source {
   }
 
   get migration(): Migration | undefined {
-    return this.#run.cluster().status?.migration;
+    return this.#run.world.api.get("etcdlikeclusters", "c") && this.#run.cluster().status?.migration;
   }
 
   get names(): readonly string[] {
@@ -135,6 +139,7 @@ export class OldCluster implements Source {
   }
 
   permits(change: string): boolean {
+    if (this.#isForeign) return true;
     const { api, entries } = this.#run.world;
     const { phase = "Checking" } = this.migration ?? {};
     const snapshots = api.all("etcdlikesnapshots") as unknown as Snapshot[];
@@ -151,7 +156,27 @@ export class OldCluster implements Source {
     return ["Joining", "Aborting", "Removing", "Securing"].includes(phase);
   }
 
+  /** Removes a member through an old one, as the pre-upgrade hook of a chart does. */
+  async remove(name: string): Promise<void> {
+    const { world } = this.#run;
+    const idOf = (member: string) =>
+      must(
+        world.entries.find((one) => one.name === member),
+        "it is a member",
+      ).id;
+    const [at, leader] = [{ address: addressOfOld(0) }, world.leaderName() ?? ""];
+    this.#isForeign = true;
+    if (leader === name) await world.moveLeader({ address: this.#addressOf(leader) }, idOf("old-0"));
+    await world.remove(at, idOf(name));
+    this.#isForeign = false;
+  }
+
+  #addressOf(pod: string): string {
+    return (this.#run.world.api.get("pods", pod)?.["status"] as { podIP: string } | undefined)?.podIP ?? "";
+  }
+
   checkMembers(): void {
+    if (this.#isForeign) return;
     const { world } = this.#run;
     if (world.tolerance < this.toleranceMin) throw new Violation(`the fault tolerance is ${world.tolerance}`);
     const voters = world.entries.filter(({ isLearner }) => !isLearner).length;

@@ -32,7 +32,7 @@ import {
 import { MemoryApi, type StoredObject } from "./memory-api.ts";
 import { Violation } from "./violation.ts";
 
-export class World implements Omit<Members, "readAuth" | "changeAuth" | "fenceWrites"> {
+export class World implements Omit<Members, "readAuth" | "changeAuth" | "fenceWrites" | "hashAll"> {
   readonly api = new MemoryApi();
   readonly certificates = new Certificates(this.api);
   nowMs = 1_700_000_000_000;

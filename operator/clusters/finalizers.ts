@@ -1,0 +1,53 @@
+// The finalizers of a cluster: one keeps its archiver running during a deletion, the other lets a migration be aborted first.
+import { archiveFinalizer, migrationFinalizer } from "../api/group.ts";
+import { ApiError } from "../kube/client.ts";
+import { kinds, resourcePath } from "../kube/objects.ts";
+import { holdsDeletion, migrationOf } from "../model/migration.ts";
+import type { Cluster } from "../model/objects.ts";
+import { isAtLeast030 } from "../model/releases.ts";
+import type { LastWritePorts } from "./last-writes.ts";
+import { ifThere, patch } from "./requests.ts";
+
+const own: readonly string[] = [archiveFinalizer, migrationFinalizer];
+
+export function hasOwnFinalizer(cluster: Cluster | undefined): cluster is Cluster {
+  return cluster?.metadata.finalizers?.some((one) => own.includes(one)) === true;
+}
+
+function wantedOf(cluster: Cluster): readonly string[] {
+  const { spec, metadata } = cluster;
+  if (metadata.deletionTimestamp !== undefined)
+    return holdsDeletion(cluster) ? (metadata.finalizers ?? []) : [];
+  return [
+    ...(spec.backup?.continuous !== undefined && isAtLeast030(spec.version) ? [archiveFinalizer] : []),
+    ...(migrationOf(cluster) === undefined ? [] : [migrationFinalizer]),
+  ];
+}
+
+/**
+ * Adds or removes them. Resolves to true if it has changed the cluster. A rejection, for example by RBAC rules of an earlier
+ * release, only causes a warning.
+ */
+export async function updateFinalizers(
+  ports: Pick<LastWritePorts, "client" | "tell">,
+  cluster: Cluster,
+  wanted = wantedOf(cluster),
+): Promise<boolean> {
+  const { namespace, name, resourceVersion, deletionTimestamp, finalizers = [] } = cluster.metadata;
+  const changed = own.filter((one) => wanted.includes(one) !== finalizers.includes(one));
+  if (changed.length === 0) return false;
+  const all = [
+    ...finalizers.filter((one) => !own.includes(one)),
+    ...own.filter((one) => wanted.includes(one)),
+  ];
+  const body = { metadata: { resourceVersion, finalizers: all } };
+  try {
+    await ifThere(patch(ports.client, resourcePath(kinds.cluster, { namespace, name }), body));
+    return true;
+  } catch (error) {
+    if (!(error instanceof ApiError) || deletionTimestamp !== undefined) throw error;
+    const message = `cannot update the finalizer ${changed.join(" and ")}: ${error.message}`;
+    ports.tell(cluster, { type: "Warning", reason: "FinalizerNotUpdated", message });
+    return false;
+  }
+}

@@ -1,0 +1,243 @@
+// What others do around a migration: Helm's hooks and upgrades, members with other data, and the deletion of the cluster.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { gzipSync } from "node:zlib";
+import { aborted, completed, deleteCluster } from "./testing/migration-scenarios.ts";
+import { Run } from "./testing/run.ts";
+import { addressOfOld, OldCluster } from "./testing/source.ts";
+
+function begin(spec: object = {}): readonly [Run, OldCluster] {
+  const run = new Run({ spec });
+  return [run, new OldCluster(run)];
+}
+
+const checkOf = (old: OldCluster, name: string) => old.migration?.checks?.find((one) => one.name === name);
+const isGone = (run: Run) => run.world.api.get("etcdlikeclusters", "c") === undefined;
+const protectedCount = (run: Run) =>
+  JSON.stringify(run.world.api.all("pods")).split("ETCD_MEMBERSHIP_MANAGER").length - 1;
+
+const hook = { name: "old-pre-upgrade", kind: "Job", manifest: "", events: ["pre-upgrade"] };
+const releaseOf = (hooks: unknown) => gzipSync(JSON.stringify({ hooks })).toString("base64");
+const declared = { "etcdlike.io/pre-upgrade-hook": "disabled" };
+
+for (const [title, chart, release, annotations, passed, text] of [
+  [
+    "a release with the hook",
+    "etcd-12.0.18",
+    releaseOf([hook]),
+    {},
+    false,
+    /hook old-pre-upgrade of Helm release shop/,
+  ],
+  ["a release without it", "etcd-12.0.18", releaseOf(null), {}, true, /no known pre-upgrade hook/],
+  ["another chart's hook", "etcd-12.0.18", releaseOf([{ ...hook, name: "schema" }]), {}, true, /no known/],
+  ["an unreadable release", "etcd-12.0.18", "damaged", {}, false, /Argo CD runs it at every sync/],
+  ["a recent chart without a release", "etcd-11.0.0", undefined, {}, false, /preUpgradeJob.enabled=false/],
+  ["the annotation", "etcd-11.0.0", undefined, declared, true, /is annotated/],
+  ["a chart from before the hook", "etcd-8.12.0", undefined, {}, true, /no known/],
+] as const) {
+  test(`the check UpgradeHook ${passed ? "passes" : "fails"} for ${title}, also without takeOver.statefulSet`, async () => {
+    const [run, old] = begin();
+    const { api } = run.world;
+    const notes = { "meta.helm.sh/release-name": "shop", ...annotations };
+    api.edit("statefulsets", "old", { metadata: { labels: { "helm.sh/chart": chart }, annotations: notes } });
+    const body = {
+      metadata: { name: "release", labels: { name: "shop", owner: "helm", status: "deployed" } },
+      data: { release: btoa(release ?? "") },
+    };
+    if (release !== undefined)
+      await api.request({ method: "POST", path: "/api/v1/namespaces/default/secrets", body });
+    for (const statefulSet of ["old", null]) {
+      run.set({ bootstrap: { migrateFrom: { goal: passed ? "Check" : "Join", takeOver: { statefulSet } } } });
+      await run.passFor(5);
+      assert.deepEqual(
+        [checkOf(old, "UpgradeHook")?.passed, old.migration?.phase],
+        [passed, passed ? "Checked" : "Checking"],
+      );
+      assert.match(checkOf(old, "UpgradeHook")?.message ?? "", text);
+    }
+  });
+}
+
+test("a member that somebody else removes is named in a warning, replaced, and not counted as failed", async () => {
+  const [run, old] = begin({
+    healing: { replaceAfterSeconds: 60, maintenanceSeconds: 60, maxReplacementsPerHour: 0 },
+  });
+  await old.reach("Paused");
+  const names = run.world.podNames();
+  for (const name of names) await old.remove(name);
+  await run.until(() => run.world.entries.length === 6 && old.migration?.phase === "Paused");
+  const warned = run.warnings.flatMap((one) => /^MemberRemovedExternally: (\S+)/.exec(one)?.[1] ?? []);
+  assert.deepEqual([warned.sort(), run.cluster().status?.replacedAt], [names, undefined]);
+});
+
+test("a learner that somebody else removes while it joins is replaced before the deadline", async () => {
+  const [run, old] = begin();
+  await run.until(() => run.world.entries.some(({ name, isLearner }) => isLearner && name !== ""));
+  const [name = ""] = run.world.podNames();
+  await old.remove(name);
+  await run.until(() => !run.world.podNames().includes(name), 10);
+  assert.match(run.warnings.join(), new RegExp(`MemberRemovedExternally: ${name}`));
+  await old.reach("Paused");
+});
+
+test("the removal of an old member before the confirmation is a warning, and the operator's own removals are none", async () => {
+  const [run, old] = begin();
+  await old.reach("Paused");
+  await old.remove("old-2");
+  await run.passFor(5);
+  old.setGoal("Complete");
+  await completed(run, old);
+  assert.deepEqual(
+    run.warnings.flatMap((one) => /^MemberRemovedExternally: (\S+)/.exec(one)?.[1] ?? []),
+    ["old-2"],
+  );
+});
+
+test("new clusters and takeovers protect their membership, also after the loss of their status", async () => {
+  for (const isTakeover of [false, true]) {
+    const run = new Run({ spec: { version: "0.3.0" } });
+    if (isTakeover) new OldCluster(run).setGoal("Complete");
+    await run.until(() => run.isReady());
+    const uids = () => run.world.api.all("pods").map(({ metadata }) => metadata.uid);
+    const before = uids();
+    await run.replaceAlone();
+    await run.until(() => run.isReady());
+    assert.deepEqual([protectedCount(run), uids()], [3, before]);
+    run.set({ membershipProtection: false });
+    await run.until(() => run.isReady());
+    assert.equal(protectedCount(run), 0);
+  }
+});
+
+test("an existing cluster is only protected when its spec asks for it", async () => {
+  const run = new Run({ spec: {} });
+  await run.until(() => run.isReady());
+  run.world.api.edit("etcdlikeclusters", "c", { status: { membershipProtection: null } });
+  run.set({ version: "0.3.0" });
+  await run.until(() => run.isReady());
+  assert.equal(protectedCount(run), 0);
+  run.set({ membershipProtection: true });
+  await run.until(() => run.isReady());
+  assert.equal(protectedCount(run), 3);
+});
+
+test("members with different KV hashes keep a migration from pausing, and it can be aborted", async () => {
+  const [run, old] = begin();
+  const before = old.state;
+  run.hashOf = (name) => ({ hash: name.startsWith("c-2") ? "other" : "right" });
+  await run.until(() => checkOf(old, "Hashes") !== undefined);
+  await run.passFor(30);
+  assert.equal(old.migration?.phase, "Joining");
+  assert.match(
+    run.condition("Ready")?.message ?? "",
+    /differ between \[old-0, old-1, old-2, c-0-\w+, c-1-\w+\] and \[c-2-\w+\]/,
+  );
+  assert.ok(await run.isAtRest());
+  await aborted(run, old, before);
+});
+
+test("the hashes are compared again before the first removal, and one that cannot be read holds it back", async () => {
+  const [run, old] = begin();
+  await old.reach("Paused");
+  assert.equal(checkOf(old, "Hashes")?.passed, true);
+  const { hashOf } = run;
+  run.hashOf = () => ({ error: "permission denied" });
+  old.setGoal("Complete");
+  await run.passFor(60);
+  assert.deepEqual(
+    [old.migration?.phase, old.names.length, checkOf(old, "Hashes")?.passed],
+    ["Joining", 3, false],
+  );
+  run.hashOf = hashOf;
+  await completed(run, old);
+});
+
+test("a Service whose selector an upgrade of the source's release has reset leads to the members again at once", async () => {
+  const [run, old] = begin();
+  old.setGoal("Complete");
+  await completed(run, old);
+  const specOf = () => JSON.stringify(run.world.api.get("services", "old")?.["spec"]);
+  const before = specOf();
+  for (let upgrade = 0; upgrade < 2; upgrade++) {
+    await run.passFor(2);
+    run.world.api.edit("services", "old", {
+      spec: { selector: { app: "old" }, ports: [{ port: 2379 }, { port: 2380 }] },
+    });
+    await run.passes();
+    assert.equal(specOf(), before);
+  }
+});
+
+test("deleting the cluster at any moment before the confirmation leaves the source as it was", async () => {
+  for (let changes = 0, isOver = false; !isOver; changes += 5) {
+    const run: Run = new Run({
+      spec: {},
+      crash: () => {
+        if (run.changes === changes + 2) void deleteCluster(run);
+        return "no";
+      },
+    });
+    const old = new OldCluster(run);
+    const before = old.state;
+    await run.until(() => isGone(run) || old.migration?.phase === "Paused");
+    isOver = !isGone(run);
+    if (isOver) await deleteCluster(run);
+    await run.until(() => isGone(run));
+    assert.equal(old.state, before);
+    if (isOver) assert.ok(changes > 40);
+  }
+});
+
+test("a deletion after the confirmation is held with its choices, and removes no further old member", async () => {
+  const [run, old] = begin();
+  old.setGoal("Complete");
+  await run.until(() => old.names.length === 2);
+  await deleteCluster(run);
+  const [name = ""] = run.world.podNames();
+  run.world.api.erase("pods", name);
+  await run.passFor(300);
+  assert.deepEqual([old.names.length, run.world.podNames().length], [2, 3]);
+  assert.match(run.condition("Ready")?.message ?? "", /--cascade=orphan.*etcdlike.io\/force-delete=true/);
+  run.annotate({ "etcdlike.io/force-delete": "true" });
+  await run.until(() => isGone(run), 1);
+});
+
+test("a deletion that has orphaned the members leaves them in the member list", async () => {
+  const [run, old] = begin();
+  await old.reach("Paused");
+  const { api } = run.world;
+  for (const { metadata } of api.all("etcdlikemembers"))
+    api.edit("etcdlikemembers", metadata.name, { metadata: { ownerReferences: [] } });
+  await deleteCluster(run);
+  await run.until(() => isGone(run), 1);
+  assert.deepEqual([run.world.entries.length, run.world.podNames().length], [6, 3]);
+});
+
+test("a deletion ends with a warning when the source and the new members are gone, as with their namespace", async () => {
+  const [run, old] = begin();
+  await old.reach("Paused");
+  const { api } = run.world;
+  await deleteCluster(run);
+  for (const i of [0, 1, 2]) run.world.kill(addressOfOld(i));
+  for (const name of run.world.podNames()) {
+    await api.request({
+      method: "DELETE",
+      path: `/apis/etcdlike.io/v1alpha1/namespaces/default/etcdlikemembers/${name}`,
+    });
+    api.erase("pods", name);
+  }
+  await run.until(() => isGone(run), 130);
+  assert.match(run.warnings.join(), /MigrationNotAborted/);
+});
+
+test("after a forced deletion, a new attempt says which members to remove instead of offering their PVCs", async () => {
+  const [run, old] = begin({ storage: { size: "1Gi", reclaimPolicy: "Retain" } });
+  await old.reach("Paused");
+  const ids = run.world.entries.slice(3).map(({ id }) => `etcdctl member remove ${id}`);
+  await run.declareAgain();
+  await run.passFor(5);
+  const { message = "" } = run.condition("Progressing") ?? {};
+  assert.ok(message.includes(ids.join(" and ")), message);
+  assert.doesNotMatch(message, /adopt/i);
+});
