@@ -2,10 +2,11 @@ import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { nobody } from "../../core/auth/requester.ts";
 import { SimpleTokens } from "../../core/auth/simple-tokens.ts";
-import { textOf } from "../../lib/bytes.ts";
+import { textOf, utf8 } from "../../lib/bytes.ts";
 import { SimpleLogin } from "../../member/login/simple-login.ts";
 import { type OneMember, startOneMember } from "../../member/testing/one-member.ts";
 import { codecs } from "../../wire/codecs.ts";
+import { PermissionType } from "../../wire/rpc.ts";
 import { FakeCall } from "../testing/member.ts";
 import { AuthService } from "./auth-service.ts";
 import type { Passwords } from "./tokens.ts";
@@ -43,6 +44,56 @@ after(() => member.stop());
 test("without authentication there is nothing to sign in to", async () => {
   await assert.rejects(service.authenticate({ name: "root", password: "secret" }, call), /is not enabled/);
   assert.equal(compared, 0);
+});
+
+const { READ, WRITE, READWRITE } = PermissionType;
+const prefix = { key: utf8("a"), rangeEnd: utf8("b") };
+
+const grant = (name: string, permType: number) =>
+  service.roleGrantPermission({ name, perm: { permType, ...prefix } }, call);
+
+/** Adds a role with the key a, and then with the prefix a once for each type, as entries from etcd members do. */
+async function addRoleWithDuplicates(name: string, types: readonly number[]): Promise<void> {
+  await service.roleAdd({ name }, call);
+  const first = { permType: READ, key: prefix.key, rangeEnd: utf8("") };
+  for (const perm of [first, ...types.map((permType) => ({ permType, ...prefix }))]) {
+    await member.api.propose({ authRoleGrantPermission: { name, perm } }, "authChange", nobody);
+  }
+}
+
+async function typesOfPrefix(role: string): Promise<readonly number[]> {
+  const { perm } = await service.roleGet({ role }, call);
+  assert.equal(perm[0]?.rangeEnd.length, 0, "the permission for the key stays");
+  return perm.slice(1).map(({ permType }) => permType);
+}
+
+for (const [name, held, granted, expected, entries] of [
+  ["lowering to read removes the write right", [READWRITE], READ, [READ], 3],
+  ["lowering to write removes the read right", [READWRITE], WRITE, [WRITE], 3],
+  ["a change from read to write removes the read right", [READ], WRITE, [WRITE], 3],
+  ["a repeated grant repairs a role that has duplicates", [READWRITE, READ], READ, [READ], 3],
+  ["raising takes one entry and adds a duplicate, as in etcd", [READ], READWRITE, [READ, READWRITE], 1],
+  ["an unchanged grant takes one entry and adds a duplicate, as in etcd", [READ], READ, [READ, READ], 1],
+] as const) {
+  test(`beside another permission at the same key, ${name}`, async () => {
+    await addRoleWithDuplicates(name, held);
+    const { appliedIndex } = member.api.replica;
+    await grant(name, granted);
+    assert.equal(member.api.replica.appliedIndex - appliedIndex, entries);
+    assert.deepEqual(await typesOfPrefix(name), expected);
+  });
+}
+
+test("concurrent grants that lower the same permission all succeed", async () => {
+  await addRoleWithDuplicates("same", [READWRITE]);
+  await Promise.all([grant("same", READ), grant("same", READ)]);
+  assert.deepEqual(new Set(await typesOfPrefix("same")), new Set([READ]));
+});
+
+test("of concurrent grants of different rights, one takes effect", async () => {
+  await addRoleWithDuplicates("different", [READWRITE]);
+  await Promise.all([grant("different", READ), grant("different", WRITE)]);
+  assert.equal(new Set(await typesOfPrefix("different")).size, 1);
 });
 
 test("what is stored of a password is its hash", () => {

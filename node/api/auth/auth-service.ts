@@ -47,7 +47,7 @@ import {
   type ResponseHeader,
 } from "../../wire/rpc.ts";
 import type { Call } from "../call.ts";
-import { apiError } from "../errors.ts";
+import { apiError, apiErrors } from "../errors.ts";
 import type { MemberApi } from "../member-api.ts";
 import type { Passwords } from "./tokens.ts";
 
@@ -64,6 +64,9 @@ const rootPermission: Permission = {
  */
 const loginAttemptsMax = 8;
 
+/** Replacing a permission takes a second attempt only if another client grants other rights for its range meanwhile. */
+const replaceAttemptsMax = 3;
+
 type Request = Partial<Omit<InternalRaftRequest, "header" | "ID">>;
 
 interface Headed {
@@ -73,6 +76,8 @@ interface Headed {
 export class AuthService {
   readonly #api: MemberApi;
   readonly #passwords: Passwords;
+  /** Permissions are replaced one at a time, because two replacements in step would keep undoing each other. */
+  #lastReplacement: Promise<void> = Promise.resolve();
 
   constructor(api: MemberApi, passwords: Passwords) {
     this.#api = api;
@@ -174,11 +179,24 @@ export class AuthService {
     return this.#change({ authRoleDelete: request }, call);
   }
 
-  roleGrantPermission(
+  /**
+   * Grants a permission. A grant replaces only the first of the permissions that start at its key, and otherwise adds a
+   * duplicate, beside which the old rights stay. All members must apply entries as etcd does, so further entries revoke
+   * the duplicates and grant the permission again.
+   */
+  async roleGrantPermission(
     request: AuthRoleGrantPermissionRequest,
     call: Call,
   ): Promise<AuthRoleGrantPermissionResponse> {
-    return this.#change({ authRoleGrantPermission: request }, call);
+    const { name, perm } = request;
+    const who = this.#api.callers.whoIs(call);
+    const { revision } = await this.#api.propose({ authRoleGrantPermission: request }, "authChange", who);
+    if (perm !== undefined && this.#api.replica.applier.auth.keepsOtherRights(name, perm)) {
+      const replace = (): Promise<void> => this.#replacePermission(name, perm, who);
+      this.#lastReplacement = this.#lastReplacement.then(replace, replace);
+      await this.#lastReplacement;
+    }
+    return { header: this.#api.header(revision) };
   }
 
   roleRevokePermission(
@@ -186,6 +204,19 @@ export class AuthService {
     call: Call,
   ): Promise<AuthRoleRevokePermissionResponse> {
     return this.#change({ authRoleRevokePermission: request }, call);
+  }
+
+  async #replacePermission(name: string, perm: Permission, who: Requester): Promise<void> {
+    const authRoleRevokePermission = { role: name, key: perm.key, rangeEnd: perm.rangeEnd };
+    for (let attempt = 0; attempt < replaceAttemptsMax; attempt++) {
+      await this.#api.propose({ authRoleRevokePermission }, "authChange", who).catch((error: Error) => {
+        // A concurrent request may have revoked it first.
+        if (error.message !== apiErrors.permissionNotGranted.message) throw error;
+      });
+      await this.#api.propose({ authRoleGrantPermission: { name, perm } }, "authChange", who);
+      if (!this.#api.replica.applier.auth.keepsOtherRights(name, perm)) return;
+    }
+    throw apiError("authOldRevision");
   }
 
   async #change(request: Request, call: Call): Promise<Headed> {

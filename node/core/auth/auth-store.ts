@@ -170,6 +170,13 @@ export class AuthStore {
     return this.records.user(username)?.roles.includes(role) ?? false;
   }
 
+  /** Says whether duplicates of a granted permission give the role a right that the permission does not. */
+  keepsOtherRights(role: string, granted: Permission): boolean {
+    if (granted.permType === PermissionType.READWRITE) return false;
+    const same = this.records.role(role)?.keyPermission.filter((one) => isSameRange(one, granted)) ?? [];
+    return same.length > 1 && same.some(({ permType }) => permType !== granted.permType);
+  }
+
   #enable(): AuthRefusal | undefined {
     if (this.#isEnabled) return undefined;
     const user = this.records.user(root);
