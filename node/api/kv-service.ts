@@ -3,6 +3,7 @@
 import type { Applied } from "../core/apply/outcome.ts";
 import { recordsBytes, returnsFewRecords, txnRecordsBytes } from "../core/apply/response-records.ts";
 import { isReadOnly } from "../core/apply/txn.ts";
+import type { Requester } from "../core/auth/requester.ts";
 import type {
   CompactionRequest,
   CompactionResponse,
@@ -25,6 +26,7 @@ import { checkQuota, putBytes, txnBytes } from "./limits/quota.ts";
 import { opsOfDelete, opsOfTxn } from "./limits/response-size.ts";
 import { SizeCheck } from "./limits/size-check.ts";
 import type { MemberApi } from "./member-api.ts";
+import { checkNow, isDoubtful, withRevisionGuards } from "./mixed-txns.ts";
 import { streamRange } from "./reads/range-stream.ts";
 import { Reads } from "./reads/reads.ts";
 
@@ -98,9 +100,18 @@ export class KvService {
       return;
     }
     const who = this.#api.callers.whoIs(call);
-    const operation = { txn: request };
-    const propose = (held: typeof answer): void =>
-      this.#api.proposeFor(operation, "txn", who, held, txnResponse);
+    if (!isDoubtful(this.#api, request, who)) this.#proposeTxn(request, who, call, answer);
+    else {
+      checkNow(this.#api, request, who, call)
+        .then(() => this.#proposeTxn(request, who, call, answer))
+        .catch((error: unknown) => answer.fail(error));
+    }
+  }
+
+  #proposeTxn(request: TxnRequest, who: Requester, call: Call, answer: Answer<OutgoingTxnResponse>): void {
+    const operation = { txn: withRevisionGuards(request) };
+    const respond = operation.txn === request ? txnResponse : txnResponseWithoutGuard(request);
+    const propose = (held: typeof answer): void => this.#api.proposeFor(operation, "txn", who, held, respond);
     if (returnsFewRecords(request, this.#keysUnchecked)) propose(answer);
     else {
       const ops = opsOfTxn(request);
@@ -135,4 +146,12 @@ function deletedBytes({ prevKvs }: OutgoingDeleteRangeResponse): number {
 
 function txnResponse(header: ResponseHeader, { value }: TxnApplied): OutgoingTxnResponse {
   return { header, succeeded: value.succeeded, responses: value.responses };
+}
+
+function txnResponseWithoutGuard({ success, failure }: TxnRequest): typeof txnResponse {
+  return (header, { value: { succeeded, responses } }) => ({
+    header,
+    succeeded,
+    responses: responses.slice(0, (succeeded ? success : failure).length),
+  });
 }

@@ -24,6 +24,7 @@ import {
   type TxnRequest,
 } from "../../wire/rpc.ts";
 import { AuthStore } from "../auth/auth-store.ts";
+import type { Requester } from "../auth/requester.ts";
 import type { SimpleTokens } from "../auth/simple-tokens.ts";
 import type { Lessor } from "../lease/lessor.ts";
 import {
@@ -42,7 +43,7 @@ import { Access, sliceKeysMax } from "./access.ts";
 import { Alarms } from "./alarms.ts";
 import { applyAuthRequest } from "./auth-requests.ts";
 import type { ReadTxnOutcome } from "./long-reads.ts";
-import { isLongTxn, LongRequests, type Work } from "./long-requests.ts";
+import { hasLongChecks, isLongTxn, LongRequests, type Work } from "./long-requests.ts";
 import { countDeletes, countOps, countPut } from "./op-counts.ts";
 import { type Applied, type Outcome, type Refusal, refused } from "./outcome.ts";
 import { TurnBudget, turnRecordsDefault } from "./turn-budget.ts";
@@ -203,6 +204,16 @@ export class Applier {
     if (refusal !== undefined) return { ok: false, refusal };
     countOps(this.#parts.metrics, opsTaken(request, path));
     return { ok: true, value: runReadOnlyTxn(request, path, this.#view) };
+  }
+
+  /**
+   * Returns why a transaction would be rejected if it were applied now. If its checks are long, only alarms and
+   * permissions count. `access.prepare` must have returned true before.
+   */
+  refusalOfTxn(txn: TxnRequest, who: Requester): Refusal | undefined {
+    const refusal = this.#gate({ txn }) ?? this.access.refusalOf({ txn }, who);
+    if (refusal !== undefined || hasLongChecks(txn)) return refusal;
+    return refusalOf(txn, pathOf(txn, this.#view), this.#view);
   }
 
   /**

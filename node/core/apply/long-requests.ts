@@ -94,18 +94,23 @@ export function isLongTxn(request: TxnRequest): boolean {
  * the transactions in it.
  */
 export function hasLongOps(request: TxnRequest): boolean {
-  return shortOpsLeft(request, shortOpsMax) < 0;
+  return shortOpsLeft(request, shortOpsMax, true) < 0;
+}
+
+/** Says the same of choosing and checking its branches, where only a compare can touch many keys. */
+export function hasLongChecks(request: TxnRequest): boolean {
+  return shortOpsLeft(request, shortOpsMax, false) < 0;
 }
 
 /** Returns how many further operations a short transaction may have, or a number below zero when it is a long one. */
-function shortOpsLeft({ compare, success, failure }: TxnRequest, opsMax: number): number {
+function shortOpsLeft({ compare, success, failure }: TxnRequest, opsMax: number, runsOps: boolean): number {
   let left = opsMax - compare.length - success.length - failure.length;
   if (left < 0 || compare.some(({ rangeEnd }) => rangeEnd.length > 0)) return -1;
   for (const ops of [success, failure]) {
     for (const { request } of ops) {
-      if (request?.case === "requestTxn") left = shortOpsLeft(request.value, left);
+      if (request?.case === "requestTxn") left = shortOpsLeft(request.value, left, runsOps);
       else if (request?.case === "requestRange" || request?.case === "requestDeleteRange") {
-        if (request.value.rangeEnd.length > 0) return -1;
+        if (runsOps && request.value.rangeEnd.length > 0) return -1;
       }
       if (left < 0) return left;
     }

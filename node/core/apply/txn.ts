@@ -240,7 +240,10 @@ function isNested({ request }: RequestOp): boolean {
   return request?.case === "requestTxn";
 }
 
-function refusalOfRange({ revision }: RangeRequest, view: TxnView): TxnRefusal | undefined {
+export function refusalOfRange(
+  { revision }: RangeRequest,
+  view: Pick<TxnView, "currentRevision" | "compactRevision">,
+): TxnRefusal | undefined {
   if (revision === 0) return undefined;
   if (revision > view.currentRevision) return "futureRevision";
   return revision < view.compactRevision ? "compacted" : undefined;

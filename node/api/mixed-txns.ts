@@ -1,0 +1,103 @@
+// Makes sure that etcd members reject the write transactions that this member rejects.
+//
+// An etcd 3.5 or 3.6 member removes the top-level ranges from a transaction that another member proposed, before it
+// checks their revisions and permissions. It then applies the writes of a transaction that fails everywhere else. Older
+// patch releases also skip the permissions of nested transactions, and those for a put's lease and previous value.
+// Every release panics on a put that keeps the value or lease of a key which the transaction has deleted. `checkTxn`
+// rejects such overlaps, but like etcd it misses those of a deletion up to the last key.
+//
+// Nothing here changes how an entry is applied. test/e2e/mixed/equal-outcomes.test.ts runs it with each etcd release.
+
+import { refusalOfRange } from "../core/apply/txn.ts";
+import type { Requester } from "../core/auth/requester.ts";
+import { endOf } from "../core/mvcc/range/range.ts";
+import type { Store } from "../core/mvcc/store.ts";
+import { noLease } from "../lib/ids.ts";
+import { codecs } from "../wire/codecs.ts";
+import type { RequestOp, TxnRequest } from "../wire/rpc.ts";
+import type { Call } from "./call.ts";
+import { apiError } from "./errors.ts";
+import type { MemberApi } from "./member-api.ts";
+
+/**
+ * Says whether this member's state, which may be stale, suggests an error that etcd members would miss. A permission
+ * that holds at the user's auth revision cannot be lost unnoticed: after any change, all members reject the writes.
+ */
+export function isDoubtful({ replica }: MemberApi, txn: TxnRequest, who: Requester): boolean {
+  const { store, applier } = replica;
+  if (hasOp(txn, readsAtRevision) && hasOp(txn, (op) => isUnreadable(op, store))) return true;
+  if (hasOp(txn, keepsValueOrLease, true) && hasOp(txn, deletesToLastKey, true)) return true;
+  const { auth, access } = applier;
+  if (!auth.isEnabled || !hasOp(txn, needsUncheckedPermission)) return false;
+  if (who.authRevision !== auth.revision || !access.prepare({ txn }, who)) return true;
+  return access.refusalOf({ txn }, who) !== undefined;
+}
+
+/** Rejects with an ApiError if the transaction fails on the cluster's current state. */
+export async function checkNow(api: MemberApi, txn: TxnRequest, who: Requester, call: Call): Promise<void> {
+  const { applier } = api.replica;
+  await api.readBarrier();
+  await api.inSlices(() => applier.access.prepare({ txn }, who), call);
+  const refusal = applier.refusalOfTxn(txn, who);
+  if (refusal !== undefined) throw apiError(refusal);
+}
+
+/**
+ * Returns the transaction to propose. A compaction, or a write that changes a compare, can overtake any check. So a
+ * branch that reads at revisions ends with a nested transaction that counts one key at the lowest and the highest of
+ * them. etcd keeps nested ranges, and they fail exactly if one of the removed ranges would.
+ */
+export function withRevisionGuards(txn: TxnRequest): TxnRequest {
+  if (!hasOp(txn, readsAtRevision)) return txn;
+  return { compare: txn.compare, success: guarded(txn.success), failure: guarded(txn.failure) };
+}
+
+function guarded(ops: readonly RequestOp[]): readonly RequestOp[] {
+  const ranges = ops
+    .flatMap(({ request: op }) => (op?.case === "requestRange" && op.value.revision !== 0 ? [op.value] : []))
+    .sort((a, b) => a.revision - b.revision);
+  if (ranges.length === 0) return ops;
+  const success = ranges
+    .filter((_, i) => i === 0 || i === ranges.length - 1)
+    .map(({ key, revision }): RequestOp => {
+      const value = codecs.RangeRequest.create({ key, revision, countOnly: true });
+      return { request: { case: "requestRange", value } };
+    });
+  return [...ops, { request: { case: "requestTxn", value: { compare: [], success, failure: [] } } }];
+}
+
+type OpTest = (op: RequestOp) => boolean;
+
+/** This runs for every write transaction, so it creates no closure. */
+function hasOp({ success, failure }: TxnRequest, test: OpTest, isDeep = false): boolean {
+  return hasOpIn(success, test, isDeep) || hasOpIn(failure, test, isDeep);
+}
+
+function hasOpIn(ops: readonly RequestOp[], test: OpTest, isDeep: boolean): boolean {
+  for (const op of ops) {
+    if (isDeep && op.request?.case === "requestTxn" ? hasOp(op.request.value, test, true) : test(op))
+      return true;
+  }
+  return false;
+}
+
+function keepsValueOrLease({ request: op }: RequestOp): boolean {
+  return op?.case === "requestPut" && (op.value.ignoreValue || op.value.ignoreLease);
+}
+
+function deletesToLastKey({ request: op }: RequestOp): boolean {
+  return op?.case === "requestDeleteRange" && endOf(op.value.key, op.value.rangeEnd) === undefined;
+}
+
+function readsAtRevision({ request: op }: RequestOp): boolean {
+  return op?.case === "requestRange" && op.value.revision !== 0;
+}
+
+function isUnreadable({ request: op }: RequestOp, store: Store): boolean {
+  return op?.case === "requestRange" && refusalOfRange(op.value, store) !== undefined;
+}
+
+function needsUncheckedPermission({ request: op }: RequestOp): boolean {
+  if (op?.case === "requestPut") return op.value.prevKv || op.value.lease !== noLease;
+  return op?.case !== "requestDeleteRange";
+}
