@@ -7,6 +7,7 @@ import { after, before, test } from "node:test";
 import { parse, stringify } from "yaml";
 import type { Cluster } from "../../operator/model/objects.ts";
 import { kubernetesTool } from "../tools/kubectl-helm.ts";
+import { toolPath } from "../tools/toolchain.ts";
 import { type ControlPlane, startControlPlane } from "./support/control-plane.ts";
 import { apply, type Cli, cliOf, helmFor, installCrds, kubectlFor } from "./support/kubectl.ts";
 
@@ -245,4 +246,67 @@ test("the chart's default does not turn authentication on in a cluster that has 
   await shop.runRequestedCommands(shop.helm("helm", upgrade, open));
   await shop.helm("helm", upgrade, open);
   assert.equal((await shop.cluster()).spec.auth?.enabled, false);
+});
+
+test("without spec.bootstrap and the old Secrets, the chart compares the values with the operator's copies", async () => {
+  const shop = new Shop("copies");
+  const attempt = (auth: object) => shop.helm("helm", upgrade, { ...values, auth });
+  const createSecret = (name: string, entry: string) =>
+    shop.kubectl("create", "secret", "generic", name, `--from-literal=${entry}`);
+  await shop.begin("helm");
+  await createSecret("shop-etcd-root-copy", "password=the old password");
+  await createSecret("shop-etcd-jwt-copy", "jwt-token.pem=the old key");
+  await createSecret("other-key", "jwt-token.pem=another key");
+  await createSecret("same-key", "jwt-token.pem=the old key");
+  const secretCopies = [{ name: "shop-etcd-root-copy" }, { name: "shop-etcd-jwt-copy" }];
+  await shop.patch({ status: { secretCopies } }, "--subresource=status");
+  await shop.patch({ spec: { bootstrap: null } });
+  await shop.kubectl("delete", "secret", "shop-etcd", "shop-etcd-jwt-token");
+
+  const auth = (rootPassword: string, existingSecret: string) => ({
+    rbac: { rootPassword },
+    token: { privateKey: { existingSecret } },
+  });
+  await assert.rejects(attempt({ rbac: { create: false } }), /auth.rbac.create is true in the cluster/);
+  await assert.rejects(
+    attempt(auth("another password", "other-key")),
+    /password would change.*key would change/s,
+  );
+  await shop.runRequestedCommands(attempt(auth("the old password", "same-key")));
+  await attempt(auth("the old password", "same-key"));
+});
+
+test("Argo CD's engine applies the values after the migration, and prunes nothing during it", async () => {
+  const shop = new Shop("argo");
+  const argo = cliOf(await toolPath("gitops-sync"), bed.adminKubeconfig);
+  const sync = async (source: string, given: object) => {
+    const served = "--api-versions=etcdlike.io/v1alpha1/EtcdLikeCluster";
+    const manifests = await shop.helm("helm-3", ["template", "shop", source, served], given);
+    // The engine prunes across namespaces, so the application's name differs from the other tests' releases.
+    const { stdout, stderr } = await argo.withInput(manifests, bed.adminKubeconfig, "argo", shop.namespace);
+    return `${stdout}${stderr}`;
+  };
+  await kubectl("create", "namespace", shop.namespace);
+  await sync(oldChart, values);
+  await shop.migrate("Paused");
+  const connection = await shop.connection();
+  const heading = "Replace Bitnami's chart";
+  await shop.shell("helm", blocksOf("gitops.md", { heading, language: "sh" }).join(""));
+  const [added = ""] = blocksOf("gitops.md", { heading, language: "yaml" });
+  const given = { ...values, ...(parse(added) as object) };
+
+  assert.match(await sync(chart, given), /is invalid.*spec.bootstrap/);
+  await shop.kubectl("get", "statefulset/shop-etcd");
+  assert.equal(await shop.connection(), connection);
+
+  await shop.reach("Completed");
+  // The operator adds this when it takes a Service over.
+  await shop.kubectl("annotate", "svc/shop-etcd", "argocd.argoproj.io/sync-options=Prune=false,Delete=false");
+  assert.match(await sync(chart, given), /^StatefulSet shop-etcd: pruned$/m);
+  const { spec } = await shop.cluster();
+  assert.deepEqual(
+    [spec.bootstrap, spec.options.autoCompaction?.retention, spec.auth?.credentialsSecretRef?.name],
+    [undefined, "1h", "shop-etcd"],
+  );
+  assert.equal(await shop.connection(), connection);
 });

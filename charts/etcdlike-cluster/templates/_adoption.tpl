@@ -13,7 +13,7 @@ the object, the chart fails unless kubectl has written these very values to it. 
 {{- end -}}
 {{- if or (not $isOwned) .Release.IsInstall $isPending -}}
 {{- with include "etcdlike-cluster.harmfulChanges" . -}}
-{{- fail (printf "these values would disrupt the running EtcdLikeCluster %s:%s\nChange the values to match. You can change them back after the cluster is part of the release." $.Live.metadata.name .) -}}
+{{- fail (printf "these values would disrupt the running EtcdLikeCluster %s:%s\nChange the values to match, or change the cluster first. These checks end once the cluster is part of the release." $.Live.metadata.name .) -}}
 {{- end -}}
 {{- if not (and $isOwned (eq (get $notes "etcdlike.io/chart-hash") (get .Wanted.metadata.annotations "etcdlike.io/chart-hash"))) -}}
 {{- $owner := dict "meta.helm.sh/release-name" .Release.Name "meta.helm.sh/release-namespace" .Release.Namespace "etcdlike.io/adopted-at-revision" (toString .Release.Revision) -}}
@@ -28,34 +28,44 @@ the object, the chart fails unless kubectl has written these very values to it. 
 
 {{/* Gives a line for each change that would lock clients out, lower the fault tolerance or replace members. */}}
 {{- define "etcdlike-cluster.harmfulChanges" -}}
-{{- $live := .Live.spec }}{{ $wanted := .Wanted.spec }}{{ $full := include "etcdlike-cluster.fullname" . -}}
+{{- $live := .Live.spec }}{{ $wanted := .Wanted.spec }}{{ $name := .Live.metadata.name -}}
 {{- $login := dig "auth" "credentialsSecretRef" (dig "bootstrap" "migrateFrom" "credentialsSecretRef" dict $live) $live -}}
-{{- $hasAuth := dig "auth" "enabled" (not (empty $login)) $live -}}
+{{- /* After a migration, the operator's copies outlive spec.bootstrap and the Secrets of the old release. */ -}}
+{{- $copy := include "etcdlike-cluster.stored" (list . (printf "%s-root-copy" $name) "password") -}}
+{{- $hasAuth := dig "auth" "enabled" (not (empty (or $login $copy))) $live -}}
 {{- $class := dig "storage" "storageClassName" "unset" $live -}}
-{{- $pairs := list (list "auth.rbac.create" $hasAuth (dig "auth" "enabled" false $wanted)) (list "replicaCount" $live.replicas (min $live.replicas $wanted.replicas)) (list "persistence.storageClass" $class (dig "storage" "storageClassName" $class $wanted)) -}}
-{{- $pairs = append $pairs (list "the client TLS mode (auth.client)" $live.tls.client.mode (dig "tls" "client" "mode" "None" $wanted)) -}}
+{{- $settings := list
+  (list "auth.rbac.create" $hasAuth (dig "auth" "enabled" false $wanted))
+  (list "replicaCount" $live.replicas (min $live.replicas $wanted.replicas))
+  (list "persistence.storageClass" $class (dig "storage" "storageClassName" $class $wanted))
+  (list "the client TLS mode (auth.client)" $live.tls.client.mode (dig "tls" "client" "mode" "None" $wanted)) -}}
 {{- $aliases := dict }}{{ range $wanted.services.aliases }}{{ $_ := set $aliases .name . }}{{ end -}}
-{{- range $live.services.aliases -}}
-{{- $alias := get $aliases .name }}{{ $type := lookup "v1" "Service" $.Release.Namespace .name | dig "spec" "type" (.type | default "ClusterIP") -}}
-{{- if $alias }}{{ $pairs = concat $pairs (list (list (printf "the type of Service %s" .name) $type ($alias.type | default $type)) (list (printf "the port of Service %s" .name) .port ($alias.port | default 2379))) -}}
+{{- range $old := $live.services.aliases -}}
+{{- with get $aliases .name -}}
+{{- $type := lookup "v1" "Service" $.Release.Namespace .name | dig "spec" "type" ($old.type | default "ClusterIP") -}}
+{{- $settings = append $settings (list (printf "the type of Service %s" .name) $type (.type | default $type)) -}}
+{{- $settings = append $settings (list (printf "the port of Service %s" .name) $old.port (.port | default 2379)) -}}
 {{- else }}
 - Service {{ .name }} would be deleted: list all aliases in spec.services.aliases
 {{- end -}}
 {{- end -}}
-{{- range $pairs }}{{ if ne (toString (index . 1)) (toString (index . 2)) }}
+{{- range $settings }}{{ if ne (toString (index . 1)) (toString (index . 2)) }}
 - {{ first . }} is {{ index . 1 }} in the cluster, and {{ index . 2 }} in the values
 {{- end }}{{ end -}}
-{{- if and $hasAuth $wanted.auth -}}
-{{- $current := include "etcdlike-cluster.stored" (list . ($login.name | default (printf "%s-root-login" .Live.metadata.name)) ($login.passwordKey | default "password")) -}}
-{{- $ref := $wanted.auth.credentialsSecretRef | default dict -}}
+{{- if and $hasAuth (dig "auth" "credentialsSecretRef" nil $wanted) -}}
+{{- $ref := $wanted.auth.credentialsSecretRef -}}
+{{- $current := include "etcdlike-cluster.stored" (list . ($login.name | default (printf "%s-root-login" $name)) ($login.passwordKey | default "password")) | default $copy -}}
 {{- $given := and (not .Values.auth.rbac.existingSecret) (include "etcdlike-cluster.text" .Values.auth.rbac.rootPassword | b64enc) -}}
-{{- $next := $given | default (include "etcdlike-cluster.stored" (list . ($ref.name | default $full) ($ref.passwordKey | default "password"))) -}}
-{{- if or (not $next) (and $current (ne $current $next)) }}
+{{- $next := $given | default (include "etcdlike-cluster.stored" (list . $ref.name ($ref.passwordKey | default "password"))) -}}
+{{- if or (not $next) (ne $next ($current | default $next)) }}
 - root's password would change: set auth.rbac.rootPassword or auth.rbac.existingSecret to the current password
 {{- end -}}
-{{- if dig "auth" "jwt" nil $live }}{{ $keys := list }}{{ range list $live.auth.jwt ($wanted.auth.jwt | default $live.auth.jwt) }}{{ $keys = append $keys (include "etcdlike-cluster.stored" (list $ .secretName (.key | default "jwt-token.pem"))) }}{{ end -}}
-{{- if or (not (last $keys)) (and (first $keys) (ne (first $keys) (last $keys))) }}
+{{- end -}}
+{{- if and $hasAuth (dig "auth" "jwt" nil $live) (dig "auth" "jwt" nil $wanted) -}}
+{{- $current := include "etcdlike-cluster.stored" (list . $live.auth.jwt.secretName $live.auth.jwt.key) | default (include "etcdlike-cluster.stored" (list . (printf "%s-jwt-copy" $name) "jwt-token.pem")) -}}
+{{- $next := include "etcdlike-cluster.stored" (list . $wanted.auth.jwt.secretName ($wanted.auth.jwt.key | default "jwt-token.pem")) -}}
+{{- if or (not $next) (ne $next ($current | default $next)) }}
 - the JWT key would change: set auth.token.privateKey.existingSecret to a Secret with the current key
-{{- end }}{{ end -}}
+{{- end -}}
 {{- end -}}
 {{- end -}}
