@@ -3,9 +3,9 @@
 import { group } from "../api/group.ts";
 import { ApiError, type ApiRequest, isStatus, patchTypes } from "../kube/client.ts";
 import { type KubeObject, kinds, type Resource, resourcePath } from "../kube/objects.ts";
-import type { Transport } from "../kube/transport.ts";
 import { describeError } from "../lib/log.ts";
 import type { Cluster } from "../model/objects.ts";
+import type { ApiServer } from "./access/api-server.ts";
 import { UsageError } from "./flags.ts";
 import { namesText } from "./text.ts";
 
@@ -14,24 +14,24 @@ const pagesMax = 100;
 const fieldManager = "kubectl-etcdlike";
 
 export class Api {
-  readonly transport: Transport;
+  readonly server: ApiServer;
   readonly namespace: string;
   readonly timeoutMs: number;
 
-  constructor(transport: Transport, namespace: string, timeoutMs: number) {
-    this.transport = transport;
+  constructor(server: ApiServer, namespace: string, timeoutMs: number) {
+    this.server = server;
     this.namespace = namespace;
     this.timeoutMs = timeoutMs;
   }
 
   in(namespace: string): Api {
-    return new Api(this.transport, namespace, this.timeoutMs);
+    return new Api(this.server, namespace, this.timeoutMs);
   }
 
   /** Rejects with ApiError when the API server does, and with an Error when it cannot be reached. */
   async request<T>(request: ApiRequest): Promise<T> {
     try {
-      return (await this.transport.request({ ...request, timeoutMs: this.timeoutMs })) as T;
+      return (await this.server.send((to) => to.request({ ...request, timeoutMs: this.timeoutMs }))) as T;
     } catch (error) {
       // The error for a missing object names it. A path that the API server does not serve gets a general one.
       const isUnserved = isStatus(error, 404) && !/" not found/.test(error.message);

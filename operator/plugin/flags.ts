@@ -79,6 +79,11 @@ export class Arguments {
     return this.list(name).at(-1);
   }
 
+  /** Returns these flags as arguments for another program. */
+  passedOn(names: readonly string[]): readonly string[] {
+    return names.flatMap((name) => this.list(name).map((value) => `--${name}=${value}`));
+  }
+
   isSet(name: string): boolean {
     return this.text(name) === "true";
   }

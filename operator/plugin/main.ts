@@ -3,8 +3,8 @@
 // member. Its decisions are pure functions with unit tests; test/nodes/plugin.test.ts runs every command through kubectl.
 
 import { constants } from "node:os";
-import { createTransport } from "../kube/transport.ts";
 import { endProcess } from "../lib/end-process.ts";
+import { apiServerOf } from "./access/api-server.ts";
 import { Api, explain } from "./api.ts";
 import type { Command } from "./command.ts";
 import { archive } from "./commands/archive.ts";
@@ -17,7 +17,6 @@ import { restore } from "./commands/restore.ts";
 import { status } from "./commands/status.ts";
 import { passToChild } from "./connect/child.ts";
 import { Arguments, commandWordOf, flagsText, globalFlags, UsageError } from "./flags.ts";
-import { targetOf } from "./kubeconfig.ts";
 import { note, print } from "./terminal.ts";
 import { tableLines } from "./text.ts";
 
@@ -81,12 +80,8 @@ async function run(
   if (format !== undefined && format !== "json")
     throw new UsageError(`--output must be json, not "${format}"`);
   const timeoutMs = given.durationMs("request-timeout") ?? requestTimeoutMs;
-  const { access, namespace, usesProxy } = await targetOf(given, environment);
-  const api = new Api(
-    createTransport(access, { userAgent: "kubectl-etcdlike", usesProxy }),
-    namespace,
-    timeoutMs,
-  );
+  const server = await apiServerOf(given, environment);
+  const api = new Api(server, server.namespace, timeoutMs);
   return command.run({ api, given, words, environment, isJson: format === "json" });
 }
 

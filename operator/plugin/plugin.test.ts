@@ -6,6 +6,7 @@ import type { ArchiveStatus } from "../api/backup-spec.ts";
 import { labels } from "../api/group.ts";
 import { nowMs, type Situation } from "../clusters/decide/testing/situation.ts";
 import { secondTime } from "../lib/time.ts";
+import { proxyOf } from "./access/proxy.ts";
 import { storageOf } from "./commands/backup.ts";
 import { fencedMembersAfter } from "./commands/members.ts";
 import { Arguments, commandWordOf, type Flags, globalFlags } from "./flags.ts";
@@ -54,6 +55,19 @@ test("a wrong argument is rejected with its value", () => {
   ];
   for (const [argv, message] of wrong)
     assert.throws(() => wishOf(read(...argv), nowMs), { name: "UsageError", message });
+});
+
+test("NO_PROXY has Go's rules for domains, ports and IPv6", () => {
+  const isDirect = (host: string, NO_PROXY: string) =>
+    proxyOf(new URL(`https://${host}`), undefined, { HTTPS_PROXY: "proxy.invalid", NO_PROXY }) === undefined;
+  for (const entry of ["a.b.test", "B.test", ".b.test", "*.b.test", "x, b.test:443"])
+    assert.ok(isDirect("a.b.test", entry), entry);
+  for (const entry of ["", ",", ".a.b.test", "est", "b.test:6443", "10.0.0.0/8"])
+    assert.ok(!isDirect("a.b.test", entry), entry);
+  for (const entry of ["fd00::1", "fd00:0::1", "[fd00::1]:443", "fd00::/8"])
+    assert.ok(isDirect("[fd00::1]", entry), entry);
+  for (const entry of ["fd00::2", "[fd00::1]:1", "0.0.0.0/0", "fd00::/x"])
+    assert.ok(!isDirect("[fd00::1]", entry), entry);
 });
 
 test("a restore counts lost revisions only within one history, and rejects what cannot work", () => {

@@ -6,6 +6,7 @@ import type { Cluster } from "../model/objects.ts";
 import type { Restore, Snapshot } from "../model/snapshot-objects.ts";
 import { archiveLabelOf } from "../render/archive.ts";
 import type { Api } from "./api.ts";
+import { fieldsOf } from "./text.ts";
 
 export interface Pod {
   readonly metadata: ObjectMeta & { readonly namespace: string };
@@ -65,15 +66,6 @@ export function concerns({ metadata }: Cluster, line: string): boolean {
   return namespace === metadata.namespace && cluster === metadata.name;
 }
 
-/** Returns the fields of a structured log line; undefined for other text. */
-export function fieldsOf(line: string): Readonly<Record<string, unknown>> | undefined {
-  try {
-    return line.startsWith("{") ? JSON.parse(line) : undefined;
-  } catch {
-    return undefined;
-  }
-}
-
 /**
  * Yields the log of a Pod's own container, or of the one in `query.container`. `query` has the API's parameters, such as
  * `follow` and `tailLines`. Unless it follows, it rejects when no data arrives within the request timeout.
@@ -85,11 +77,12 @@ export async function* logOf(
 ): AsyncGenerator<LogLine> {
   const names = spec.containers.map((one) => one.name);
   const container = names.find((one) => ["etcdlike", "agent", "operator"].includes(one)) ?? names[0] ?? "";
-  const response = await api.transport.stream({
+  const request = {
     path: resourcePath(kinds.pod, { namespace, name, subresource: "log" }),
     query: { container, ...query, timestamps: "true" },
     timeoutMs: api.timeoutMs,
-  });
+  };
+  const response = await api.server.send((to) => to.stream(request));
   const pieces = response.setEncoding("utf8")[Symbol.asyncIterator]();
   const stall = () => response.destroy(new Error(`no data arrived within ${api.timeoutMs} ms`));
   try {

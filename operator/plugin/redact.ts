@@ -2,7 +2,7 @@
 // concerns what users write into other objects, and the requests that members quote in their logs. Pure.
 
 import { group } from "../api/group.ts";
-import { fieldsOf } from "./pods.ts";
+import { fieldsOf } from "./text.ts";
 
 const removed = "[removed]";
 /** The operator writes the arguments of these containers, and `spec.template.pod` cannot change them. */

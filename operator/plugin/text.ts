@@ -1,4 +1,4 @@
-// Formats tables, sizes and times for people.
+// Formats tables, sizes and times for people, and reads JSON that may be other text.
 
 import { plainLine } from "../lib/plain-text.ts";
 
@@ -45,4 +45,13 @@ export function countText(count: number, noun: string): string {
 export function namesText(names: readonly string[]): string {
   const more = names.length > 10 ? ` and ${names.length - 10} more` : "";
   return names.length === 0 ? "none" : `${names.slice(0, 10).join(", ")}${more}`;
+}
+
+/** Returns the fields of a JSON object, such as a structured log line; undefined for other text. */
+export function fieldsOf(line: string): Readonly<Record<string, unknown>> | undefined {
+  try {
+    return line.startsWith("{") ? JSON.parse(line) : undefined;
+  } catch {
+    return undefined;
+  }
 }

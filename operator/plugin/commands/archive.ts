@@ -7,7 +7,7 @@ import { explain } from "../api.ts";
 import type { Command, Context } from "../command.ts";
 import { privateFile, runChild } from "../connect/child.ts";
 import { secretOf } from "../connect/connection.ts";
-import { type Arguments, type Flags, UsageError } from "../flags.ts";
+import { type Flags, UsageError } from "../flags.ts";
 import { note } from "../terminal.ts";
 
 export const accessFlags: Flags = {
@@ -47,15 +47,11 @@ has to respond. "delete" needs the cluster's name and --timeline, and cannot be 
     const format = context.isJson ? ["--write-out=json"] : [];
     return runChild({
       program: "etcdlike",
-      args: ["archive", word, uri, ...args, ...format, ...passedOn(context.given, flags)],
+      args: ["archive", word, uri, ...args, ...format, ...context.given.passedOn(Object.keys(flags))],
       environment: { ...context.environment, ...environment },
     });
   },
 };
-
-export function passedOn(given: Arguments, flags: Flags): readonly string[] {
-  return Object.keys(flags).flatMap((name) => given.list(name).map((value) => `--${name}=${value}`));
-}
 
 /** Returns the URI, flags and variables with which the `etcdlike` command reaches the cluster's archive. Rejects if it cannot. */
 export async function archiveAccessOf({ api, given }: Context, { metadata, spec }: Cluster) {

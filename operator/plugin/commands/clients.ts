@@ -8,7 +8,7 @@ import { runChild } from "../connect/child.ts";
 import { connectTo, memberNamed, servingMembers } from "../connect/connection.ts";
 import { type Flags, UsageError } from "../flags.ts";
 import { copyAsText, note, print, printJson } from "../terminal.ts";
-import { accessFlags, archiveAccessOf, passedOn } from "./archive.ts";
+import { accessFlags, archiveAccessOf } from "./archive.ts";
 
 const userFlag: Flags = {
   "etcd-user": { value: "NAME", help: "authenticate as this EtcdLikeUser instead of root" },
@@ -148,7 +148,7 @@ is 3 if keys were skipped because they had changed again, had lost their lease o
       args: [
         "undo",
         ...(archive ? [`--archive=${archive.uri}`, ...archive.args] : []),
-        ...passedOn(given, undoFlags),
+        ...given.passedOn(Object.keys(undoFlags)),
       ],
       environment: { ...connection, ...archive?.environment },
       onOutput: (output) => copyAsText(output, isJson ? process.stderr : process.stdout),

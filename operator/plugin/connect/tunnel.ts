@@ -10,8 +10,8 @@ import { apiErrorOf } from "../../kube/client.ts";
 import { kinds, resourcePath } from "../../kube/objects.ts";
 import { metricsPort } from "../../model/names.ts";
 import { type Api, explain } from "../api.ts";
-import { fieldsOf } from "../pods.ts";
 import { note } from "../terminal.ts";
+import { fieldsOf } from "../text.ts";
 
 const channels = { data: 0, error: 1 } as const;
 const connectionsMax = 256;
@@ -19,18 +19,18 @@ const connectionsMax = 256;
 const bodyBytesMax = 4 << 20;
 
 /** Opens one connection to a port of a Pod. Rejects with ApiError if the API server does. */
-export async function openTunnel(api: Api, pod: string, port: number): Promise<Duplex> {
+export function openTunnel(api: Api, pod: string, port: number): Promise<Duplex> {
   const path = resourcePath(kinds.pod, { namespace: api.namespace, name: pod, subresource: "portforward" });
-  const { url, options } = await api.transport.prepared({
-    method: "GET",
-    path,
-    query: { ports: String(port) },
-  });
+  const request = { method: "GET", path, query: { ports: String(port) } } as const;
+  return api.server.send(async (to) => upgrade(await to.prepared(request), api.timeoutMs));
+}
+
+function upgrade({ url, options }: { url: URL; options: object }, timeoutMs: number): Promise<Duplex> {
   const socket = new WebSocket(url, ["v4.channel.k8s.io"], {
     ...(options as ClientOptions),
     // The request goes on to the kubelet, which rejects one that accepts only JSON.
     headers: { ...(options as ClientOptions).headers, accept: "*/*" },
-    handshakeTimeout: api.timeoutMs,
+    handshakeTimeout: timeoutMs,
     perMessageDeflate: false,
   });
   return new Promise((resolve, reject) => {

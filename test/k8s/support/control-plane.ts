@@ -81,6 +81,8 @@ export interface ControlPlaneOptions {
   readonly withControllers?: boolean;
   readonly withAudit?: boolean;
   readonly storage?: GivenStorage;
+  /** Further flags of kube-apiserver. */
+  readonly flags?: readonly string[];
 }
 
 export async function startControlPlane(options: ControlPlaneOptions = {}): Promise<ControlPlane> {
@@ -123,6 +125,7 @@ export async function startControlPlane(options: ControlPlaneOptions = {}): Prom
       [
         ...before,
         ...storageFlags,
+        ...(options.flags ?? []),
         ...(release === "oldest" ? oldestFlags : []),
         "--bind-address=127.0.0.1",
         "--advertise-address=127.0.0.1",

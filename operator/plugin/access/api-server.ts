@@ -1,0 +1,139 @@
+// Connects to the API server with the credentials and the proxy that kubectl would use. client-node loads the certificates and
+// provides the agents. This folder knows nothing of clusters. test/k8s/plugin-*.test.ts compare it with the real kubectl.
+
+import { existsSync, readFileSync } from "node:fs";
+import type { Agent, RequestOptions } from "node:https";
+import { isIP } from "node:net";
+import * as tls from "node:tls";
+import { isStatus } from "../../kube/client.ts";
+import { createTransport, type Transport } from "../../kube/transport.ts";
+import { type Arguments, UsageError } from "../flags.ts";
+import { type Fields, isTrue, readKubeconfigs, selectionOf } from "./kubeconfig.ts";
+import { type Credential, execCredential, isExpired, oidcCredential } from "./login.ts";
+import { hostOf, proxyOf } from "./proxy.ts";
+
+export interface ApiServer {
+  readonly namespace: string;
+  /** Runs `send`, and once more with new credentials if the API server rejects the old ones. */
+  send<T>(send: (transport: Transport) => Promise<T>): Promise<T>;
+}
+
+/** Rejects with an Error when a kubeconfig cannot be read or names no usable server. */
+export async function apiServerOf(given: Arguments, environment: NodeJS.ProcessEnv): Promise<ApiServer> {
+  const config = new (await import("@kubernetes/client-node")).KubeConfig();
+  let selected = selectionOf(readKubeconfigs(given, environment), given);
+  if (selected.cluster["server"] === undefined && environment["KUBERNETES_SERVICE_HOST"]) {
+    config.loadFromCluster();
+    selected = selectionOf([{ folder: "/", content: JSON.parse(config.exportConfig()) }], given);
+  }
+  const { cluster, user, namespace } = selected;
+  const [server, impersonation] = [serverOf(cluster, user, given), impersonationOf(user)];
+  const isTls = server.protocol === "https:";
+  const skipsVerify = isTrue(cluster["insecure-skip-tls-verify"]);
+  const proxy = proxyOf(server, cluster["proxy-url"], environment);
+  // client-node rejects plain HTTP, as `kubectl proxy` serves it, unless verification is off.
+  const own = { server: server.href, "proxy-url": proxy, "insecure-skip-tls-verify": skipsVerify || !isTls };
+  // A kubeconfig's credentials are never sent without TLS.
+  const { exec, as: _, tokenFile, ...fixed }: Fields = isTls ? user : { token: given.text("token") };
+  const isOidc = fixed["auth-provider"]?.name === "oidc";
+  const users = [{ name: "own", user: isOidc ? { ...fixed, "auth-provider": null } : fixed }];
+  const contexts = [{ name: "own", context: { cluster: "own", user: "own" } }];
+  const clusters = [{ name: "own", cluster: { ...cluster, ...own } }];
+  config.loadFromString(JSON.stringify({ clusters, users, contexts, "current-context": "own" }));
+  if (!cluster["certificate-authority"] && !cluster["certificate-authority-data"])
+    tls.setDefaultCACertificates([...tls.getCACertificates(), ...tls.getCACertificates("system")]);
+
+  let known: Credential | undefined;
+  let pending: Promise<Credential> | undefined;
+  async function credentialOf(options: RequestOptions): Promise<Credential> {
+    if (tokenFile !== undefined) return { token: tokenIn(tokenFile, fixed["token"]) };
+    if (!isOidc && (exec === undefined || fixed["token"] || options.auth || options.cert)) return {};
+    if (known !== undefined && !isExpired(known)) return known;
+    // Concurrent requests share one login.
+    pending ??= isOidc
+      ? oidcCredential(user, given, environment)
+      : execCredential(exec, clusterInfoOf(cluster, options.ca), environment);
+    known = await pending.finally(() => {
+      pending = undefined;
+    });
+    return known;
+  }
+
+  async function apply(options: RequestOptions): Promise<void> {
+    await config.applyToHTTPSOptions(options);
+    const { token, clientCertificateData, clientKeyData } = await credentialOf(options);
+    Object.assign(options.headers ?? {}, token && { Authorization: `Bearer ${token}` }, impersonation);
+    // client-node keeps its agent with the first certificate, and its SOCKS agent would verify the name localhost.
+    const [agent, name] = [options.agent as Agent, cluster["tls-server-name"] ?? hostOf(server)];
+    Object.assign(agent.options, {
+      ...{ cert: clientCertificateData || options.cert, key: clientKeyData || options.key },
+      ...{ servername: isIP(name) === 0 ? name : "", allowPartialTrustChain: true },
+      // Its HTTP agent needs the brackets of an IPv6 address.
+      ...(proxy?.startsWith("http") && { host: server.hostname }),
+      checkServerIdentity: (_: string, shown: tls.PeerCertificate) => tls.checkServerIdentity(name, shown),
+    });
+    // As in kubectl, the cluster's CA also vouches for an https proxy.
+    const ca = options.ca && [options.ca, ...tls.getCACertificates()];
+    Object.assign(agent, {
+      keepAlive: !proxy,
+      proxyRequestOptions: { ca, rejectUnauthorized: !skipsVerify },
+    });
+  }
+
+  const applyToHTTPSOptions = (options: RequestOptions) =>
+    apply(options).catch((cause) => {
+      throw new Error("cannot get the credentials for the API server", { cause });
+    });
+  const access = { getCurrentCluster: () => ({ server: server.href }), applyToHTTPSOptions };
+  const transport = createTransport(access, { userAgent: "kubectl-etcdlike", usesProxy: true });
+  return {
+    namespace,
+    send(send) {
+      const used = known;
+      return send(transport).catch((error) => {
+        if (!isStatus(error, 401)) throw error;
+        if (known === used) known = undefined;
+        return send(transport);
+      });
+    },
+  };
+}
+
+/** A kubeconfig's server without a scheme uses TLS only if something about TLS is configured. */
+function serverOf(cluster: Fields, user: Fields, given: Arguments): URL {
+  if (cluster["server"] === undefined)
+    throw new Error(
+      "no API server is configured: set KUBECONFIG, or pass --kubeconfig, --context or --server",
+    );
+  const names = Object.entries({ ...cluster, ...user }).flatMap(([name, value]) => (value ? [name] : []));
+  const isTls = given.text("server") || /certificate|tls-verify/.test(names.join());
+  const server = String(cluster["server"]).replace(/^(?!\w+:\/\/)/, isTls ? "https://" : "http://");
+  if (/^https?:\/\//.test(server) && URL.canParse(server)) return new URL(server);
+  throw new Error(`the address of the API server must be an http or https URL, not "${server}"`);
+}
+
+function impersonationOf(user: Fields): Readonly<Record<string, string[]>> {
+  const all: Record<string, unknown> = { User: user["as"], Uid: user["as-uid"], Group: user["as-groups"] };
+  for (const [key, values] of Object.entries(user["as-user-extra"] ?? {}))
+    all[`Extra-${encodeURIComponent(key).replaceAll("(", "%28").replaceAll(")", "%29")}`] = values;
+  const set = Object.entries(all).filter(([, values]) => values);
+  if (set.length > 0 && user["as"] === undefined) throw new UsageError("--as-group and --as-uid need --as");
+  // Node writes headers as Latin-1, and the API server reads UTF-8.
+  const encoded = (values: unknown) => [values].flat().map((one) => Buffer.from(`${one}`).toString("latin1"));
+  return Object.fromEntries(set.map(([name, values]) => [`Impersonate-${name}`, encoded(values)]));
+}
+
+/** The file is read for each request, since its token may be rotated. */
+function tokenIn(file: string, fallback: string | undefined): string {
+  return fallback !== undefined && !existsSync(file) ? fallback : readFileSync(file, "utf8").trim();
+}
+
+/** Returns the cluster as a credential plugin gets it with provideClusterInfo. */
+function clusterInfoOf({ "certificate-authority": _, extensions, ...cluster }: Fields, ca: unknown): object {
+  const own = extensions?.find(({ name }: Fields) => name === "client.authentication.k8s.io/exec");
+  return {
+    ...{ ...cluster, config: own?.extension ?? null },
+    "insecure-skip-tls-verify": isTrue(cluster["insecure-skip-tls-verify"]) || undefined,
+    "certificate-authority-data": (ca as Buffer | undefined)?.toString("base64"),
+  };
+}

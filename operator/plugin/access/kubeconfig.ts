@@ -1,0 +1,88 @@
+// Merges kubeconfigs and flags as kubectl does. client-node's parser is not used, because it drops fields such as tokenFile
+// and as-groups, and rejects a file for an entry that is not in use.
+
+import { existsSync, readFileSync } from "node:fs";
+import { homedir } from "node:os";
+import { delimiter, dirname, join, resolve } from "node:path";
+import { parseAllDocuments } from "yaml";
+import type { Arguments } from "../flags.ts";
+import { namesText } from "../text.ts";
+
+/** The fields of a cluster, user or context, under their names in a kubeconfig. Empty ones are left out. */
+// biome-ignore lint/suspicious/noExplicitAny: each reader knows the types of its few fields, and a wrong one is the user's error.
+export type Fields = Readonly<Record<string, any>>;
+
+export interface Kubeconfig {
+  readonly folder: string;
+  readonly content: Fields;
+}
+
+const pathFields = ["certificate-authority", "client-certificate", "client-key", "tokenFile"];
+
+/** Throws an Error if a file cannot be read. Missing files in KUBECONFIG are skipped. */
+export function readKubeconfigs(given: Arguments, environment: NodeJS.ProcessEnv): readonly Kubeconfig[] {
+  const named = given.text("kubeconfig");
+  const usual = environment["KUBECONFIG"] || join(homedir(), ".kube", "config");
+  return (named ? [named] : usual.split(delimiter).filter(existsSync)).map((path) => {
+    try {
+      const [document] = parseAllDocuments(readFileSync(path, "utf8"), { merge: true, uniqueKeys: false });
+      if (document?.errors[0] !== undefined) throw document.errors[0];
+      return { folder: dirname(path), content: document?.toJS() ?? {} };
+    } catch (error) {
+      // The further lines of a YAML error quote the file, which holds credentials.
+      throw new Error(`cannot read the kubeconfig ${path}: ${(error as Error).message.split("\n")[0]}`);
+    }
+  });
+}
+
+/** Returns the cluster, user and namespace in use. Throws an Error if an entry that is needed is missing. */
+export function selectionOf(files: readonly Kubeconfig[], given: Arguments) {
+  const entryOf = (kind: string, fallback: string | undefined, isNeeded: boolean): Fields => {
+    const name = given.text(kind) || fallback;
+    const entries = files.flatMap(({ folder, content }) =>
+      ((content[`${kind}s`] ?? []) as Fields[]).map((one) => ({ folder, name: one?.["name"], one })),
+    );
+    // The first file that defines a name wins.
+    const found = name ? entries.find((entry) => entry.name === name) : undefined;
+    if (found !== undefined) return resolved(found.one[kind] ?? {}, found.folder);
+    if (!name || !(isNeeded || given.text(kind))) return {};
+    const names = namesText(entries.map((entry) => entry.name));
+    throw new Error(`the kubeconfig has no ${kind} "${name}"; it has: ${names}`);
+  };
+  const flags = (...names: readonly string[]) =>
+    withoutEmpty(Object.fromEntries(names.map((name) => [name, given.text(name)])));
+  const current = files.map(({ content }) => content["current-context"]).find(Boolean);
+  const context = entryOf("context", current, true);
+  const cluster: Fields = {
+    ...entryOf("cluster", context["cluster"], !given.text("server")),
+    ...(given.text("server") && { "tls-server-name": undefined }),
+    ...(given.text("certificate-authority") && { "insecure-skip-tls-verify": false }),
+    ...flags("server", "certificate-authority", "tls-server-name", "insecure-skip-tls-verify"),
+  };
+  const user: Fields = {
+    ...entryOf("user", context["user"], false),
+    ...(given.text("token") && { tokenFile: undefined, "auth-provider": undefined }),
+    ...flags("token", "client-certificate", "client-key", "as", "as-uid"),
+    ...withoutEmpty({ "as-groups": given.list("as-group") }),
+  };
+  return { cluster, user, namespace: given.text("namespace") || String(context["namespace"] ?? "default") };
+}
+
+/** Paths, and a command that has a slash, are relative to the kubeconfig. */
+function resolved(entry: Fields, folder: string): Fields {
+  const fields = withoutEmpty(entry);
+  for (const name of pathFields) fields[name] &&= resolve(folder, fields[name]);
+  const { exec } = fields;
+  return exec?.command?.includes("/")
+    ? { ...fields, exec: { ...exec, command: resolve(folder, exec.command) } }
+    : fields;
+}
+
+function withoutEmpty(fields: Fields) {
+  return Object.fromEntries(Object.entries(fields).filter(([, value]) => (value ?? "").length !== 0));
+}
+
+/** kubectl reads YAML 1.1, in which all of these words are true. */
+export function isTrue(value: unknown): boolean {
+  return /^(true|yes|y|on)$/i.test(String(value));
+}
