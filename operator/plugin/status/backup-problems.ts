@@ -2,6 +2,7 @@
 
 import { labels, resources } from "../../api/group.ts";
 import { isWithin } from "../../lib/time.ts";
+import type { Cluster } from "../../model/objects.ts";
 import { type Snapshot, takenMsOf } from "../../model/snapshot-objects.ts";
 import { durationText, timeText } from "../text.ts";
 import { commandText, conditionOf, type Facts, failureOf, newestFirst, type Problem } from "./facts.ts";
@@ -29,10 +30,12 @@ export function* backupProblems(facts: Facts): Generator<Problem> {
     code: "BackupFailing",
     severity: "Warning",
     cause: `Snapshot ${snapshot.metadata.name}${origin} from ${durationText(nowMs - takenMsOf(snapshot))} ago ${failureOf(snapshot)}`,
-    advice: [
-      `Correct the cause, and confirm it with ${commandText(cluster, "backup", ...args)}.`,
-      `${commandText(cluster, "logs", "--jobs")} shows the logs of the backup Jobs.`,
-    ],
+    advice: isDown(cluster)
+      ? [`Once the cluster is available, try again with ${commandText(cluster, "backup", ...args)}.`]
+      : [
+          `Correct the cause, and confirm it with ${commandText(cluster, "backup", ...args)}.`,
+          `${commandText(cluster, "logs", "--jobs")} shows the logs of the backup Jobs.`,
+        ],
   });
   for (const schedule of schedules) {
     const { name } = schedule.metadata;
@@ -68,10 +71,20 @@ export function* backupProblems(facts: Facts): Generator<Problem> {
   }
 }
 
+/** An alarm stops writes too, but members can still be read and backed up. */
+function isDown(cluster: Cluster): boolean {
+  return ["QuorumLost", "Hibernated", "Bootstrapping"].includes(
+    conditionOf(cluster, "Available")?.reason ?? "",
+  );
+}
+
 function* archiveProblems({ cluster, nowMs }: Facts): Generator<Problem> {
   const { message, archivedUntil, lastGapAt, rehearsal } = cluster.status?.archive ?? {};
   if (cluster.spec.backup?.continuous === undefined || cluster.spec.replicas === 0) return;
+  // The archiver starts once the cluster is formed.
+  if (cluster.status?.clusterId === undefined) return;
   const logs = `${commandText(cluster, "logs", "--jobs")} shows the archiver's log.`;
+  const whileDown = isDown(cluster) ? ["The archiver continues once the cluster is available."] : undefined;
   const { reason = "", message: cause = "" } = conditionOf(cluster, "ArchiveReady") ?? {};
   if (reason === "Healed") {
     const advice = [`${commandText(cluster, "archive status")} lists the times that can be restored.`];
@@ -91,10 +104,12 @@ function* archiveProblems({ cluster, nowMs }: Facts): Generator<Problem> {
       advice: [remedy, logs],
     };
   } else if (message !== undefined) {
-    const advice = [
-      "If this lasts, check the destination in spec.backup.continuous and its credentials.",
-      logs,
-    ];
+    // The operator's own messages are about the archiver's Pod, its version or the rehearsal.
+    const isOperators = /^(starting the archiver|the archiver|an archive needs|(the )?rehearsal)/.test(
+      message,
+    );
+    const check = "If this lasts, check the destination in spec.backup.continuous and its credentials.";
+    const advice = whileDown ?? (isOperators ? [logs] : [check, logs]);
     yield {
       code: "ArchiveFailing",
       severity: "Warning",
@@ -103,7 +118,7 @@ function* archiveProblems({ cluster, nowMs }: Facts): Generator<Problem> {
     };
   } else if (archivedUntil !== undefined && nowMs - Date.parse(archivedUntil) > archiveLagMsMax) {
     const cause = `The continuous archive has no writes after ${timeText(archivedUntil, nowMs)}`;
-    yield { code: "ArchiveLagging", severity: "Warning", cause, advice: [logs] };
+    yield { code: "ArchiveLagging", severity: "Warning", cause, advice: whileDown ?? [logs] };
   }
   if (lastGapAt !== undefined && isWithin(recentGapMs, lastGapAt, nowMs)) {
     const cause = `The archiver found a gap at ${timeText(lastGapAt, nowMs)}, and times within it cannot be restored`;

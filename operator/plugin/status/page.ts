@@ -2,10 +2,12 @@
 
 import type { ArchiveStatus } from "../../api/backup-spec.ts";
 import type { ClusterStatus, MemberStatus } from "../../api/cluster-status.ts";
+import type { Migration } from "../../api/migration-status.ts";
 import type { PlaneStatus } from "../../api/tls-status.ts";
 import type { Cluster } from "../../model/objects.ts";
 import { bytesText, durationText, tableLines, timeText } from "../text.ts";
 import { conditionOf, type Facts, type Problem, quotaBytesOf } from "./facts.ts";
+import { applicableText } from "./operator-messages.ts";
 import { problemsOf } from "./problems.ts";
 
 /** Times are RFC 3339. A value that the cluster does not have is null. */
@@ -19,6 +21,7 @@ export interface StatusPage {
     | "Unavailable"
     | "Hibernated"
     | "Starting"
+    | "Paused"
     | "Unknown";
   readonly problems: readonly Problem[];
   /** What the operator is doing or waiting for. */
@@ -28,6 +31,8 @@ export interface StatusPage {
   readonly quorum: string | null;
   readonly quotaBytes: number;
   readonly members: readonly MemberStatus[];
+  /** status.migration, with the goal from the spec. */
+  readonly migration: (Migration & { readonly goal: string | null }) | null;
   readonly lastBackup: NonNullable<ClusterStatus["lastBackup"]> | null;
   readonly nextBackupAt: string | null;
   readonly archive: ArchiveStatus | null;
@@ -37,20 +42,26 @@ export interface StatusPage {
 }
 
 export function pageOf(facts: Facts): StatusPage {
-  const { cluster, schedules, unread } = facts;
-  const { metadata, status = {} } = cluster;
-  const problems = problemsOf(facts);
+  const { cluster, schedules, unread, nowMs } = facts;
+  const { metadata, spec, status = {} } = cluster;
+  const problems = problemsOf(facts).map((one) => ({
+    ...one,
+    cause: applicableText(one.cause, cluster, nowMs),
+  }));
   return {
     namespace: metadata.namespace,
     name: metadata.name,
     state: stateOf(cluster, problems),
     problems,
-    activity: activityOf(facts),
+    activity: applicableText(activityOf(facts), cluster, nowMs),
     release: status.currentRelease ?? null,
     etcdVersion: status.currentVersion ?? null,
     quorum: status.quorum ?? null,
     quotaBytes: quotaBytesOf(cluster),
     members: status.members ?? [],
+    migration: status.migration
+      ? { ...status.migration, goal: spec.bootstrap?.migrateFrom?.goal ?? null }
+      : null,
     lastBackup: status.lastBackup ?? null,
     nextBackupAt: schedules.flatMap((one) => one.status?.nextScheduleTime ?? []).sort()[0] ?? null,
     archive: status.archive ?? null,
@@ -64,7 +75,8 @@ function stateOf(cluster: Cluster, problems: readonly Problem[]): StatusPage["st
     problems.some(({ code, severity }) => code === wanted || severity === wanted);
   if (has("OperatorSilent")) return "Unknown";
   if (has("Hibernated")) return "Hibernated";
-  if (has("Bootstrapping")) return "Starting";
+  if (has("MigrationPaused") && !has("Warning") && !has("Critical")) return "Paused";
+  if (conditionOf(cluster, "Available")?.reason === "Bootstrapping") return "Starting";
   if (has("Critical")) return "Unavailable";
   if (has("Warning")) return "Degraded";
   return isSettled(cluster) ? "Healthy" : "Progressing";
@@ -96,7 +108,7 @@ function activityOf({ cluster, restores, nowMs }: Facts): string {
 }
 
 export function pageLines(page: StatusPage, nowMs: number): readonly string[] {
-  const { lastBackup, nextBackupAt, certificates } = page;
+  const { lastBackup, nextBackupAt, certificates, migration } = page;
   const [, healthy, needed, spare] = /^(\d+)\/(\d+) \(\+(\d+)\)$/.exec(page.quorum ?? "") ?? [];
   const certificateRow = (plane: PlaneStatus["plane"]) => [
     `${plane} TLS:`,
@@ -116,6 +128,7 @@ export function pageLines(page: StatusPage, nowMs: number): readonly string[] {
     ],
     ["Voters:", healthy && `${healthy} healthy, ${needed} needed for quorum, ${spare} more may fail`],
     ["Operator:", page.activity],
+    ...(migration === null ? [] : [["Migration:", migrationText(migration, nowMs)]]),
     [
       "Last good backup:",
       lastBackup === null
@@ -127,7 +140,7 @@ export function pageLines(page: StatusPage, nowMs: number): readonly string[] {
     certificateRow("Peer"),
     certificateRow("Client"),
   ]);
-  const members = tableLines([
+  const members = titledTable(
     [
       "MEMBER",
       "ROLE",
@@ -139,12 +152,12 @@ export function pageLines(page: StatusPage, nowMs: number): readonly string[] {
       "IN USE",
       `OF ${bytesText(page.quotaBytes)}`,
     ],
-    ...page.members.map(({ name, role, health, since, nodeName, release, dbSizeBytes, dbInUseBytes }) => [
+    page.members.map(({ name, role, health, since, nodeName, release, dbSizeBytes, dbInUseBytes }) => [
       ...[name, role, health, durationText(nowMs - Date.parse(since)), nodeName, release],
       ...[dbSizeBytes, dbInUseBytes].map((bytes) => (bytes === undefined ? undefined : bytesText(bytes))),
       dbSizeBytes === undefined ? undefined : `${Math.round((100 * dbSizeBytes) / page.quotaBytes)}%`,
     ]),
-  ]);
+  );
   const problems = page.problems.flatMap(({ severity, cause, advice }) => [
     "",
     `${severity}: ${cause.replace(/\.?$/, ".")}`,
@@ -152,11 +165,35 @@ export function pageLines(page: StatusPage, nowMs: number): readonly string[] {
   ]);
   return [
     ...summary,
-    ...(page.members.length === 0 ? [] : ["", ...members]),
+    ...members,
+    ...(migration === null || migration.phase === "Completed" ? [] : migrationLines(migration, nowMs)),
     ...timelineLines(page.archive),
     ...(problems.length === 0 ? ["", "No problems found."] : problems),
     ...page.unchecked.flatMap((text, i) => [...(i === 0 ? [""] : []), `Not checked: ${text}`]),
   ];
+}
+
+function migrationText({ phase, since, goal }: NonNullable<StatusPage["migration"]>, nowMs: number): string {
+  if (phase === "Completed") return `Completed at ${timeText(since, nowMs)}`;
+  return `${phase} for ${durationText(nowMs - Date.parse(since))}, goal ${goal ?? "unset"}`;
+}
+
+function migrationLines({ checks = [], members = [] }: Migration, nowMs: number): readonly string[] {
+  const results = checks.map(({ name, passed, message }) => [name, passed ? "passed" : "FAILED", message]);
+  const sources = members.map(({ name, peerUrls, leftAt }) => [
+    name,
+    peerUrls.join(),
+    leftAt && timeText(leftAt, nowMs),
+  ]);
+  return [
+    ...titledTable(["CHECK", "RESULT", "DETAILS"], results),
+    ...titledTable(["SOURCE MEMBER", "PEER URL", "REMOVED"], sources),
+  ];
+}
+
+/** Returns an empty line and the table, or nothing without rows. */
+function titledTable(titles: readonly string[], rows: Parameters<typeof tableLines>[0]): readonly string[] {
+  return rows.length === 0 ? [] : ["", ...tableLines([titles, ...rows])];
 }
 
 /** Returns a table of the archive's ranges and gaps, after an empty line. */
@@ -182,9 +219,7 @@ export function timelineLines(archive: ArchiveStatus | null): readonly string[] 
     ];
     return gap === undefined ? [row] : [gap, row];
   });
-  return rows.length === 0
-    ? []
-    : ["", ...tableLines([["TIMELINE", "PARENT", "CLUSTER ID", "FROM", "TO", "REVISIONS"], ...rows])];
+  return titledTable(["TIMELINE", "PARENT", "CLUSTER ID", "FROM", "TO", "REVISIONS"], rows);
 }
 
 export function windowText(archive: ArchiveStatus | null, nowMs: number): string {

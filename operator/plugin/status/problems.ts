@@ -4,11 +4,13 @@
 import type { MemberStatus } from "../../api/cluster-status.ts";
 import { secondTime } from "../../lib/time.ts";
 import { remedies } from "../../model/exits.ts";
+import { isInPhase, isJoined, migrationOf } from "../../model/migration.ts";
 import type { Cluster } from "../../model/objects.ts";
 import { quorumOf } from "../../model/quorum.ts";
 import { bytesText, countText, durationText, timeText } from "../text.ts";
 import { backupProblems } from "./backup-problems.ts";
 import { commandText, conditionOf, type Facts, type Problem, quotaBytesOf } from "./facts.ts";
+import { applicableText, hasOutlastedShutdown } from "./operator-messages.ts";
 
 /** The operator writes `lastProbeTime` every minute. */
 const silenceMsMax = 3 * 60_000;
@@ -20,7 +22,7 @@ const severities = ["Critical", "Warning", "Notice"];
 /** Returns the problems, the most severe first. */
 export function problemsOf(facts: Facts): readonly Problem[] {
   const finders = [
-    ...[operatorProblems, availabilityProblems, memberProblems, progressProblems],
+    ...[operatorProblems, availabilityProblems, memberProblems, sourceProblems, progressProblems],
     ...[quotaProblems, backupProblems, certificateProblems, conditionProblems],
   ];
   return finders
@@ -48,22 +50,29 @@ function* operatorProblems({ cluster, nowMs }: Facts): Generator<Problem> {
 }
 
 function* availabilityProblems(facts: Facts): Generator<Problem> {
-  const { cluster } = facts;
+  const { cluster, nowMs } = facts;
   const { status, reason, message } = conditionOf(cluster, "Available") ?? {};
-  if (status !== "False" || reason === undefined) return;
-  const { operation } = cluster.status ?? {};
-  if (operation?.type === "Restore" && operation.isPreparing !== true) {
+  const { operation, readyReplicas } = cluster.status ?? {};
+  // Members that are shutting down may still have a quorum.
+  if (operation?.type === "Restore" && !operation.isPreparing && (status === "False" || !readyReplicas)) {
     const cause = `The cluster is unavailable while EtcdLikeRestore ${operation.run} replaces its data`;
-    yield { code: "Restoring", severity: "Critical", cause, advice: ["Wait for the restore to finish."] };
+    const awaited = applicableText(operation.message ?? "", cluster, nowMs);
+    const advice = awaited.includes("--force")
+      ? [sentenceOf(awaited)]
+      : patience(cluster, "the restore to finish");
+    yield { code: "Restoring", severity: "Critical", cause, advice };
     return;
   }
+  if (status !== "False" || reason === undefined) return;
+  // A migration has no members of its own before they join.
+  if (reason === "Bootstrapping" && migrationOf(cluster) !== undefined) return;
   if (reason === "QuorumLost") {
     yield lostQuorum(facts);
     return;
   }
   const advice: Readonly<Record<string, readonly string[]>> = {
     Hibernated: ["Raise spec.replicas to start the members again."],
-    Bootstrapping: ["Wait for the first member. If the cause names a mistake in the spec, correct it."],
+    Bootstrapping: patience(cluster, "the first member"),
     LoginRefused: ["Put the password of a user with the root role into the Secret that the cause names."],
     AlarmNoSpace: [
       ...spaceAdvice(cluster),
@@ -78,7 +87,12 @@ function* availabilityProblems(facts: Facts): Generator<Problem> {
   yield { code: reason, severity, cause, advice: advice[reason] ?? [] };
 }
 
-function lostQuorum({ cluster, nodeProblems }: Facts): Problem {
+/** Waiting is no advice while the operator is stuck. The problem from the Progressing condition has the remedy. */
+function patience(cluster: Cluster, awaited: string): readonly string[] {
+  return conditionOf(cluster, "Progressing")?.status === "False" ? [] : [`Wait for ${awaited}.`];
+}
+
+function lostQuorum({ cluster, nodeProblems, unread }: Facts): Problem {
   const { members = [], votingMembers = members.length, lastBackup, archive } = cluster.status ?? {};
   const down = members.filter(({ health }) => health !== "Healthy" && health !== "Lagging");
   const why = down.map((one) => `${one.name} (${nodeText(one, nodeProblems) ?? one.reason})`).join(", ");
@@ -91,16 +105,24 @@ function lostQuorum({ cluster, nodeProblems }: Facts): Problem {
       ? [`${commandText(cluster, "restore", "--latest")} restores the newest backup.`]
       : []),
   ];
+  const hasSource = isJoined(cluster) && cluster.status?.migration?.members?.some(({ leftAt }) => !leftAt);
+  const steps = down.map((one) =>
+    nodeText(one, nodeProblems) !== undefined || (unread.has("nodes") && one.health !== "Failed")
+      ? "Bring back the nodes and volumes of these members. The cluster then recovers by itself."
+      : diagnosisOf(cluster, one),
+  );
+  if (hasSource) steps.push("Bring back the source's members that are down, since they vote too.");
+  if (steps.length === 0) steps.push("Check the network and the NetworkPolicies between the members' Pods.");
+  const none = hasSource ? "members of the source are missing" : "the members cannot reach each other";
   return {
     code: "QuorumLost",
     severity: "Critical",
-    cause: `Quorum is lost, so the cluster rejects writes: ${needed}, and ${down.length === 0 ? "the members cannot reach each other" : `these are down: ${why}`}`,
+    cause: `Quorum is lost, so the cluster rejects writes: ${needed}, and ${down.length === 0 ? none : `these are down: ${why}`}`,
     advice: [
       "Do not delete any PVC: each may hold the last copy of an acknowledged write.",
-      down.length === 0
-        ? "Check the network and the NetworkPolicies between the members' Pods."
-        : "Bring back the nodes and volumes of these members. The cluster then recovers by itself.",
-      ...sources.map((text, i) =>
+      ...new Set(steps),
+      // The operator does not restore while the source counts on the new members.
+      ...(isJoined(cluster) && !isInPhase(cluster, "Removing", "Securing") ? [] : sources).map((text, i) =>
         i === 0 ? `If they are lost for good, ${text}` : `Alternatively, ${text}`,
       ),
     ],
@@ -113,18 +135,17 @@ function nodeText({ nodeName = "" }: MemberStatus, problems: Facts["nodeProblems
 
 function* memberProblems({ cluster, nodeProblems, nowMs }: Facts): Generator<Problem> {
   const { members = [], operation } = cluster.status ?? {};
-  if (
-    ["QuorumLost", "Hibernated", "Bootstrapping", "LoginRefused"].includes(
-      conditionOf(cluster, "Available")?.reason ?? "",
-    )
-  )
-    return;
+  const { reason: availability = "" } = conditionOf(cluster, "Available") ?? {};
+  if (["QuorumLost", "Hibernated", "Bootstrapping", "LoginRefused"].includes(availability)) return;
+  if (operation?.type === "Restore" && !operation.isPreparing) return;
   for (const member of members) {
     const { name, health, reason, since } = member;
     const node = nodeText(member, nodeProblems);
     // The operator is starting or restarting it. If that is stuck, the Progressing condition says so.
     const isExpected = name === (operation?.type === "Replace" ? operation.replacement : operation?.member);
     if (health === "Healthy" || (isExpected && health !== "Failed" && node === undefined)) continue;
+    // An abort has taken it out of the member list.
+    if (member.role === undefined && isInPhase(cluster, "Aborting")) continue;
     if (health === "Fenced") {
       const advice = [`Start it again with ${commandText(cluster, "unfence", name)}.`];
       yield {
@@ -137,17 +158,45 @@ function* memberProblems({ cluster, nodeProblems, nowMs }: Facts): Generator<Pro
     }
     const why = node === undefined ? reason : `${node} (${reason})`;
     const cause = `Member ${name} has been down for ${durationText(nowMs - Date.parse(since))}: ${why}. ${toleranceText(cluster)}`;
-    const first =
-      node === undefined
-        ? `Read its log with ${commandText(cluster, "logs", "--member", name)}; add --previous if it has restarted.`
-        : `Bring node ${member.nodeName} back.`;
-    yield {
-      code: "MemberDown",
-      severity: "Warning",
-      cause,
-      advice: [first, ...healingAdvice(cluster, member, nowMs)],
-    };
+    const isRecreated =
+      health === "Stopped" && !cluster.spec.paused && !hasOutlastedShutdown(cluster, name, nowMs);
+    const back = node?.endsWith("is not ready") ? [`Bring node ${member.nodeName} back.`] : [];
+    const advice =
+      node === undefined && isRecreated
+        ? ["The operator recreates its Pod."]
+        : [
+            ...(node === undefined ? [diagnosisOf(cluster, member)] : back),
+            ...healingAdvice(cluster, member, nowMs),
+          ];
+    yield { code: "MemberDown", severity: "Warning", cause, advice };
   }
+}
+
+/** Returns the first step for a member whose node is not at fault. A Pod that has not started has no log. */
+function diagnosisOf(cluster: Cluster, { name, health, reason = "" }: MemberStatus): string {
+  if (reason === "DISK_FULL")
+    return "Raise spec.storage.size. The operator does not replace a member whose disk is full.";
+  if (reason === "it has no Pod")
+    return `${commandText(cluster, "logs", "--operator")} shows why ${name} has no Pod.`;
+  if (health === "Stopped" || (health === "Starting" && /^its /.test(reason)))
+    return `Check its Pod with "kubectl describe pod ${name} -n ${cluster.metadata.namespace}".`;
+  return `Read its log with ${commandText(cluster, "logs", "--member", name)}; add --previous if it has restarted.`;
+}
+
+/** The status has no health for the source's members, but a voter that is down and not among `members` is one of them. */
+function* sourceProblems({ cluster }: Facts): Generator<Problem> {
+  const isOwnFault = cluster.status?.members?.some(
+    ({ role, health }) => role !== "Learner" && role && health !== "Healthy",
+  );
+  if (!isJoined(cluster) || isOwnFault || conditionOf(cluster, "Available")?.reason !== "QuorumDegraded")
+    return;
+  const cause = `A member of the source is down. ${toleranceText(cluster)}`;
+  yield {
+    code: "SourceMemberDown",
+    severity: "Warning",
+    cause,
+    advice: ["Check the source's Pods or hosts."],
+  };
 }
 
 function toleranceText({ status }: Cluster): string {
@@ -165,10 +214,8 @@ function healingAdvice(
   const { metadata, spec, status } = cluster;
   if (status?.operation?.type === "Replace" && status.operation.member === name)
     return [`The operator is replacing it with ${status.operation.replacement}.`];
-  if (spec.paused) return [];
+  if (spec.paused || reason === "DISK_FULL") return [];
   const remedy = Object.entries(remedies).find(([exit]) => exit === reason)?.[1];
-  if (reason === "DISK_FULL")
-    return ["Raise spec.storage.size. The operator does not replace a member whose disk is full."];
   if (remedy === "Report") return [`The operator does not replace a member that exited with ${reason}.`];
   if (remedy !== undefined) return ["The operator replaces it, and keeps its PVC."];
   const { replaceAfterSeconds, maintenanceSeconds } = spec.healing;
@@ -176,7 +223,7 @@ function healingAdvice(
     reason.includes("node(s) were unschedulable") && maintenanceSeconds > replaceAfterSeconds;
   const dueMs = Date.parse(since) + (isCordoned ? maintenanceSeconds : replaceAfterSeconds) * 1000;
   return [
-    `Otherwise the operator replaces it after ${timeText(secondTime(dueMs), nowMs)}.`,
+    `Unless it recovers, the operator replaces it after ${timeText(secondTime(dueMs), nowMs)}.`,
     `To replace it now, run "kubectl delete elm ${name} -n ${metadata.namespace} --wait=false".`,
   ];
 }
@@ -190,7 +237,6 @@ const stuckAdvice: Readonly<Record<string, string>> = {
   LimitRange: "Set spec.template.resources within the namespace's LimitRange.",
   NotAllowed:
     "Give the operator the RBAC permission that the cause names, for example by upgrading its chart.",
-  MigrationPaused: "Change the goal in spec.bootstrap.migrateFrom when you are ready.",
 };
 
 /** Reports an update that waits, and any other operation that needs a person. */
@@ -200,13 +246,17 @@ function* progressProblems({ cluster }: Facts): Generator<Problem> {
   const { reason: availability = "" } = conditionOf(cluster, "Available") ?? {};
   if (["QuorumLost", "LoginRefused", "Hibernated"].includes(availability) && operation?.type !== "Restore")
     return;
+  if (reason === "MigrationPaused") {
+    yield { code: reason, severity: "Notice", cause: sentenceOf(message), advice: [] };
+    return;
+  }
   const isStuck = status === "False" && reason !== "Idle";
   const remedy =
     stuckAdvice[reason] ??
     `Correct the cause. ${commandText(cluster, "logs", "--operator")} shows what the operator has tried.`;
-  // A member without a Pod counts as outdated, although no update is due.
-  const outdated =
-    members.filter(({ health }) => health !== "Stopped" && health !== "Fenced").length - updatedReplicas;
+  // A member without a Pod counts as outdated, although no update is due. A migration postpones updates.
+  const running = members.filter(({ health }) => health !== "Stopped" && health !== "Fenced");
+  const outdated = migrationOf(cluster) === undefined ? running.length - updatedReplicas : 0;
   const waiting = (why: string, advice: string): Problem => ({
     code: "UpdateWaiting",
     severity: "Warning",
@@ -311,6 +361,9 @@ const otherConditions: Readonly<Record<string, readonly [advice: string, ...pass
 };
 
 function* conditionProblems({ cluster }: Facts): Generator<Problem> {
+  // This message says what to do.
+  const { reason: code, message: cause = "" } = conditionOf(cluster, "Degraded") ?? {};
+  if (code === "SecretMissing") yield { code, severity: "Warning", cause: sentenceOf(cause), advice: [] };
   for (const [type, [advice, ...passing]] of Object.entries(otherConditions)) {
     const { status, reason = "", message = "" } = conditionOf(cluster, type) ?? {};
     if (status === "False" && !passing.includes(reason))

@@ -1,0 +1,201 @@
+// The status page during a migration, and advice that must follow from its cause. The statuses are those that the operator
+// writes in the simulated world.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { decide } from "../../clusters/decide/decide.ts";
+import { nowMs, observationOf, type Situation } from "../../clusters/decide/testing/situation.ts";
+import { Run } from "../../clusters/testing/run.ts";
+import { addressOfOld, OldCluster } from "../../clusters/testing/source.ts";
+import { secondTime } from "../../lib/time.ts";
+import type { Cluster } from "../../model/objects.ts";
+import { clusterIn, scheduleNamed, snapshotNamed } from "../testing/objects.ts";
+import type { Facts } from "./facts.ts";
+import { pageLines, pageOf } from "./page.ts";
+
+function statusOf(cluster: Cluster, more: Partial<Facts> = {}) {
+  const lists = { snapshots: [], schedules: [scheduleNamed("nightly")], restores: [] };
+  const facts = { nowMs, cluster, ...lists, nodeProblems: new Map(), unread: new Map(), ...more };
+  const page = pageOf(facts);
+  const problems = page.problems.map(({ severity, code }) => `${severity} ${code}`);
+  return { page, summary: [page.state, ...problems], text: pageLines(page, facts.nowMs).join("\n") };
+}
+
+const statusIn = (run: Run) => statusOf(run.cluster(), { nowMs: run.world.nowMs });
+
+async function migrationIn(phase: "Checked" | "Paused") {
+  const run = new Run({ spec: {} });
+  const old = new OldCluster(run);
+  old.setGoal(phase === "Checked" ? "Check" : "Join");
+  await old.reach(phase);
+  await run.passFor(5);
+  return { run, old };
+}
+
+test("a dry run shows its checks, and is no warning", async () => {
+  const { run, old } = await migrationIn("Checked");
+  const { page, summary, text } = statusIn(run);
+  assert.deepEqual(summary, ["Paused", "Notice MigrationPaused"], text);
+  assert.deepEqual(page.migration, { ...old.migration, goal: "Check" });
+  assert.match(text, /^Migration: +Checked for \d+s, goal Check$/m);
+  assert.match(text, /^CHECK +RESULT +DETAILS\nConnection +passed +\S.*^Peers +passed/ms);
+  assert.doesNotMatch(text, /cannot continue|Wait for the first member/);
+});
+
+test("a failed check is a warning that names it", async () => {
+  const run = new Run({ spec: {} });
+  new OldCluster(run).version = "3.4.37";
+  await run.passFor(10);
+  const { summary, text } = statusIn(run);
+  assert.deepEqual(summary, ["Starting", "Warning Blocked"], text);
+  assert.match(text, /^Versions +FAILED +.*3\.4\.37/m);
+});
+
+test("a paused or aborted migration is no warning, even with an update due or an archive that waits", async () => {
+  const { run, old } = await migrationIn("Paused");
+  run.set({ options: { logLevel: "debug" } });
+  await run.passFor(5);
+  const paused = statusIn(run);
+  assert.deepEqual(paused.summary, ["Paused", "Notice MigrationPaused"], paused.text);
+  assert.match(paused.text, /^SOURCE MEMBER +PEER URL +REMOVED\nold-0 +http\S+ +-$/m);
+
+  old.setGoal("Abort");
+  await run.until(() => {
+    assert.doesNotMatch(statusIn(run).text, /Warning/);
+    return old.migration?.phase === "Aborted";
+  });
+  await run.passFor(5);
+  const { spec, status, ...rest } = run.cluster();
+  const archive = { uri: "s3://b/a", enabledAt: "", message: "waiting for the cluster to be formed" };
+  const backup = { continuous: clusterIn(archived).spec.backup?.continuous } as typeof spec.backup & object;
+  const cluster = { ...rest, spec: { ...spec, backup }, status: { ...status, archive } };
+  const aborted = statusOf(cluster, { nowMs: run.world.nowMs });
+  assert.deepEqual(aborted.summary, ["Paused", "Notice MigrationPaused"], aborted.text);
+});
+
+test("a migration that goes well never warns, and shows the source's members leave", async () => {
+  const run = new Run({ spec: {} });
+  new OldCluster(run).setGoal("Complete");
+  const texts: string[] = [];
+  await run.until(() => {
+    const { page, text } = statusIn(run);
+    assert.ok(
+      page.problems.every(({ severity }) => severity === "Notice"),
+      text,
+    );
+    texts.push(text);
+    return run.isReady();
+  });
+  assert.ok(texts.some((text) => /Removing for.*^old-0 +\S+ +-$.*^old-2 +\S+ +\d{4}/ms.test(text)));
+  assert.match(texts.at(-1) ?? "", /State: +Healthy.*Migration: +Completed (?!.*SOURCE MEMBER)/s);
+});
+
+test("a lost member of the source is a warning, and a lost quorum is not met with a restore that would wait", async () => {
+  const { run } = await migrationIn("Paused");
+  run.world.kill(addressOfOld(0));
+  await run.passFor(5);
+  assert.deepEqual(statusIn(run).summary, ["Degraded", "Warning SourceMemberDown", "Notice MigrationPaused"]);
+  for (const index of [1, 2]) run.world.kill(addressOfOld(index));
+  await run.passFor(5);
+  const { summary, text } = statusIn(run);
+  assert.deepEqual(summary, ["Unavailable", "Critical QuorumLost"]);
+  assert.match(text, /Bring back the source's members/);
+  assert.doesNotMatch(text, /etcdlike restore|NetworkPolicies/);
+});
+
+test("a restore suggests a forced deletion only for a Pod that has outlasted its grace period", async () => {
+  const run = new Run({ spec: {} });
+  await run.until(() => run.isReady());
+  const [lost = ""] = run.world.podNames();
+  run.world.loseNodeOf(lost);
+  await run.restore("back");
+  await run.until(() => /waiting for Pod/.test(run.condition("Progressing")?.message ?? ""));
+  assert.match(statusIn(run).text, /waiting for Pod \S+ to be deleted(?!.*--force).*Wait for the restore/s);
+  assert.deepEqual(statusIn(run).summary, ["Unavailable", "Critical Restoring"]);
+  await run.passFor(90);
+  const { text } = statusIn(run);
+  assert.match(text, new RegExp(`^  - .*kubectl delete pod ${lost} --force`, "m"));
+  assert.doesNotMatch(text, /Wait for the restore/);
+});
+
+test("quarantined PVCs are not offered for adoption", () => {
+  const textWith = (...volumes: readonly (readonly [string, boolean])[]) => {
+    const observation = observationOf({ members: [], volumes: ["a"], status: { clusterId: undefined } });
+    const kept = volumes.flatMap(([clusterId, isQuarantined], i) =>
+      observation.volumes.map((one) => ({
+        ...one,
+        name: `data-${i}`,
+        member: `c-${i}`,
+        slot: i,
+        clusterId,
+        isQuarantined,
+      })),
+    );
+    return statusOf({ ...observation.cluster, status: decide({ ...observation, volumes: kept }).status })
+      .text;
+  };
+  assert.match(textWith(["a1", true]), /^(?!.*adopt).*quarantined\)\. delete them/is);
+  const mixed = textWith(["a1", true], ["b2", true], ["b2", false]);
+  assert.match(mixed, /Adopt them with spec.bootstrap.adoptFrom.clusterId: b2, delete/);
+  assert.doesNotMatch(mixed, /clusterId: a1|Wait for the first member/);
+});
+
+const archived: Situation = { spec: { backup: { continuous: {} } } };
+const down: Situation = { silent: ["c-1", "c-2"], hasQuorum: false };
+
+test("the archive's destination is suspected only if the archiver runs and the cluster is up", () => {
+  const textWith = (situation: Situation, message: string) => {
+    const archive = { uri: "s3://b/a", enabledAt: secondTime(0), message };
+    return statusOf(clusterIn({ ...archived, ...situation, status: { archive } })).text;
+  };
+  assert.match(textWith({}, "Access Denied"), /check the destination/);
+  assert.match(textWith(down, "no member responds"), /^(?!.*destination).*once the cluster is available/s);
+  for (const message of [
+    "starting the archiver",
+    "the archiver does not respond: its Pod cannot be scheduled",
+  ])
+    assert.doesNotMatch(textWith({}, message), /destination/);
+});
+
+test("a snapshot that waits for the cluster does not point to a Job", () => {
+  const snapshots = [snapshotNamed("s", { ageMinutes: 1, failure: "no member of the cluster is healthy" })];
+  assert.match(
+    statusOf(clusterIn(down), { snapshots }).text,
+    /^(?!.*--jobs).*Once the cluster is available/s,
+  );
+});
+
+test("a member is not offered for replacement while its Pod is recreated", () => {
+  const cluster = clusterIn({ withoutPod: ["c-2"] });
+  assert.match(statusOf(cluster).text, /^(?!.*(delete elm|--member)).*The operator recreates its Pod/s);
+  assert.match(statusOf(cluster, { nowMs: nowMs + 120_000 }).text, /delete elm c-2/);
+});
+
+test("a Pod that cannot be scheduled has no log, and a node that is gone cannot be brought back", () => {
+  const pending = clusterIn({ silent: ["c-2"], unschedulable: { "c-2": "0/3 nodes are available" } });
+  assert.match(statusOf(pending).text, /^(?!.*Read its log).*kubectl describe pod c-2 -n default/s);
+  const nodeProblems = new Map([["node-c-2", "no longer exists"]]);
+  assert.match(
+    statusOf(clusterIn({ silent: ["c-2"] }), { nodeProblems }).text,
+    /^(?!.*Bring).*delete elm c-2/s,
+  );
+});
+
+test("members that exit on healthy nodes are not met with advice about nodes", () => {
+  const exit = { reason: "DISK_FULL", restarts: 1 } as const;
+  const { text } = statusOf(clusterIn({ exits: { "c-1": exit, "c-2": exit }, hasQuorum: false }));
+  assert.match(text, /^ {2}- Raise spec.storage.size/m);
+  assert.doesNotMatch(text, /- Bring back the nodes/);
+  const nodeProblems = new Map([["node-c-2", "is not ready"]]);
+  assert.match(statusOf(clusterIn(down), { nodeProblems }).text, /- Bring back the nodes/);
+});
+
+test("a missing Secret is a warning before any member fails", () => {
+  const observation = {
+    ...observationOf({ status: { quotaBackendBytes: 2 ** 28 } }),
+    jwtProblem: "Secret key does not exist",
+  };
+  const { summary, text } = statusOf({ ...observation.cluster, status: decide(observation).status });
+  assert.deepEqual(summary, ["Degraded", "Warning SecretMissing"]);
+  assert.match(text, /Warning: Secret key does not exist.*restore it/);
+});
