@@ -302,6 +302,15 @@ test("nothing fires while a cluster is well, however long", async () => {
   }
 });
 
+test("nothing fires while a migration waits for its user, also before it has members", async () => {
+  const paused = {
+    [condition("Progressing", "MigrationPaused")]: always(0),
+    [condition("StorageReady", "Incomplete")]: always(0),
+    [`etcdlike_cluster_healthy_members{${cluster}}`]: always(0),
+  };
+  assert.deepEqual(await firing({ ...well, ...paused }, 6 * 3_600), []);
+});
+
 for (const { alert, silent, fires, series, says } of wrongs) {
   test(`${alert} fires after its time, and alone`, async () => {
     const known = Object.keys(series).every((name) => name in well || series[name]?.startsWith("_"));

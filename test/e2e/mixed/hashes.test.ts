@@ -1,0 +1,85 @@
+// The operator's comparison of KV hashes during a migration, on real etcd members with a learner of ours.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { eventually } from "../../../node/lib/testing/eventually.ts";
+import { GrpcMembers } from "../../../operator/member/grpc-members.ts";
+import type { HashResult } from "../../../operator/model/observation.ts";
+import { ClusterLoad } from "../support/cluster-load.ts";
+import { type Place, TestCluster } from "../support/clusters.ts";
+import { put, succeed } from "../support/kv.ts";
+
+const timeout = 300_000;
+
+async function hashesOf(places: readonly Place[]): Promise<readonly HashResult[]> {
+  const members = new GrpcMembers();
+  const endpoints = new Map(places.map(({ endpoint }) => [endpoint, { address: endpoint }]));
+  let found: ReadonlyMap<string, HashResult> | undefined;
+  try {
+    await eventually("all members are hashed", async () => {
+      found = await members.hashAll("comparison", endpoints);
+      return found !== undefined;
+    });
+  } finally {
+    members.close();
+  }
+  return [...(found?.values() ?? [])];
+}
+
+async function expectSame(places: readonly Place[]): Promise<void> {
+  const found = await hashesOf(places);
+  assert.match(found[0]?.hash ?? "", /^\d+\/\d+$/);
+  assert.deepEqual(found, Array(places.length).fill(found[0]));
+}
+
+for (const tool of ["etcd-3.5", "etcd", "etcd-3.7"] as const) {
+  test(`members of ${tool} and a learner of ours agree under load, and when idle at their compacted revision`, {
+    timeout,
+  }, async (t) => {
+    const cluster = await TestCluster.start(t, { kinds: ["etcd", "etcd"], tool });
+    const via = cluster.place(0);
+    const load = new ClusterLoad(cluster);
+    load.start();
+    const learner = await cluster.join("etcdlike", via, { isLearner: true });
+    await load.goesOn();
+    await expectSame(cluster.running);
+    await load.stop();
+    await succeed(via.client, "Compact", { revision: await put(via.client, "last", "1"), physical: true });
+    await expectSame(cluster.running);
+    await assert.rejects(succeed(learner.client, "HashKV", {}), /not supported for learner/);
+  });
+}
+
+test("other values and a missing last revision are both found", { timeout }, async (t) => {
+  const one = (await TestCluster.start(t, { kinds: ["etcd"] })).place(0);
+  const other = (await TestCluster.start(t, { kinds: ["etcdlike"] })).place(0);
+  await put(one.client, "key", "one");
+  assert.deepEqual((await hashesOf([one, other]))[1], {
+    error: "it lacks revisions that another member has",
+  });
+  await put(other.client, "key", "other");
+  assert.equal(new Set((await hashesOf([one, other])).flatMap(({ hash }) => hash ?? [])).size, 2);
+});
+
+test("the operator changes the membership of a member that rejects such changes from others", {
+  timeout,
+}, async (t) => {
+  const cluster = await TestCluster.start(t, {
+    kinds: ["etcdlike"],
+    flags: ["--membership-manager=the operator"],
+  });
+  const { client, endpoint } = cluster.place(0);
+  const members = new GrpcMembers();
+  t.after(() => members.close());
+  const at = { address: endpoint };
+  const learnerId = async () =>
+    (await members.ask(at)).roster?.members.find(({ isLearner }) => isLearner)?.id;
+  await members.addLearner(at, "http://127.0.0.1:1");
+  const id = (await learnerId()) ?? "";
+  await assert.rejects(
+    succeed(client, "MemberRemove", { ID: BigInt(`0x${id}`).toString() }),
+    /managed by the operator/,
+  );
+  await assert.rejects(members.promote(at, id), /in sync with leader/);
+  await members.remove(at, id);
+  assert.equal(await learnerId(), undefined);
+});
