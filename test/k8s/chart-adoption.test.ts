@@ -22,6 +22,7 @@ const notAdopted = /EtcdLikeCluster shop-etcd is not part of this release yet/;
 const values = {
   ...{ replicaCount: 3, autoCompactionRetention: "1h", persistence: { size: "10Gi" } },
   ...{ service: { type: "NodePort" }, podAnnotations: { note: "it's $HOME" } },
+  updateStrategy: { type: "OnDelete" },
   ...{ preUpgradeJob: { enabled: false }, commonAnnotations: { "helm.sh/resource-policy": "keep" } },
 };
 

@@ -312,6 +312,14 @@ test("values that Bitnami's chart renders as templates are rendered, and common 
   assert.equal(atob((await dataOf("secret", "tpl-etcd"))["etcd-root-password"] ?? ""), "{{ as it is }}");
 });
 
+test("another program's templates in annotations stay as they are, unless they are escaped for Bitnami's chart", async () => {
+  const inject = '{{ with secret "db" }}{{ .Data.password }}{{ end }}';
+  for (const given of [inject, `{{ \`${inject}\` }}`]) {
+    await install("vault", { podAnnotations: { inject: given }, auth: { token: simple } });
+    assert.deepEqual((await specOf("vault-etcd")).template.annotations, { inject });
+  }
+});
+
 test("the chart does not start an empty cluster in the place of etcd's data", async () => {
   const spec = { accessModes: ["ReadWriteOnce"], resources: { requests: { storage: "1Gi" } } };
   const claim = {

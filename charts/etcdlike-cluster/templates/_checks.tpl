@@ -9,7 +9,7 @@ service.type service.port service.ports.client service.annotations service.label
 networkPolicy.enabled networkPolicy.allowExternal autoCompactionMode autoCompactionRetention logLevel extraEnvVars
 commonLabels commonAnnotations resources podLabels podAnnotations nodeSelector tolerations affinity priorityClassName podAntiAffinityPreset
 auth.rbac.allowNoneAuthentication auth.client.useAutoTLS auth.peer.secureTransport auth.peer.useAutoTLS auth.peer.enableAuthentication
-clusterDomain initialClusterState removeMemberOnContainerTermination preUpgradeJob
+clusterDomain initialClusterState removeMemberOnContainerTermination preUpgradeJob updateStrategy
 livenessProbe readinessProbe startupProbe containerSecurityContext.enabled pdb.create name prefix timeout auth.tls
 {{- if regexMatch "(^|/)etcd$" (toString (dig "repository" "" (kindIs "map" .Values.image | ternary .Values.image dict))) }} image{{ end }}
 {{- end -}}

@@ -26,7 +26,9 @@ annotations: {{ toJson $values.commonAnnotations }}
 {{- $places := list (list $all "commonLabels" "commonAnnotations" "podLabels" "podAnnotations" "affinity" "nodeSelector" "tolerations" "resources" "extraEnvVars") (list $all.service "labels" "annotations") (list $all.service.headless "annotations") (list $all.auth.client "existingSecret") -}}
 {{- range $place := $places }}{{ range $key := rest $place -}}
 {{- $value := get (first $place) $key -}}
-{{- if or (contains "{{" (toJson $value)) (and (kindIs "string" $value) (contains ":" $value)) -}}
+{{- /* Annotations may hold another program's templates, such as Vault Agent's. */ -}}
+{{- $isForeign := and (has $key (list "podAnnotations" "annotations")) (not (regexMatch "\\.(Release|Values|Chart|Capabilities)\\b|\\{\\{-? *(include |tpl |[`\\\\])" (toJson $value))) -}}
+{{- if or (and (contains "{{" (toJson $value)) (not $isForeign)) (and (kindIs "string" $value) (contains ":" $value)) -}}
 {{- $parsed := tpl (kindIs "string" $value | ternary $value (toYaml $value)) $ | nindent 2 | print "value:" | fromYaml -}}
 {{- if $parsed.Error }}{{ fail (printf "%s is not valid YAML after its templates are rendered: %s" $key $parsed.Error) }}{{ end -}}
 {{- $_ := set (first $place) $key ($parsed.value | default dict) -}}
