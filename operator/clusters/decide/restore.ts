@@ -182,7 +182,7 @@ export function stepOfRestore(view: View, operation: Operation): Step {
       return stepBeforeStopping(view, restore, seed) ?? act({ kind: "DeletePods", pods: running, why });
     // Whoever still runs somewhere still acknowledges writes: it is waited for, however long it takes.
     const [last] = old;
-    if (last !== undefined) return wait(awaitedPodText(last));
+    if (last !== undefined) return wait(awaitedPodText(last, observation.nowMs));
   }
   const forming = stepToForm(view, seed, { isFormed, why });
   // A first member that is lost after it has formed the cluster must not keep the next restore waiting.
@@ -219,12 +219,12 @@ function stepBeforeStopping(view: View, restore: Restore, { member, volume }: Me
     : undefined;
 }
 
-function awaitedPodText({ name, nodeName }: PodFact): string {
+/** A forced deletion is only suggested when the Pod has outlasted its grace period by 30 s. */
+function awaitedPodText({ name, nodeName, terminatingSinceMs }: PodFact, nowMs: number): string {
+  const text = `the restore is waiting for Pod ${name} to be deleted`;
+  if (nowMs - (terminatingSinceMs ?? nowMs) < 30_000) return text;
   const node = nodeName === undefined ? "its node" : `node ${nodeName}`;
-  return (
-    `the restore is waiting for Pod ${name} to be deleted. If ${node} is lost, make sure that it ` +
-    `is powered off, and run: kubectl delete pod ${name} --force`
-  );
+  return `${text}. If ${node} is lost, make sure that it is powered off, and run: kubectl delete pod ${name} --force`;
 }
 
 /** The id in status is the new cluster's: it was latched by this operation. */

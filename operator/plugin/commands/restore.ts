@@ -11,7 +11,6 @@ import { fromAny, memberNamed, servingMembers } from "../connect/connection.ts";
 import { metricsOf } from "../connect/tunnel.ts";
 import { planOf, wishOf } from "../restore-plan.ts";
 import { conditionOf } from "../status/facts.ts";
-import { applicableText } from "../status/operator-messages.ts";
 import { isSettled, progressOf } from "../status/page.ts";
 import { ask, note, print } from "../terminal.ts";
 import { tableLines } from "../text.ts";
@@ -91,8 +90,7 @@ To put back only some keys, without downtime, use "kubectl etcdlike undo".`,
       now: await api.get<Cluster>(kinds.cluster, name),
     });
     const { run } = await waitFor(patienceMs, read, ({ run, now }) => {
-      if (run.status?.phase === "Restoring")
-        return applicableText(`replacing the data: ${progressOfRun(run)}`, now, Date.now());
+      if (run.status?.phase === "Restoring") return `replacing the data: ${progressOfRun(run)}`;
       if (run.status?.phase !== "Succeeded") return progressOfRun(run);
       return isSettled(now)
         ? undefined

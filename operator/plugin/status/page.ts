@@ -7,7 +7,6 @@ import type { PlaneStatus } from "../../api/tls-status.ts";
 import type { Cluster } from "../../model/objects.ts";
 import { bytesText, durationText, tableLines, timeText } from "../text.ts";
 import { conditionOf, type Facts, type Problem, quotaBytesOf } from "./facts.ts";
-import { applicableText } from "./operator-messages.ts";
 import { problemsOf } from "./problems.ts";
 
 /** Times are RFC 3339. A value that the cluster does not have is null. */
@@ -44,16 +43,13 @@ export interface StatusPage {
 export function pageOf(facts: Facts): StatusPage {
   const { cluster, schedules, unread, nowMs } = facts;
   const { metadata, spec, status = {} } = cluster;
-  const problems = problemsOf(facts).map((one) => ({
-    ...one,
-    cause: applicableText(one.cause, cluster, nowMs),
-  }));
+  const problems = problemsOf(facts);
   return {
     namespace: metadata.namespace,
     name: metadata.name,
     state: stateOf(cluster, problems),
     problems,
-    activity: applicableText(activityOf(facts), cluster, nowMs),
+    activity: activityOf(facts),
     release: status.currentRelease ?? null,
     etcdVersion: status.currentVersion ?? null,
     quorum: status.quorum ?? null,

@@ -10,7 +10,6 @@ import { quorumOf } from "../../model/quorum.ts";
 import { bytesText, countText, durationText, timeText } from "../text.ts";
 import { backupProblems } from "./backup-problems.ts";
 import { commandText, conditionOf, type Facts, type Problem, quotaBytesOf } from "./facts.ts";
-import { applicableText, hasOutlastedShutdown } from "./operator-messages.ts";
 
 /** The operator writes `lastProbeTime` every minute. */
 const silenceMsMax = 3 * 60_000;
@@ -50,13 +49,13 @@ function* operatorProblems({ cluster, nowMs }: Facts): Generator<Problem> {
 }
 
 function* availabilityProblems(facts: Facts): Generator<Problem> {
-  const { cluster, nowMs } = facts;
+  const { cluster } = facts;
   const { status, reason, message } = conditionOf(cluster, "Available") ?? {};
   const { operation, readyReplicas } = cluster.status ?? {};
   // Members that are shutting down may still have a quorum.
   if (operation?.type === "Restore" && !operation.isPreparing && (status === "False" || !readyReplicas)) {
     const cause = `The cluster is unavailable while EtcdLikeRestore ${operation.run} replaces its data`;
-    const awaited = applicableText(operation.message ?? "", cluster, nowMs);
+    const awaited = operation.message ?? "";
     const advice = awaited.includes("--force")
       ? [sentenceOf(awaited)]
       : patience(cluster, "the restore to finish");
@@ -373,4 +372,13 @@ function* conditionProblems({ cluster }: Facts): Generator<Problem> {
 
 function sentenceOf(text: string): string {
   return text.charAt(0).toUpperCase() + text.slice(1);
+}
+
+/** The time that a kubelet and the operator get on top of a Pod's grace period. */
+const marginSeconds = 30;
+
+/** Returns whether a member has been down for longer than an ordinary shutdown takes. */
+function hasOutlastedShutdown({ spec, status }: Cluster, member: string, nowMs: number): boolean {
+  const { since = "" } = status?.members?.find(({ name }) => name === member) ?? {};
+  return !(nowMs - Date.parse(since) < (spec.template.terminationGracePeriodSeconds + marginSeconds) * 1000);
 }
