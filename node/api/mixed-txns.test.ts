@@ -65,3 +65,8 @@ test("the response has one item for each operation of the client", async () => {
   const { succeeded, responses } = await send({ ...txnOf([read(2), write], [read(3)]), compare });
   assert.deepEqual([succeeded, responses.length], [false, 1]);
 });
+
+test("a transaction that is too large gets that error first, as in etcd", async () => {
+  const value = codecs.PutRequest.create({ key, value: new Uint8Array(member.api.options.requestBytesMax) });
+  await assert.rejects(send(txnOf([read(2), { request: { case: "requestPut", value } }])), /too large/);
+});

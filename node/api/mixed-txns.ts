@@ -36,6 +36,7 @@ export function isDoubtful({ replica }: MemberApi, txn: TxnRequest, who: Request
 /** Rejects with an ApiError if the transaction fails on the cluster's current state. */
 export async function checkNow(api: MemberApi, txn: TxnRequest, who: Requester, call: Call): Promise<void> {
   const { applier } = api.replica;
+  if (codecs.TxnRequest.encode(txn).length > api.options.requestBytesMax) throw apiError("requestTooLarge");
   await api.readBarrier();
   await api.inSlices(() => applier.access.prepare({ txn }, who), call);
   const refusal = applier.refusalOfTxn(txn, who);
