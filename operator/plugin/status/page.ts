@@ -41,7 +41,7 @@ export interface StatusPage {
 }
 
 export function pageOf(facts: Facts): StatusPage {
-  const { cluster, schedules, unread, nowMs } = facts;
+  const { cluster, schedules, unread } = facts;
   const { metadata, spec, status = {} } = cluster;
   const problems = problemsOf(facts);
   return {
