@@ -2,8 +2,7 @@
 
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { test } from "node:test";
-import { setTimeout as delay } from "node:timers/promises";
+import { type TestContext, test } from "node:test";
 import { type ClientOptions, WebSocket } from "ws";
 import { eventually } from "../../lib/testing/eventually.ts";
 import {
@@ -94,46 +93,62 @@ test("WebSocket: messages beyond the limit and pings without end are not kept", 
   pinging.socket.terminate();
 });
 
-test("WebSocket: pings take no room for good", async () => {
-  const part = "x".repeat(3_000_000);
+/** Resolves when the server has read all that was sent: to undefined, or to the code with which it has closed the socket. */
+function roundTrip({ socket, closed }: Awaited<ReturnType<typeof openSocket>>): Promise<number | undefined> {
+  socket.ping("last");
+  const answered = new Promise<undefined>((resolve) => {
+    socket.on("pong", (data) => String(data) === "last" && resolve(undefined));
+  });
+  return Promise.race([answered, closed]);
+}
+
+/** Sends 3 MB of a message that never ends. */
+async function sendUnfinished(sockets: WebSocket[]): Promise<number | undefined> {
+  const opened = await openSocket("/v3/watch");
+  sockets.push(opened.socket);
+  opened.socket.send("x".repeat(3_000_000), { fin: false });
+  return roundTrip(opened);
+}
+
+/** Gives the test a whole budget, and stops the clock by which the budget evicts messages after 5 s. */
+async function freezeBudget(t: TestContext): Promise<void> {
+  await close();
+  await open();
+  const nowMs = performance.now();
+  t.mock.method(performance, "now", () => nowMs);
+}
+
+test("WebSocket: pings do not use up the memory budget", async (t) => {
+  await freezeBudget(t);
   const sockets: WebSocket[] = [];
-  for (let i = 0; i < 40; i++) {
-    const { socket } = await openSocket("/v3/watch");
-    sockets.push(socket);
-    await new Promise((resolve) => socket.send(part, { fin: false }, resolve));
-  }
+  for (let i = 0; i < 40; i++) assert.equal(await sendUnfinished(sockets), undefined);
   const pinging = await openSocket("/v3/watch");
   const ping = Buffer.alloc(125);
-  for (let round = 0; round < 150; round++) {
-    for (let i = 0; i < 1000; i++) pinging.socket.ping(ping);
-    await eventually(() => pinging.socket.bufferedAmount === 0);
+  for (let round = 0; round < 600; round++) {
+    // The server drops pongs beyond 64 KiB that are not read, so a round has fewer.
+    for (let i = 0; i < 250; i++) pinging.socket.ping(ping);
+    assert.equal(await roundTrip(pinging), undefined);
+    pinging.socket.removeAllListeners("pong");
   }
-  await delay(100);
-  assert.equal(pinging.socket.readyState, WebSocket.OPEN);
   for (const socket of [...sockets, pinging.socket]) socket.terminate();
 });
 
-test("WebSocket: unfinished messages together take no more than there is room for", async () => {
-  const part = "x".repeat(3_000_000);
+test("WebSocket: unfinished messages together stay within the memory budget", async (t) => {
+  await freezeBudget(t);
   const sockets: WebSocket[] = [];
-  let refused = 0;
-  while (refused === 0 && sockets.length < 60) {
-    const { socket, closed } = await openSocket("/v3/watch");
-    void closed.then((code) => {
-      if (code === 1013) refused++;
-    });
-    sockets.push(socket);
-    await new Promise((resolve) => socket.send(part, { fin: false }, resolve));
-    await delay(20);
-  }
-  assert.ok(refused > 0 && sockets.length > 40, `${refused} of ${sockets.length} were refused`);
+  const codes: (number | undefined)[] = [];
+  // A client that is still writing may see the reset of the connection before the close code.
+  while (!codes.includes(1013) && codes.length < 60) codes.push(await sendUnfinished(sockets));
+  const accepted = codes.filter((code) => code === undefined).length;
+  assert.ok(codes.includes(1013) && accepted >= 40, `${accepted} were accepted; close codes: ${codes}`);
   for (const socket of sockets) socket.terminate();
-  await delay(100);
-  const { socket, closed, said } = await openSocket("/v3/kv/range");
-  socket.send(`{"key":"YQ==",${" ".repeat(3_000_000)}`, { fin: false });
-  socket.send(`"limit":1}`, { fin: true });
-  assert.equal(await closed, 1000);
-  assert.equal(said[0]?.startsWith('{"kvs"'), true);
+  t.mock.restoreAll();
+  await eventually("the budget is free again", async () => {
+    const { socket, closed, said } = await openSocket("/v3/kv/range");
+    socket.send(`{"key":"YQ==",${" ".repeat(3_000_000)}`, { fin: false });
+    socket.send(`"limit":1}`, { fin: true });
+    return (await closed) === 1000 && said[0]?.startsWith('{"kvs"');
+  });
 });
 
 test("WebSocket: foreign hosts and origins, and what is no handshake, are refused", async () => {

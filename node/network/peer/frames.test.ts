@@ -255,7 +255,8 @@ test("damaged streams end in an error or in other messages, never otherwise", ()
     const random = new SeededRandom(seed);
     const kind = seed % 2 === 0 ? "message" : "append";
     const damaged = new Uint8Array(streams[kind]);
-    for (let i = 0; i <= random.below(4); i++) damaged[random.below(damaged.length)] = random.below(256);
+    const count = 1 + random.below(4);
+    for (let i = 0; i < count; i++) damaged[random.below(damaged.length)] = random.below(256);
     const { decoder, messages } = decoderOf(kind);
     try {
       decoder.push(damaged);

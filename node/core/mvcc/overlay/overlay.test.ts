@@ -152,7 +152,8 @@ test("a layer packs itself into the bytes of its operations", () => {
     const random = new SeededRandom(seed);
     const layer = new Layer();
     const scatteredInTen = random.below(4);
-    for (let number = 1; number <= random.below(1500); number++) {
+    const count = random.below(1500);
+    for (let number = 1; number <= count; number++) {
       const bucket = buckets[random.below(buckets.length)] as Bucket;
       const isScattered = random.below(10) < scatteredInTen;
       const key = utf8(String((isScattered ? random.below(2000) : number) + 100_000));

@@ -70,7 +70,8 @@ function randomValue(random: Random): string {
 function randomBatch(random: Random, shape: Shape, model: Map<string, string>): EngineOperation[] {
   const batch = new Map<string, EngineOperation>();
   const start = random.below(shape.count);
-  for (let n = start; n < Math.min(start + random.below(shape.count / 2), shape.count); n++) {
+  const end = Math.min(start + random.below(shape.count / 2), shape.count);
+  for (let n = start; n < end; n++) {
     const key = keyOf(n, shape);
     if (model.delete(key)) batch.set(key, remove("key", key));
   }
