@@ -69,5 +69,6 @@ export function recreationTextOf(object: JsonObject, before: AliasStatus, { spec
       ? ["lost its load balancer: set type and annotations in spec.services.aliases to get a new one"]
       : []),
   ];
-  return `Service ${before.name} was deleted and has been recreated. It ${changes.join(", and ")}`;
+  const text = `Service ${before.name} was deleted and has been recreated`;
+  return before.clusterIPs[0] === "None" ? text : `${text}. It ${changes.join(", and ")}`;
 }

@@ -36,7 +36,7 @@ for (const [title, chart, release, annotations, passed, text] of [
   ["the annotation", "etcd-11.0.0", undefined, declared, true, /is annotated/],
   ["a chart from before the hook", "etcd-8.12.0", undefined, {}, true, /no known/],
 ] as const) {
-  test(`the check UpgradeHook ${passed ? "passes" : "fails"} for ${title}, also without takeOver.statefulSet`, async () => {
+  test(`the check UpgradeHook ${passed ? "passes" : "fails"} for ${title}, also during an upgrade without takeOver.statefulSet`, async () => {
     const [run, old] = begin();
     const { api } = run.world;
     const notes = { "meta.helm.sh/release-name": "shop", ...annotations };
@@ -48,6 +48,8 @@ for (const [title, chart, release, annotations, passed, text] of [
     if (release !== undefined)
       await api.request({ method: "POST", path: "/api/v1/namespaces/default/secrets", body });
     for (const statefulSet of ["old", null]) {
+      if (statefulSet === null)
+        api.edit("secrets", "release", { metadata: { labels: { status: "pending-upgrade" } } });
       run.set({ bootstrap: { migrateFrom: { goal: passed ? "Check" : "Join", takeOver: { statefulSet } } } });
       await run.passFor(5);
       assert.deepEqual(

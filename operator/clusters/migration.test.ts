@@ -141,6 +141,7 @@ test("an aborted migration starts again with a new snapshot", async () => {
   const before = old.state;
   await old.reach("Paused");
   await aborted(run, old, before);
+  assert.doesNotMatch(run.warnings.join(), /Bootstrapping/);
   old.setGoal("Complete");
   await completed(run, old);
   assert.equal(run.world.api.all("etcdlikesnapshots").length, 2);

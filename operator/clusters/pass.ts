@@ -353,7 +353,8 @@ function announce(ports: PassPorts, cluster: Cluster, { status, step }: Decision
   for (const { type, status: now, reason, message } of status.conditions ?? []) {
     const before = cluster.status?.conditions?.find((one) => one.type === type)?.status;
     if (before === undefined || before === now) continue;
-    if (type === "Available") {
+    // Only an aborted migration leads back to Bootstrapping, and it has its own Event.
+    if (type === "Available" && reason !== "Bootstrapping") {
       ports.tell(cluster, { type: now === "True" ? "Normal" : "Warning", reason, message });
     } else if (type === "AuthReady") {
       const isFine = now === "True" || reason === "Changing";

@@ -21,11 +21,13 @@ export async function upgradeHookOf(client: KubeClient, { metadata }: KubeObject
   if (notes[annotations.preUpgradeHook] === "disabled") return { kind: "Declared", statefulSet };
   const release = notes["meta.helm.sh/release-name"] ?? "";
   const isLabelValue = /^[a-z0-9]([-a-z0-9.]{0,61}[a-z0-9])?$/.test(release);
-  const query = { labelSelector: `name=${release},owner=helm,status=deployed` };
+  // At the end of an upgrade, no revision is deployed for a moment.
+  const query = { labelSelector: `name=${release},owner=helm,status!=superseded,status!=failed` };
   const list =
     isLabelValue &&
     (await client.request({ method: "GET", path: resourcePath(kinds.secret, { namespace }), query }));
-  const [record] = (list as { readonly items?: readonly Secret[] }).items ?? [];
+  const records = (list as { readonly items?: readonly Secret[] }).items ?? [];
+  const record = records.find((one) => one.metadata.labels?.["status"] === "deployed") ?? records[0];
   const found = record && removingJobsOf(record, statefulSet);
   if (found?.[0] !== undefined) return { kind: "InRelease", release, job: found[0] };
   const chart = labels["helm.sh/chart"] ?? "";

@@ -68,10 +68,12 @@ export class MemoryApi implements KubeClient {
 
   #read(at: Place, query: Readonly<Record<string, string>>): unknown {
     if (at.name !== undefined) return this.#must(at);
-    const wanted = query["labelSelector"]?.split(",").map((term) => term.split("=")) ?? [];
+    const wanted = query["labelSelector"]?.split(",").map((term) => term.split(/(!?=)/)) ?? [];
     const [field, name] = (query["fieldSelector"] ?? "").split("=");
     const items = this.all(at.plural)
-      .filter(({ metadata }) => wanted.every(([label = "", value]) => metadata.labels?.[label] === value))
+      .filter(({ metadata }) =>
+        wanted.every(([label = "", is, value]) => (metadata.labels?.[label] === value) === (is === "=")),
+      )
       .filter(({ metadata }) => field !== "metadata.name" || metadata.name === name);
     return { metadata: { resourceVersion: String(this.#revision) }, items };
   }
