@@ -48,7 +48,7 @@ class Migration {
   /** Installs the source, and applies the one manifest. */
   async begin(migrateFrom: object, spec: object = {}): Promise<void> {
     const { name } = this.subject;
-    await this.chart.install();
+    await this.chart.install(`--set=preUpgradeJob.enabled=false,auth.rbac.rootPassword=${rootPassword}`);
     this.#before = await this.#state();
     await this.subject.apply("EtcdLikeCluster", name, {
       storage: { size: "1Gi" },

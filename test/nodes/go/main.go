@@ -1,5 +1,6 @@
 // An application on etcd's own client: it writes numbered keys, watches them and holds a lease, once through a Service and once
-// through the host names of single members. GET :8080 checks what became of all that, and returns it as JSON.
+// through the host names of single members. It also samples the member list.
+// GET :8080 checks what became of all that, and returns it as JSON.
 //
 // ENDPOINTS has the Service's URL and then those of the members. CA_FILE is set for https.
 package main
@@ -9,6 +10,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"log"
+	"math"
 	"net/http"
 	"os"
 	"strings"
@@ -32,12 +34,14 @@ type user struct {
 	acknowledged int
 	watched      int
 	longestWait  time.Duration
+	fewestVoters int
 	problems     []string
 }
 
 type report struct {
 	Acknowledged  int      `json:"acknowledged"`
 	LongestWaitMs int64    `json:"longestWaitMs"`
+	FewestVoters  int      `json:"fewestVoters"`
 	Problems      []string `json:"problems"`
 	// The IDs of the members that respond at the endpoints, to a token from before the migration.
 	MemberIDs []string `json:"memberIds"`
@@ -48,7 +52,7 @@ func main() {
 	users := []*user{start("service/", endpoints[:1]), start("members/", endpoints[1:])}
 	login := must(users[0].client.Authenticate(context.Background(), "root", os.Getenv("PASSWORD")))
 	http.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) {
-		result := report{Problems: []string{}}
+		result := report{FewestVoters: math.MaxInt, Problems: []string{}}
 		for _, one := range users {
 			one.check(&result)
 		}
@@ -90,6 +94,8 @@ func start(prefix string, endpoints []string) *user {
 	}()
 	go u.watch(first.Header.Revision)
 	go u.write()
+	u.fewestVoters = must(u.voters())
+	go u.sampleVoters()
 	return u
 }
 
@@ -126,6 +132,33 @@ func (u *user) write() {
 		u.Unlock()
 		time.Sleep(200 * time.Millisecond)
 	}
+}
+
+// sampleVoters skips a request that fails, because write measures the availability.
+func (u *user) sampleVoters() {
+	for range time.Tick(500 * time.Millisecond) {
+		if count, err := u.voters(); err == nil {
+			u.Lock()
+			u.fewestVoters = min(u.fewestVoters, count)
+			u.Unlock()
+		}
+	}
+}
+
+func (u *user) voters() (int, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	defer cancel()
+	list, err := u.client.MemberList(ctx)
+	if err != nil {
+		return 0, err
+	}
+	count := 0
+	for _, member := range list.Members {
+		if !member.IsLearner {
+			count++
+		}
+	}
+	return count, nil
 }
 
 // watch opens one watch and never another. The client resumes it by itself.
@@ -182,6 +215,7 @@ func (u *user) check(result *report) {
 	defer u.Unlock()
 	result.Acknowledged += acknowledged
 	result.LongestWaitMs = max(result.LongestWaitMs, u.longestWait.Milliseconds())
+	result.FewestVoters = min(result.FewestVoters, u.fewestVoters)
 	result.Problems = append(result.Problems, u.problems...)
 }
 
