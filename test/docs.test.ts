@@ -129,12 +129,14 @@ test("commands on files have every flag that is shown for them", async () => {
 });
 
 test("the chart has every value that is set", () => {
-  const values: unknown = parse(readFileSync(join(root, "charts", "etcdlike", "values.yaml"), "utf8"));
-  const text = [...pages.values()].join("\n");
-  const set = [...text.matchAll(/--set ([\w.]+)=/g)].map(([, path = ""]) => path);
+  const set = [...pages].flatMap(([page, text]) =>
+    [...text.matchAll(/--set ([\w.]+)=/g)].map(([, path = ""]) => ({ page, path })),
+  );
   assert.ok(set.length > 3);
-  for (const path of set) {
-    let at = values;
+  for (const { page, path } of set) {
+    // That page sets values of the chart that runs the source.
+    const chart = page === "docs/kubernetes/migration.md" ? "test/nodes/etcd-chart" : "charts/etcdlike";
+    let at: unknown = parse(readFileSync(join(root, chart, "values.yaml"), "utf8"));
     for (const part of path.split(".")) at = (at as Record<string, unknown> | undefined)?.[part];
     assert.notEqual(at, undefined, path);
   }

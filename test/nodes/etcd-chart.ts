@@ -127,14 +127,15 @@ export class EtcdChart {
     );
   }
 
-  async report(): Promise<ApplicationReport> {
+  /** `token` says whether the application asks for `memberIds` with the token of its first login. */
+  async report(token: "first" | "new" = "first"): Promise<ApplicationReport> {
     const address = await this.#subject.kubectl(
       "get",
       `pod/${this.#subject.name}-application`,
       "-o",
       "jsonpath={.status.podIP}",
     );
-    return (await (await fetch(`http://${address}:8080`)).json()) as ApplicationReport;
+    return (await (await fetch(`http://${address}:8080?token=${token}`)).json()) as ApplicationReport;
   }
 
   /** One certificate serves the old members and the new ones, for peers and for clients. */

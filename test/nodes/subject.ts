@@ -89,7 +89,7 @@ export class Subject {
 
   /** Waits as `kubectl wait` does. An error describes the namespace. */
   async waitFor(what: string, condition = "Ready"): Promise<void> {
-    await this.#described(`${what} ${condition}`, async () => {
+    await this.described(`${what} ${condition}`, async () => {
       await this.kubectl("wait", `--for=condition=${condition}`, what, `--timeout=${timeoutMs}ms`);
     });
   }
@@ -101,7 +101,7 @@ export class Subject {
   async until(what: string, isSo: () => Promise<boolean>): Promise<void> {
     const ask = async () =>
       (await isSo()) || new Promise<boolean>((resolve) => setTimeout(resolve, pollMs, false));
-    await this.#described(what, () => eventually(what, ask, timeoutMs));
+    await this.described(what, () => eventually(what, ask, timeoutMs));
   }
 
   async condition(type: string): Promise<string> {
@@ -139,14 +139,16 @@ export class Subject {
     return (await this.etcdctl(["get", "--prefix", prefix, "--keys-only"])).split("\n").filter(Boolean);
   }
 
-  async #described(what: string, wait: () => Promise<unknown>): Promise<void> {
+  /** Adds the state of the namespace to an error of `action`. */
+  async described(what: string, action: () => Promise<unknown>): Promise<void> {
     try {
-      await wait();
+      await action();
     } catch (cause) {
       const cli = await kubectlFor(adminKubeconfig);
       const parts = [
         ["-n", this.namespace, "get", "etcdlike,pods,pvc", "-o", "wide"],
         ["-n", this.namespace, "get", "elc,els,elr,elu", "-o", "jsonpath={.items[*].status}"],
+        ["-n", this.namespace, "get", "events", "--field-selector=involvedObject.kind=EtcdLikeCluster"],
         ["-n", "system", "logs", "deployments/one-etcdlike-operator", "--tail=20"],
       ].map(async (args) => (await cli.attempt(...args)).stdout);
       throw new Error(`${this.namespace}/${this.name}: ${what}\n${(await Promise.all(parts)).join("\n")}`, {

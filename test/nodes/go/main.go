@@ -43,21 +43,28 @@ type report struct {
 	LongestWaitMs int64    `json:"longestWaitMs"`
 	FewestVoters  int      `json:"fewestVoters"`
 	Problems      []string `json:"problems"`
-	// The IDs of the members that respond at the endpoints, to a token from before the migration.
+	// The IDs of the members that respond at the endpoints, to a token from before the migration, or to a new one with ?token=new.
 	MemberIDs []string `json:"memberIds"`
 }
 
 func main() {
 	endpoints := strings.Split(os.Getenv("ENDPOINTS"), ",")
 	users := []*user{start("service/", endpoints[:1]), start("members/", endpoints[1:])}
-	login := must(users[0].client.Authenticate(context.Background(), "root", os.Getenv("PASSWORD")))
-	http.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) {
+	logIn := func() string {
+		return must(users[0].client.Authenticate(context.Background(), "root", os.Getenv("PASSWORD"))).Token
+	}
+	firstToken := logIn()
+	http.HandleFunc("/", func(w http.ResponseWriter, request *http.Request) {
+		token := firstToken
+		if request.URL.Query().Get("token") == "new" {
+			token = logIn()
+		}
 		result := report{FewestVoters: math.MaxInt, Problems: []string{}}
 		for _, one := range users {
 			one.check(&result)
 		}
 		for _, endpoint := range endpoints {
-			id, err := respondent(endpoint, login.Token)
+			id, err := respondent(endpoint, token)
 			if err != nil {
 				id = err.Error()
 			}
