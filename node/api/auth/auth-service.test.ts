@@ -7,6 +7,7 @@ import { SimpleLogin } from "../../member/login/simple-login.ts";
 import { type OneMember, startOneMember } from "../../member/testing/one-member.ts";
 import { codecs } from "../../wire/codecs.ts";
 import { PermissionType } from "../../wire/rpc.ts";
+import { apiError } from "../errors.ts";
 import { FakeCall } from "../testing/member.ts";
 import { AuthService } from "./auth-service.ts";
 import type { Passwords } from "./tokens.ts";
@@ -116,6 +117,16 @@ test("a login is for who knows the password", async () => {
   ] as const) {
     await assert.rejects(service.authenticate({ name, password }, call), text);
   }
+});
+
+test("a login outlasts a change of the leader, but not changes without end", async (t) => {
+  const login = () => service.authenticate({ name: "root", password: "secret" }, call);
+  const changed = () => Promise.reject(apiError("leaderChanged"));
+  const { mock } = t.mock.method(member.api, "readBarrier");
+  mock.mockImplementationOnce(changed);
+  assert.notEqual((await login()).token, "");
+  mock.mockImplementation(changed);
+  await assert.rejects(login(), /leader changed/);
 });
 
 test("a password that was changed while it was compared is not good any more", async () => {

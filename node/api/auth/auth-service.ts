@@ -94,7 +94,11 @@ export class AuthService {
    * changed since the check, the login starts again.
    */
   async authenticate({ name, password }: AuthenticateRequest, call: Call): Promise<AuthenticateResponse> {
-    await this.#api.readBarrier();
+    // etcd's Go client logs in whenever it reopens a stream, and ends its watches for good if that returns an error.
+    await this.#api.readBarrier().catch((error: Error) => {
+      if (error.message !== apiErrors.leaderChanged.message) throw error;
+      return this.#api.readBarrier();
+    });
     const { tokens } = this.#api.options;
     for (let attempt = 0; attempt < loginAttemptsMax; attempt++) {
       const checked = await this.#checkPassword(name, password, call);
