@@ -56,10 +56,10 @@ test("the cluster stays ready without the original Secrets, spec.bootstrap and i
   for (const name of ["old", "key"]) run.world.api.erase("secrets", name);
   await run.passFor(60);
   assert.ok(run.isReady());
-  assert.deepEqual(
-    run.warnings.map((one) => one.split(" was ")[0]).sort(),
-    ["OriginalSecretDeleted: Secret key", "OriginalSecretDeleted: Secret old"],
-  );
+  assert.deepEqual(run.warnings.map((one) => one.split(" was ")[0]).sort(), [
+    "OriginalSecretDeleted: Secret key",
+    "OriginalSecretDeleted: Secret old",
+  ]);
   run.set({ bootstrap: null, auth: { enabled: true } });
   await run.replaceAlone();
   await run.until(() => run.isReady());
