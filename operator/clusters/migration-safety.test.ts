@@ -83,6 +83,23 @@ test("a learner that somebody else removes while it joins is replaced before the
   await old.reach("Paused");
 });
 
+test("so is the learner of a replacement, also after the member that it replaces has left", async () => {
+  const run = new Run({ spec: {} });
+  const { world } = run;
+  await run.until(() => run.isReady());
+  const [lost = "", healthy = ""] = world.podNames();
+  world.isStrict = true;
+  world.wipe(lost);
+  const started = () => world.entries.find(({ name, isLearner }) => isLearner && name !== "");
+  await run.until(() => started() !== undefined);
+  const { id = "", name = "" } = started() ?? {};
+  assert.ok(!world.entries.some((one) => one.name === lost));
+  const status = world.api.get("pods", healthy)?.["status"] as { podIP: string };
+  await world.remove({ address: status.podIP }, id);
+  await run.until(() => run.isReady(), 100);
+  assert.match(run.warnings.join(), new RegExp(`MemberRemovedExternally: ${name}`));
+});
+
 test("the removal of an old member before the confirmation is a warning, and the operator's own removals are none", async () => {
   const [run, old] = begin();
   await old.reach("Paused");

@@ -50,6 +50,7 @@ export interface Rendered {
 }
 
 export function stepOf(view: View, operation: Operation, rendered: Rendered): Step {
+  if (hasLostJoiner(view, operation)) return { kind: "Finish", isUndone: true };
   switch (operation.type) {
     case "Bootstrap":
       return stepOfBootstrap(view, operation);
@@ -72,6 +73,13 @@ export function stepOf(view: View, operation: Operation, rendered: Rendered): St
     default:
       return never(operation.type);
   }
+}
+
+/** Whether somebody else has removed the joining member. Its data belongs to the removed ID, so it cannot be added again. */
+function hasLostJoiner(view: View, { type, member, replacement, isAbandoned }: Operation): boolean {
+  const name = type === "Add" ? member : replacement;
+  const joiner = name === undefined ? undefined : find(view, name);
+  return view.hasQuorum && isAbandoned !== true && joiner !== undefined && hasLeft(joiner);
 }
 
 function stepOfBootstrap(view: View, operation: Operation): Step {
@@ -116,8 +124,6 @@ function stepOfAdd(view: View, operation: Operation): Step {
   if (!isVoter) {
     if (operation.isAbandoned === true)
       return stepBack(view, name, "it did not join in time") ?? retryLater();
-    // Somebody else has removed it. Its data belongs to the removed ID, so it cannot be added again.
-    if (view.hasQuorum && joiner !== undefined && hasLeft(joiner)) return { kind: "Finish", isUndone: true };
     if (isOverdue(view.observation, operation))
       return { kind: "Amend", operation: { ...operation, isAbandoned: true } };
     // A learner whose disk is lost will never catch up.
