@@ -52,7 +52,7 @@ export async function apiServerOf(given: Arguments, environment: NodeJS.ProcessE
     // Concurrent requests share one login.
     pending ??= isOidc
       ? oidcCredential(user, given, environment)
-      : execCredential(exec, clusterInfoOf(cluster, options.ca), environment);
+      : execCredential(exec ?? {}, clusterInfoOf(cluster, options.ca), environment);
     known = await pending.finally(() => {
       pending = undefined;
     });
@@ -130,7 +130,7 @@ function tokenIn(file: string, fallback: string | undefined): string {
 
 /** Returns the cluster as a credential plugin gets it with provideClusterInfo. */
 function clusterInfoOf({ "certificate-authority": _, extensions, ...cluster }: Fields, ca: unknown): object {
-  const own = extensions?.find(({ name }: Fields) => name === "client.authentication.k8s.io/exec");
+  const own = extensions?.find(({ name }) => name === "client.authentication.k8s.io/exec");
   return {
     ...{ ...cluster, config: own?.extension ?? null },
     "insecure-skip-tls-verify": isTrue(cluster["insecure-skip-tls-verify"]) || undefined,

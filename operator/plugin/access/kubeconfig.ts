@@ -9,8 +9,30 @@ import type { Arguments } from "../flags.ts";
 import { namesText } from "../text.ts";
 
 /** The fields of a cluster, user or context, under their names in a kubeconfig. Empty ones are left out. */
-// biome-ignore lint/suspicious/noExplicitAny: each reader knows the types of its few fields, and a wrong one is the user's error.
-export type Fields = Readonly<Record<string, any>>;
+export interface Fields {
+  readonly [name: string]: unknown;
+  readonly server?: string;
+  readonly "proxy-url"?: string;
+  readonly "tls-server-name"?: string | undefined;
+  readonly extensions?: readonly { readonly name: string; readonly extension?: unknown }[];
+  readonly token?: string | undefined;
+  readonly tokenFile?: string | undefined;
+  readonly exec?: Exec;
+  readonly "auth-provider"?: { readonly name?: string; readonly config?: Fields } | undefined;
+  readonly cluster?: string;
+  readonly user?: string;
+}
+
+/** A credential plugin. */
+export interface Exec {
+  readonly apiVersion?: string;
+  readonly command?: string;
+  readonly args?: readonly string[] | null;
+  readonly env?: readonly { readonly name: string; readonly value?: string }[] | null;
+  readonly installHint?: string;
+  readonly interactiveMode?: string;
+  readonly provideClusterInfo?: unknown;
+}
 
 export interface Kubeconfig {
   readonly folder: string;
@@ -44,14 +66,14 @@ export function selectionOf(files: readonly Kubeconfig[], given: Arguments) {
     );
     // The first file that defines a name wins.
     const found = name ? entries.find((entry) => entry.name === name) : undefined;
-    if (found !== undefined) return resolved(found.one[kind] ?? {}, found.folder);
+    if (found !== undefined) return resolved((found.one[kind] ?? {}) as Fields, found.folder);
     if (!name || !(isNeeded || given.text(kind))) return {};
-    const names = namesText(entries.map((entry) => entry.name));
+    const names = namesText(entries.map((entry) => String(entry.name)));
     throw new Error(`the kubeconfig has no ${kind} "${name}"; it has: ${names}`);
   };
   const flags = (...names: readonly string[]) =>
     withoutEmpty(Object.fromEntries(names.map((name) => [name, given.text(name)])));
-  const current = files.map(({ content }) => content["current-context"]).find(Boolean);
+  const current = files.map(({ content }) => content["current-context"] as string | undefined).find(Boolean);
   const context = entryOf("context", current, true);
   const cluster: Fields = {
     ...entryOf("cluster", context["cluster"], !given.text("server")),
@@ -70,16 +92,17 @@ export function selectionOf(files: readonly Kubeconfig[], given: Arguments) {
 
 /** Paths, and a command that has a slash, are relative to the kubeconfig. */
 function resolved(entry: Fields, folder: string): Fields {
-  const fields = withoutEmpty(entry);
-  for (const name of pathFields) fields[name] &&= resolve(folder, fields[name]);
-  const { exec } = fields;
+  const fields: Record<string, unknown> = withoutEmpty(entry);
+  for (const name of pathFields) fields[name] &&= resolve(folder, String(fields[name]));
+  const { exec } = entry;
   return exec?.command?.includes("/")
     ? { ...fields, exec: { ...exec, command: resolve(folder, exec.command) } }
     : fields;
 }
 
-function withoutEmpty(fields: Fields) {
-  return Object.fromEntries(Object.entries(fields).filter(([, value]) => (value ?? "").length !== 0));
+function withoutEmpty(fields: Fields): Fields {
+  const isEmpty = (value: unknown) => (value ?? "") === "" || (Array.isArray(value) && value.length === 0);
+  return Object.fromEntries(Object.entries(fields).filter(([, value]) => !isEmpty(value)));
 }
 
 /** kubectl reads YAML 1.1, in which all of these words are true. */

@@ -9,7 +9,7 @@ import { isatty } from "node:tty";
 import { parseDocument } from "yaml";
 import type { Arguments } from "../flags.ts";
 import { fieldsOf } from "../text.ts";
-import { type Fields, isTrue, readKubeconfigs, selectionOf } from "./kubeconfig.ts";
+import { type Exec, type Fields, isTrue, readKubeconfigs, selectionOf } from "./kubeconfig.ts";
 
 /** The status of an ExecCredential. */
 export interface Credential {
@@ -24,8 +24,8 @@ export function isExpired({ expirationTimestamp = "" }: Credential): boolean {
 }
 
 /** Runs a credential plugin. `cluster` is what it gets with provideClusterInfo. Rejects with an Error if it fails. */
-export async function execCredential(exec: Fields, cluster: object, environment: NodeJS.ProcessEnv) {
-  const { apiVersion, command, args, env, installHint, interactiveMode, provideClusterInfo } = exec;
+export async function execCredential(exec: Exec, cluster: object, environment: NodeJS.ProcessEnv) {
+  const { apiVersion, command = "", args, env, installHint, interactiveMode, provideClusterInfo } = exec;
   const interactive = interactiveMode !== "Never" && isatty(0);
   if (interactiveMode === "Always" && !interactive)
     throw new Error(`${command}: interactiveMode is Always, but standard input is not a terminal`);
@@ -38,7 +38,7 @@ export async function execCredential(exec: Fields, cluster: object, environment:
   const child = spawn(path, args ?? [], {
     env: {
       ...environment,
-      ...Object.fromEntries((env ?? []).map(({ name, value }: Fields) => [name, value ?? ""])),
+      ...Object.fromEntries((env ?? []).map(({ name, value }) => [name, value ?? ""])),
       KUBERNETES_EXEC_INFO: JSON.stringify({ kind: "ExecCredential", apiVersion, spec }),
     },
     stdio: [interactive ? "inherit" : "ignore", "pipe", "inherit"],
