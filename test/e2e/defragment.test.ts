@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
 import { eventually } from "../../node/lib/testing/eventually.ts";
+import { isFull } from "../../node/lib/testing/mode.ts";
 import { scratchFolder } from "../../node/lib/testing/scratch.ts";
 import { TestClient } from "../conformance/client.ts";
 import type { Message } from "../conformance/messages.ts";
@@ -14,7 +15,6 @@ import { bulkKey, fill } from "./support/bulk.ts";
 import { runCommand } from "./support/command.ts";
 import { hashKv, keyValue, put, revisionOf, succeed } from "./support/kv.ts";
 import { latencyText, putsDuring } from "./support/latency.ts";
-import { isFull } from "./support/mode.ts";
 
 const noSpaceCode = 8;
 /** Kills of one test, spread over the length of a defragmentation. */

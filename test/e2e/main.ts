@@ -6,8 +6,9 @@
 // excepted, one after the other.
 // --full runs the long forms. --subject etcd runs the clients against a real etcd, which checks the tests.
 import { parseArgs } from "node:util";
+import { modeVariable } from "../../node/lib/testing/mode.ts";
 import { runSuite } from "../tools/suite.ts";
-import { modeVariable, subjectVariable } from "./support/mode.ts";
+import { subjectVariable } from "./support/mode.ts";
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
@@ -17,6 +18,6 @@ const { values, positionals } = parseArgs({
     except: { type: "string", multiple: true, default: [] },
   },
 });
-process.env[modeVariable] = values.full ? "full" : "short";
+if (values.full) process.env[modeVariable] = "full";
 process.env[subjectVariable] = values.subject;
 await runSuite(import.meta.dirname, positionals, values.except);

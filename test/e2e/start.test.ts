@@ -10,6 +10,7 @@
 // same, which by default depends on where in a segment of 64 MB the log happens to be.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { isFull } from "../../node/lib/testing/mode.ts";
 import { freePort, scratchFolder } from "../../node/lib/testing/scratch.ts";
 import { TestClient } from "../conformance/client.ts";
 import { type Member, start } from "../tools/member.ts";
@@ -17,7 +18,6 @@ import { fill, RawReader } from "./support/bulk.ts";
 import { put } from "./support/kv.ts";
 import { inspectorEnvironment, type LiveMemory, liveMemory } from "./support/live-memory.ts";
 import { bytesReadBy, inMebibytes, mebibyte, memoryOf } from "./support/memory.ts";
-import { isFull } from "./support/mode.ts";
 
 const manyKeys = isFull ? 1_000_000 : 100_000;
 const fewKeys = 1_000;

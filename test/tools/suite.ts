@@ -1,6 +1,6 @@
 // Runs test files one after the other, each in a process of its own, and prints a line a test; those that
 // failed stand once more at the end.
-import { globSync } from "node:fs";
+import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { run } from "node:test";
 import { endProcess } from "../../node/lib/end-process.ts";
@@ -25,9 +25,22 @@ export async function runSuite(
 
   let passed = 0;
   const failures: string[] = [];
+  for (const file of files) {
+    const [startedMs, cpuBeforeMs] = [performance.now(), childrenCpuMs()];
+    passed += await runFile(join(folder, file), failures);
+    const cpu = seconds(childrenCpuMs() - cpuBeforeMs);
+    console.log(`file ${file} (${seconds(performance.now() - startedMs)}, CPU ${cpu})`);
+  }
+  if (failures.length > 0) console.log(["failed:", ...failures].join("\n"));
+  console.log(`${passed} passed, ${failures.length} failed`);
+  endProcess(failures.length === 0 && passed > 0 ? 0 : 1);
+}
+
+/** Resolves to the number of tests that passed, and adds a report of each failed test to `failures`. */
+async function runFile(file: string, failures: string[]): Promise<number> {
+  let passed = 0;
   const events = run({
-    files: files.map((file) => join(folder, file)),
-    concurrency: 1,
+    files: [file],
     isolation: "process",
     execArgv: [
       "--disable-warning=ExperimentalWarning",
@@ -37,8 +50,9 @@ export async function runSuite(
   });
   for await (const { type, data } of events) {
     if (type === "test:pass" && data.details.type !== "suite") {
-      passed++;
-      console.log(`ok   ${data.name} (${seconds(data.details.duration_ms)})`);
+      const isSkipped = data.skip !== undefined && data.skip !== false;
+      if (!isSkipped) passed++;
+      console.log(`${isSkipped ? "skip" : "ok  "} ${data.name} (${seconds(data.details.duration_ms)})`);
     } else if (type === "test:fail" && data.details.error.failureType !== "subtestsFailed") {
       const text = `FAIL ${data.name} (${seconds(data.details.duration_ms)})\n${indented(describe(data.details.error))}`;
       failures.push(text);
@@ -49,9 +63,13 @@ export async function runSuite(
       process.stdout.write(data.message);
     }
   }
-  if (failures.length > 0) console.log(["failed:", ...failures].join("\n"));
-  console.log(`${passed} passed, ${failures.length} failed`);
-  endProcess(failures.length === 0 && passed > 0 ? 0 : 1);
+  return passed;
+}
+
+/** The CPU time of all descendants that have exited and were waited for: `cutime` and `cstime` of proc(5). */
+function childrenCpuMs(): number {
+  const fields = readFileSync("/proc/self/stat", "utf8").split(") ").at(-1)?.split(" ") ?? [];
+  return (Number(fields[13]) + Number(fields[14])) * 10;
 }
 
 function seconds(ms: number): string {

@@ -14,6 +14,7 @@ import { type MemberClient, RequestError } from "../../../node/client/member-cli
 import { utf8 } from "../../../node/lib/bytes.ts";
 import { type LeaseId, leaseId } from "../../../node/lib/ids.ts";
 import { SeededRandom } from "../../../node/lib/random.ts";
+import { isFull } from "../../../node/lib/testing/mode.ts";
 import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
 import { hashOfFile } from "../../../node/migrate/file-hash.ts";
 import { withSnapshot } from "../../../node/migrate/open-snapshot.ts";
@@ -23,7 +24,6 @@ import { services } from "../../../node/wire/services.ts";
 import { etcdctl, startMember, tool } from "../snapshot/support.ts";
 import { TestCluster } from "../support/clusters.ts";
 import { runCommand } from "../support/command.ts";
-import { isFull } from "../support/mode.ts";
 import {
   bucketsOf,
   connect,

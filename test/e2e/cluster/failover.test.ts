@@ -3,9 +3,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
+import { isFull } from "../../../node/lib/testing/mode.ts";
 import { ClusterLoad } from "../support/cluster-load.ts";
 import { expectAgreement, type Place, TestCluster } from "../support/clusters.ts";
-import { isFull, subject } from "../support/mode.ts";
+import { subject } from "../support/mode.ts";
 
 const kills = isFull ? 50 : 6;
 const timeout = 60_000 + kills * 60_000;

@@ -8,11 +8,11 @@ import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { must } from "../../../node/lib/assert.ts";
 import { SeededRandom } from "../../../node/lib/random.ts";
+import { isFull } from "../../../node/lib/testing/mode.ts";
 import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
 import { TestClient } from "../../conformance/client.ts";
 import { type Member, start } from "../../tools/member.ts";
 import { hashKv, revisionOf, succeed } from "../support/kv.ts";
-import { isFull } from "../support/mode.ts";
 import { type History, observe, readHistory, textOf } from "./history.ts";
 import { Load, replay } from "./load.ts";
 
