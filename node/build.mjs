@@ -1,7 +1,7 @@
 // Makes what runs without the sources: dist/node (a member), dist/operator and dist/plugin, each bundled with its packages.
 // The package and the images hold this; a checkout runs its sources and needs none of it.
 //
-//   node node/build.mjs             builds
+//   node node/build.mjs             builds; with --into=FOLDER it writes FOLDER/dist
 //   node node/build.mjs --prepare   builds only where npm prepares a package, as it does for `npm pack` and for a git URL
 
 // Where no pinned Node is installed, npm runs this file with the user's Node, which may not export globSync.
@@ -11,7 +11,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 
 const root = fileURLToPath(new URL("..", import.meta.url));
-const dist = join(root, "dist");
+const dist = join(process.argv.find((word) => word.startsWith("--into="))?.slice(7) ?? root, "dist");
 
 /** Packages with binaries, which they look for beside them. */
 const external = [/^lmdb$/, /^@koromix\//, /^@node-rs\//];

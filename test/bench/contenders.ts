@@ -1,7 +1,7 @@
 // The programs that a benchmark compares, by the names on its command line.
-import { execFileSync } from "node:child_process";
 import { existsSync } from "node:fs";
-import { join, resolve } from "node:path";
+import { resolve } from "node:path";
+import { bundledProgram, sourceProgram } from "../tools/bundle.ts";
 import type { MemberKind } from "../tools/member.ts";
 
 export interface Contender {
@@ -14,18 +14,17 @@ export interface Contender {
   readonly tool?: string;
 }
 
-const checkout = join(import.meta.dirname, "..", "..");
-
 /**
  * Reads names with commas between them: `etcd`; `etcd-3.7`; `etcdlike`, the sources of this checkout; `built`, the bundle that the
- * package and the images hold, which is made now; or the folder of another checkout. Throws for any other name.
+ * package and the images hold; or the folder of another checkout. Throws for any other name.
  */
 export function contendersOf(names: string): readonly Contender[] {
   return names.split(",").map((name) => {
-    if (name === "etcd" || name === "etcdlike") return { name, kind: name };
+    if (name === "etcd") return { name, kind: name };
     if (name === "etcd-3.7") return { name, kind: "etcd", tool: name };
-    if (name === "built") execFileSync(process.execPath, [join(checkout, "node", "build.mjs")]);
-    const program = resolve(name === "built" ? join(checkout, "dist") : name, "node", "bin.mjs");
+    if (name === "etcdlike") return { name, kind: name, program: sourceProgram };
+    if (name === "built") return { name, kind: "etcdlike", program: bundledProgram() };
+    const program = resolve(name, "node", "bin.mjs");
     if (!existsSync(program)) {
       throw new Error(`"${name}" is not etcd, etcd-3.7, etcdlike, built or the folder of a checkout`);
     }

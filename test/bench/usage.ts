@@ -7,6 +7,7 @@
 // The first form times the scans, and puts meanwhile. The keys have the layout of Kubernetes, and a tenth of them is written
 // twice, so there is history. The second form reports the share of the main thread's CPU profile that goes to the counting
 // for Top. The third compares the CPU time per request with that of another checkout, and needs a quiet machine.
+
 import { once } from "node:events";
 import type { Profiler } from "node:inspector";
 import { join, resolve } from "node:path";
@@ -18,6 +19,7 @@ import { codecs } from "../../node/wire/codecs.ts";
 import { ChildrenView } from "../../node/wire/rpc.ts";
 import { services } from "../../node/wire/services.ts";
 import { putRegistryKeys } from "../e2e/usage/support.ts";
+import { sourceProgram } from "../tools/bundle.ts";
 import { type Member, start } from "../tools/member.ts";
 import { freePorts } from "../tools/ports.ts";
 import { h2load, quantile } from "./load.ts";
@@ -159,7 +161,7 @@ async function profileCounting(member: Member, inspector: string): Promise<void>
 const flags = [...roomyQuota];
 const inspector = `127.0.0.1:${(await freePorts()).client}`;
 const env = args.profile ? { NODE_OPTIONS: `--inspect=${inspector}` } : {};
-const member = await start({ kind: "etcdlike", flags, env });
+const member = await start({ kind: "etcdlike", flags, env, program: sourceProgram });
 try {
   if (args.profile) await profileCounting(member, inspector);
   else if (args.baseline === undefined) await measureScans(member);

@@ -6,6 +6,7 @@ import { mkdir, mkdtemp, readFile, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { must } from "../../node/lib/assert.ts";
+import { bundledProgram, nodePath } from "./bundle.ts";
 import { freePorts } from "./ports.ts";
 import { toolPath } from "./toolchain.ts";
 
@@ -29,7 +30,7 @@ export interface MemberOptions {
   readonly host?: string;
   /** A command that becomes the member's process, such as one that enters a network namespace. */
   readonly prefix?: readonly string[];
-  /** The `bin.mjs` of another checkout or of a build; that of this checkout otherwise. */
+  /** The `bin.mjs` to run; that of this checkout's bundle otherwise. */
   readonly program?: string | undefined;
   /** Called with its process id at once, long before it is ready. */
   readonly onSpawned?: (pid: number) => void;
@@ -57,7 +58,6 @@ export interface Member {
   kill(): Promise<void>;
 }
 
-const checkout = join(import.meta.dirname, "..", "..");
 const readyTextDefault = "ready to serve client requests";
 const stopTimeoutMs = 20_000;
 const logTailBytes = 4_000;
@@ -135,10 +135,10 @@ export async function start(options: MemberOptions): Promise<Member> {
 export async function commandOf({
   kind,
   tool,
-  program = join(checkout, "node", "bin.mjs"),
+  program,
 }: MemberOptions): Promise<readonly [string, ...string[]]> {
   if (kind === "etcd") return [await toolPath(tool ?? "etcd")];
-  return [join(checkout, "node_modules", ".bin", "node"), program];
+  return [nodePath, program ?? bundledProgram()];
 }
 
 /** Copies the process's output to its log file and resolves at the line that says it serves. */

@@ -1,4 +1,5 @@
 // Members under the limits that hosts set: address space, memory, and disk space. The last two need root.
+
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import {
@@ -14,9 +15,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { exitCodes } from "../../../node/lib/fatal.ts";
+import { isFull } from "../../../node/lib/testing/mode.ts";
 import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
 import { Environment } from "../../../node/storage/lmdb/environment.ts";
 import { TestClient } from "../../conformance/client.ts";
+import { sourceProgram } from "../../tools/bundle.ts";
 import { type MemberOptions, start } from "../../tools/member.ts";
 import { MemoryGroup } from "../../tools/memory-group.ts";
 import { logLines, runCommand } from "../support/command.ts";
@@ -35,9 +38,14 @@ async function serve(t: TestContext, options: Omit<MemberOptions, "kind">) {
   return { member, client };
 }
 
-for (const gibibytes of [6, 16, 32]) {
-  test(`a member with ${gibibytes} GiB of address space takes snapshots and defragments`, async (t) => {
-    const { member, client } = await serve(t, { prefix: withAddressSpace(gibibytes * 1024) });
+// The sources need more address space than the bundle, because Node strips their types with WebAssembly.
+for (const [gibibytes, form] of (isFull ? [6, 16, 32] : [6]).flatMap((size) => [
+  [size, "bundle"] as const,
+  [size, "sources"] as const,
+])) {
+  test(`a member with ${gibibytes} GiB of address space takes snapshots and defragments (${form})`, async (t) => {
+    const program = form === "sources" ? sourceProgram : undefined;
+    const { member, client } = await serve(t, { program, prefix: withAddressSpace(gibibytes * 1024) });
     for (let round = 0; round < 2; round++) {
       await put(client, "a", "v".repeat(mebibyte));
       const file = join(scratchFolder(t), "snapshot.db");

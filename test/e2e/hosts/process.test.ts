@@ -1,4 +1,5 @@
 // What a member's process does with signals, with probes, and on platforms that it does not support.
+
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
@@ -7,10 +8,11 @@ import { type AddressInfo, connect } from "node:net";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { freePort, scratchFolder } from "../../../node/lib/testing/scratch.ts";
+import { bundledProgram, sourceProgram } from "../../tools/bundle.ts";
 import { start } from "../../tools/member.ts";
 import { secureListener } from "../../tools/secure.ts";
 import { TestCluster } from "../support/clusters.ts";
-import { checkout, logLines, nodePath, Running, runCommand } from "../support/command.ts";
+import { logLines, nodePath, Running, runCommand } from "../support/command.ts";
 
 const ignoredSignals = ["SIGUSR1", "SIGUSR2", "SIGALRM", "SIGVTALRM", "SIGXCPU", "SIGIO", "SIGPWR"] as const;
 /** If the inspector did open, it would take a free port. */
@@ -68,7 +70,7 @@ test("the operator ignores user signals, and exits at SIGTERM while its API serv
     }),
   );
   const operator = new Running(
-    [nodePath, join(checkout, "operator", "main.ts"), `--listen=127.0.0.1:${await freePort()}`],
+    [nodePath, bundledProgram("operator/main.js"), `--listen=127.0.0.1:${await freePort()}`],
     { env: { ...inspectorOnFreePort, KUBECONFIG: kubeconfig }, timeoutMs: 120_000 },
   );
   await Promise.race([once(server, "request"), operator.finished]);
@@ -110,14 +112,14 @@ test("macOS with an older Node is explained in one sentence", async (t) => {
 });
 
 test("a member without /proc serves its metrics", async (t) => {
-  // prom-client reads /proc unless the platform has none.
+  // prom-client reads /proc unless the platform has none. Its name is in the stack only when the sources run.
   const env = preloading(
     t,
     `const platform = () => (/prom-client/.test(new Error().stack.split("\\n")[3]) ? "darwin" : "linux");
      Object.defineProperty(process, "platform", { get: () => platform() });`,
   );
   const prefix = ["unshare", "--mount", "sh", "-c", 'mount -t tmpfs none /proc && exec "$@"', "-"];
-  const member = await start({ kind: "etcdlike", env, prefix });
+  const member = await start({ kind: "etcdlike", env, prefix, program: sourceProgram });
   t.after(() => member.stop());
   assert.match(await (await fetch(`${member.clientUrl}/metrics`)).text(), /^os_fd_used 0$/m);
 });

@@ -41,7 +41,7 @@ export class Place {
     return this.#seat.kind;
   }
 
-  /** Chooses the `bin.mjs` for the next start; undefined is that of this checkout. */
+  /** Chooses the `bin.mjs` for the next start; undefined is that of this checkout's bundle. */
   set program(program: string | undefined) {
     this.#seat.program = program;
   }

@@ -1,10 +1,11 @@
 // Runs the command the way a user does, and sees what comes out.
 import { type ChildProcessWithoutNullStreams, spawn } from "node:child_process";
 import { join } from "node:path";
+import { bundledProgram, nodePath } from "../../tools/bundle.ts";
 
 export const checkout = join(import.meta.dirname, "..", "..", "..");
-export const nodePath = join(checkout, "node_modules", ".bin", "node");
-export const binPath = join(checkout, "node", "bin.mjs");
+export { nodePath };
+export const binPath = bundledProgram();
 
 export interface Finished {
   readonly code: number | null;
