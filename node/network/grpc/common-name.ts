@@ -7,7 +7,8 @@ import { TLSSocket } from "node:tls";
 const known = new WeakMap<Socket, string | undefined>();
 
 /**
- * Returns the common name, an empty string for a certificate that has none, or undefined when there is no certificate.
+ * Returns the common name, an empty string for a certificate that has none, or undefined when there is no certificate
+ * or the socket was destroyed before the first call.
  */
 export function commonNameOf(socket: Socket): string | undefined {
   if (!(socket instanceof TLSSocket)) return undefined;
@@ -16,7 +17,7 @@ export function commonNameOf(socket: Socket): string | undefined {
 }
 
 function read(socket: TLSSocket): string | undefined {
-  const { subject } = socket.getPeerCertificate();
+  const subject = socket.destroyed ? undefined : socket.getPeerCertificate().subject;
   if (subject === undefined) return undefined;
   // If there are several common names, the last one counts, as in Go.
   const names: string | readonly string[] | undefined = subject.CN;

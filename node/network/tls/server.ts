@@ -94,7 +94,9 @@ function accept(raw: Socket, options: AcceptOptions): void {
   const failed = (error: unknown): Refusal => ({
     text: `tls: failed to verify certificate: ${String(error)}`,
   });
-  socket.once("secure", () => void clientRefusal(socket, trusted, options).catch(failed).then(decide));
+  // A socket that was destroyed during verification has no TLS state left to read.
+  const verified = (refusal: Refusal | undefined) => decide(socket.destroyed ? { text: "EOF" } : refusal);
+  socket.once("secure", () => void clientRefusal(socket, trusted, options).catch(failed).then(verified));
   socket.once("close", () => decide({ text: "EOF" }));
   // Node reports errors of TLS itself with this event, both before and after the connection is handed on.
   socket.on("_tlsError", (error: Error) => {
