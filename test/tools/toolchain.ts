@@ -113,6 +113,13 @@ const families: Readonly<Record<string, Family>> = {
     renames: {},
     tools: ["clientv3-values"],
   },
+  "soak-load": {
+    source: "../soak/go",
+    packages: ["."],
+    renames: {},
+    tools: ["soak-load"],
+    isOnDemand: true,
+  },
   application: {
     source: "../nodes/go",
     packages: ["."],

@@ -2,8 +2,8 @@
 // garbage that nobody has collected yet does not count. The member itself needs nothing for it but NODE_OPTIONS.
 
 /** For a member that is to be asked. */
-export function inspectorEnvironment(port: number): Readonly<Record<string, string>> {
-  return { NODE_OPTIONS: `--inspect=127.0.0.1:${port}` };
+export function inspectorEnvironment(port: number, host = "127.0.0.1"): Readonly<Record<string, string>> {
+  return { NODE_OPTIONS: `--inspect=${host}:${port}` };
 }
 
 export interface LiveMemory {
@@ -11,8 +11,8 @@ export interface LiveMemory {
   readonly arrayBufferBytes: number;
 }
 
-export async function liveMemory(port: number): Promise<LiveMemory> {
-  const targets = (await (await fetch(`http://127.0.0.1:${port}/json/list`)).json()) as readonly {
+export async function liveMemory(port: number, host = "127.0.0.1"): Promise<LiveMemory> {
+  const targets = (await (await fetch(`http://${host}:${port}/json/list`)).json()) as readonly {
     readonly webSocketDebuggerUrl: string;
   }[];
   const session = new Session(targets[0]?.webSocketDebuggerUrl ?? "");

@@ -1,0 +1,57 @@
+// What a soak test reads from a running process.
+import { readdir, readFile, stat } from "node:fs/promises";
+import { join } from "node:path";
+
+/** Returns the sum of the samples whose line starts with the text, such as a metric's name. It is 0 without any. */
+export type Metrics = (start: string) => number;
+
+/** Resolves to undefined if the process does not respond. */
+export async function metricsOf(url: string): Promise<Metrics | undefined> {
+  try {
+    const response = await fetch(`${url}/metrics`, { signal: AbortSignal.timeout(4_000) });
+    const lines = (await response.text()).split("\n");
+    return (start) =>
+      lines
+        .filter((line) => line.startsWith(start))
+        .reduce((sum, line) => sum + Number(line.slice(line.lastIndexOf(" "))), 0);
+  } catch {
+    return undefined;
+  }
+}
+
+export interface Resources {
+  /** Without mapped files, whose pages are page cache that the kernel reclaims. */
+  readonly anonymousMib: number;
+  readonly descriptors: number;
+  readonly threads: number;
+  /** Since the process started. */
+  readonly cpuMs: number;
+}
+
+/** Resolves to undefined if the process has exited. */
+export async function resourcesOf(pid: number): Promise<Resources | undefined> {
+  try {
+    const status = await readFile(`/proc/${pid}/status`, "utf8");
+    const field = (name: string) => Number(new RegExp(`^${name}:\\s+(\\d+)`, "m").exec(status)?.[1]);
+    // utime and stime are the 12th and 13th field after the command's name.
+    const times = (await readFile(`/proc/${pid}/stat`, "utf8")).split(") ").at(-1)?.split(" ") ?? [];
+    return {
+      anonymousMib: field("RssAnon") / 1024,
+      descriptors: (await readdir(`/proc/${pid}/fd`)).length,
+      threads: field("Threads"),
+      cpuMs: (Number(times[11]) + Number(times[12])) * 10,
+    };
+  } catch {
+    return undefined;
+  }
+}
+
+/** The disk space of the files below a folder whose path is chosen. Files may vanish meanwhile. */
+export async function diskMibOf(folder: string, isChosen: (path: string) => boolean = () => true) {
+  const paths = await readdir(folder, { recursive: true }).catch(() => []);
+  let blocks = 0;
+  for (const path of paths.filter(isChosen)) {
+    blocks += (await stat(join(folder, path)).catch(() => undefined))?.blocks ?? 0;
+  }
+  return blocks / 2048;
+}
