@@ -18,11 +18,11 @@ test("a client that has disconnected before its first request was looked at has 
 
 test("a connection that breaks while its certificate is verified is not handed on", async (t) => {
   const bed = await makeBed(t);
-  const { getPeerX509Certificate } = TLSSocket.prototype;
-  t.mock.method(TLSSocket.prototype, "getPeerX509Certificate", function (this: TLSSocket) {
+  const { getPeerCertificate } = TLSSocket.prototype;
+  t.mock.method(TLSSocket.prototype, "getPeerCertificate", function (this: TLSSocket, isDetailed: boolean) {
     // Verification is asynchronous, and can end between the socket's destruction and its close event.
     queueMicrotask(() => this.destroy());
-    return getPeerX509Certificate.call(this);
+    return getPeerCertificate.call(this, isDetailed);
   });
   const onConnection = t.mock.fn();
   const port = await serve(t, bed, {}, { onConnection });

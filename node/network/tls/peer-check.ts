@@ -6,14 +6,11 @@ import type { TLSSocket } from "node:tls";
 import { remoteAddressOf } from "../../lib/net/ip-address.ts";
 import type { Alert } from "./alert.ts";
 import type { Credentials } from "./credentials.ts";
-import { type Certificate, readCertificate } from "./go/certificate.ts";
-import { chainRefusal, type Usage } from "./go/chain.ts";
+import type { Certificate } from "./go/certificate.ts";
 import { hostNameRefusal, isGoodFor } from "./go/host-name.ts";
 import type { HostNames } from "./host-names.ts";
+import { sentChainOf } from "./sent-chain.ts";
 import type { TlsSettings } from "./settings.ts";
-
-/** The certificates that the other side sent, its own first. Undefined when it sent none. */
-type Sent = readonly [Certificate, ...Certificate[]] | undefined;
 
 export interface ClientChecks {
   readonly credentials: Credentials;
@@ -37,10 +34,10 @@ export async function clientRefusal(
   { credentials, checksClientAddress, hostNames }: ClientChecks,
 ): Promise<Refusal | undefined> {
   if (!credentials.asksForCertificate) return undefined;
-  const sent = sentBy(socket);
-  if (typeof sent === "string") return { text: sent, alert: 50 };
-  if (sent === undefined) return { text: "tls: client didn't provide a certificate", alert: 116 };
-  const distrust = trustRefusal(sent, trusted, "clientAuth");
+  const chain = sentChainOf(socket, trusted, "clientAuth");
+  if (typeof chain === "string") return { text: chain, alert: 50 };
+  if (chain === undefined) return { text: "tls: client didn't provide a certificate", alert: 116 };
+  const { sent, distrust } = chain;
   if (distrust !== undefined) return { text: distrust, alert: alertOfDistrust(distrust) };
   const wrongName = nameRefusal(sent[0], credentials.settings);
   if (wrongName !== undefined) return { text: wrongName, alert: 42 };
@@ -61,45 +58,14 @@ export function serverRefusal(
   trusted: readonly Certificate[],
   { settings, host }: { readonly settings: TlsSettings; readonly host: string },
 ): string | undefined {
-  const sent = sentBy(socket);
-  if (typeof sent === "string") return sent;
-  if (sent === undefined) return "tls: received empty certificates message";
   try {
-    return (
-      trustRefusal(sent, trusted, "serverAuth") ??
-      hostNameRefusal(sent[0], host) ??
-      nameRefusal(sent[0], settings)
-    );
+    const chain = sentChainOf(socket, trusted, "serverAuth") ?? "tls: received empty certificates message";
+    if (typeof chain === "string") return chain;
+    return chain.distrust ?? hostNameRefusal(chain.sent[0], host) ?? nameRefusal(chain.sent[0], settings);
   } catch (error) {
     // The caller is an event listener, where an exception would make the member exit.
     return `tls: failed to verify certificate: ${String(error)}`;
   }
-}
-
-/**
- * Returns what the other side sent, or a text that says why it cannot be read. Node hands out each authority only once,
- * so a second call would find fewer.
- */
-function sentBy(socket: TLSSocket): Sent | string {
-  const sent: Certificate[] = [];
-  try {
-    for (let next = socket.getPeerX509Certificate(); next !== undefined; next = next.issuerCertificate) {
-      sent.push(readCertificate(next));
-    }
-  } catch (error) {
-    return `tls: failed to parse certificate: ${error instanceof Error ? error.message : String(error)}`;
-  }
-  const [own, ...authorities] = sent;
-  return own === undefined ? undefined : [own, ...authorities];
-}
-
-function trustRefusal(
-  sent: readonly [Certificate, ...Certificate[]],
-  trusted: readonly Certificate[],
-  usage: Usage,
-): string | undefined {
-  const refusal = chainRefusal({ sent, trusted, usage, nowMs: Date.now() });
-  return refusal === undefined ? undefined : `tls: failed to verify certificate: ${refusal}`;
 }
 
 /**

@@ -99,6 +99,24 @@ export class Authority {
     return { authority, serial };
   }
 
+  /** Returns two certificates in PEM: this CA's, signed by the other, and the other's, signed by this one. */
+  crossSign(other: Authority): Promise<string[]> {
+    const signed = async (subject: Authority, issuer: Authority) => {
+      const certificate = await x509.X509CertificateGenerator.create({
+        subject: subject.#certificate.subject,
+        issuer: issuer.#certificate.subject,
+        notBefore: subject.#certificate.notBefore,
+        notAfter: subject.#certificate.notAfter,
+        signingAlgorithm: algorithm,
+        publicKey: subject.#keys.publicKey,
+        signingKey: issuer.#keys.privateKey,
+        extensions: [new x509.BasicConstraintsExtension(true, undefined, true)],
+      });
+      return certificate.toString("pem");
+    };
+    return Promise.all([signed(this, other), signed(other, this)]);
+  }
+
   /** Writes NAME.crt and NAME.key, and replaces those that were there. */
   async issue(options: IssueOptions): Promise<IssuedPair> {
     const { name, commonName = name, subject = `CN=${commonName}`, hosts = [], usages = [] } = options;

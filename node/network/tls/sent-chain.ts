@@ -1,0 +1,72 @@
+// Reads and verifies the certificates that the other side of a connection has sent.
+//
+// Node 24 has two ways to read them. getPeerCertificate follows issuers, and misses CAs that are out of order or on a second
+// path. getPeerX509Certificate returns them all, but never frees them, so it is only the fallback.
+
+import type { DetailedPeerCertificate, TLSSocket } from "node:tls";
+import { type Certificate, readCertificate } from "./go/certificate.ts";
+import { chainRefusal, type Usage } from "./go/chain.ts";
+
+export interface SentChain {
+  /** The other side's own certificate first. */
+  readonly sent: readonly [Certificate, ...Certificate[]];
+  /** Why no trusted CA vouches for it. */
+  readonly distrust: string | undefined;
+}
+
+/** The fallback is no longer used once it has leaked this many encoded bytes for connections that were rejected. */
+let wastedBytesLeft = 2 ** 20;
+
+/** Returns undefined if no certificate was sent, and the error's text if one cannot be parsed. Call it only once. */
+export function sentChainOf(
+  socket: TLSSocket,
+  trusted: readonly Certificate[],
+  usage: Usage,
+): SentChain | string | undefined {
+  const verified = (encoded: readonly Uint8Array[]): SentChain | string | undefined => {
+    let sent: Certificate[];
+    try {
+      sent = encoded.map(readCertificate);
+    } catch (error) {
+      return `tls: failed to parse certificate: ${error instanceof Error ? error.message : String(error)}`;
+    }
+    const [own, ...authorities] = sent;
+    if (own === undefined) return undefined;
+    const reason = chainRefusal({ sent: [own, ...authorities], trusted, usage, nowMs: Date.now() });
+    return {
+      sent: [own, ...authorities],
+      distrust: reason && `tls: failed to verify certificate: ${reason}`,
+    };
+  };
+  const first = verified(linked(socket.getPeerCertificate(!hasCycle(trusted)) as DetailedPeerCertificate));
+  if (typeof first !== "object" || first.distrust === undefined || wastedBytesLeft <= 0) return first;
+
+  const all: Buffer[] = [];
+  for (let next = socket.getPeerX509Certificate(); next; next = next.issuerCertificate) all.push(next.raw);
+  const second = verified(all);
+  if (typeof second !== "object" || second.distrust !== undefined)
+    wastedBytesLeft -= Buffer.concat(all).length;
+  return second;
+}
+
+/** Leaves out the root, which Node adds from the CA file if it was not sent. A root is its own issuer. */
+function linked(own: DetailedPeerCertificate): Buffer[] {
+  const chain = own.raw === undefined ? [] : [own.raw];
+  for (
+    let next = own.issuerCertificate;
+    next && next.issuerCertificate !== next;
+    next = next.issuerCertificate
+  ) {
+    chain.push(next.raw);
+  }
+  return chain;
+}
+
+/** Node would follow trusted CAs that have signed each other without end. */
+function hasCycle(trusted: readonly Certificate[]): boolean {
+  let rest = trusted.map(({ x509 }) => x509).filter((one) => !one.checkIssued(one));
+  for (let rounds = rest.length; rounds > 0; rounds--) {
+    rest = rest.filter((one, _, all) => all.some((issuer) => one.checkIssued(issuer)));
+  }
+  return rest.length > 0;
+}
