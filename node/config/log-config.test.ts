@@ -44,3 +44,9 @@ test("settings of the rotation that are wrong are refused with the value", () =>
   ];
   for (const [json, message] of cases) assert.throws(() => rotationOf(json), { message });
 });
+
+test("the log level may be written in capitals, as in etcd", () => {
+  const levelOf = (level: string) => buildLogConfig(new Map([["log-level", level]])).level;
+  assert.deepEqual(["INFO", "Warn", "debug"].map(levelOf), ["info", "warn", "debug"]);
+  assert.throws(() => levelOf("LOUD"), { message: "unknown log level: LOUD" });
+});

@@ -1,0 +1,16 @@
+// The documentation of etcd and of Kubernetes puts etcdutl's flags before the command, and scripts copy that.
+import assert from "node:assert/strict";
+import { join } from "node:path";
+import { test } from "node:test";
+import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
+import { etcdctl, etcdlike, startMember, tool } from "./support.ts";
+
+test("with the output format before the command, snapshot status prints what etcdutl prints", async (t) => {
+  const file = join(scratchFolder(t), "snapshot.db");
+  await etcdctl(await startMember(t, { kind: "etcd" }), "snapshot", "save", file);
+  for (const flags of [["--write-out=table"], ["-w", "json"]]) {
+    const args = [...flags, "snapshot", "status", file];
+    const { code, stdout, stderr } = await etcdlike(...args);
+    assert.deepEqual([code, stdout], [0, await tool("etcdutl", ...args)], stderr);
+  }
+});
