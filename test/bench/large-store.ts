@@ -20,7 +20,7 @@ import { loadThroughApiServer } from "./api-server.ts";
 import { CallClient } from "./calls.ts";
 import { type Contender, contendersOf } from "./contenders.ts";
 import { quantile } from "./load.ts";
-import { ask, etcdctl, promote, restore } from "./maintenance.ts";
+import { ask, maintain, promote, restore } from "./maintenance.ts";
 import { peakDuring } from "./process.ts";
 import { Puts } from "./puts.ts";
 
@@ -122,11 +122,11 @@ class Run {
     for (const title of ["first compaction", "next compaction"]) {
       const revision = await revisionOf(member);
       await this.#step(title, () =>
-        underPuts(member, () => etcdctl(member, "compact", "--physical", revision)),
+        underPuts(member, () => maintain(member, "compact", "--physical", revision)),
       );
     }
     await this.#step("defragment", async () => {
-      const puts = await underPuts(member, () => etcdctl(member, "defrag"));
+      const puts = await underPuts(member, () => maintain(member, "defrag"));
       return `${puts}, ${await sizeOf(member)}`;
     });
   }
@@ -165,7 +165,7 @@ class Run {
     const member = this.#member;
     const file = join(folder, "snapshot.db");
     await this.#step("save a snapshot", async () => {
-      const puts = await underPuts(member, () => etcdctl(member, "snapshot", "save", file));
+      const puts = await underPuts(member, () => maintain(member, "snapshot", "save", file));
       return `${puts}, file of ${((await stat(file)).size / 1e9).toFixed(1)} GB`;
     });
     await cluster.kill(cluster.member(0));

@@ -1,9 +1,11 @@
 // What an administrator does to a cluster, for the benchmarks that time it.
+
 import { execFile } from "node:child_process";
 import { setTimeout as delay } from "node:timers/promises";
 import { promisify } from "node:util";
 import { TestClient } from "../conformance/client.ts";
 import type { Message } from "../conformance/messages.ts";
+import { etcdctl } from "../tools/etcdctl.ts";
 import { commandOf, loopback, type Member, type MemberOptions, start } from "../tools/member.ts";
 import { freePorts } from "../tools/ports.ts";
 import { toolPath } from "../tools/toolchain.ts";
@@ -11,13 +13,9 @@ import { toolPath } from "../tools/toolchain.ts";
 const patienceMs = 3_600_000;
 const run = promisify(execFile);
 
-export async function etcdctl({ endpoint }: Member, ...words: string[]): Promise<void> {
-  await run(await toolPath("etcdctl"), [
-    "--endpoints",
-    endpoint,
-    `--command-timeout=${patienceMs}ms`,
-    ...words,
-  ]);
+/** Runs an etcdctl command that may take very long on a large store. */
+export async function maintain(member: Member, ...words: string[]): Promise<void> {
+  await etcdctl(member, `--command-timeout=${patienceMs}ms`, ...words);
 }
 
 /** Makes one call. Rejects when it fails. */

@@ -16,7 +16,7 @@ import { MemoryGroup } from "../tools/memory-group.ts";
 import { CallClient } from "./calls.ts";
 import { leaderOf } from "./cluster.ts";
 import { type Contender, contendersOf } from "./contenders.ts";
-import { etcdctl } from "./maintenance.ts";
+import { maintain } from "./maintenance.ts";
 import { peakDuring } from "./process.ts";
 import { revisionOf } from "./workloads.ts";
 
@@ -46,10 +46,10 @@ const steps: Readonly<Record<string, (leader: Member, cluster: Cluster) => Promi
   compact: async (leader) => {
     const client = new TestClient(leader.endpoint);
     const revision = await revisionOf(client).finally(() => client.close());
-    await etcdctl(leader, "compact", "--physical", String(revision));
+    await maintain(leader, "compact", "--physical", String(revision));
   },
-  defragment: (leader) => etcdctl(leader, "defrag"),
-  snapshot: (leader) => etcdctl(leader, "snapshot", "save", `${leader.dataDir}.db`),
+  defragment: (leader) => maintain(leader, "defrag"),
+  snapshot: (leader) => maintain(leader, "snapshot", "save", `${leader.dataDir}.db`),
   "a killed follower misses 20,000 puts and gets the store": async (leader, cluster) => {
     const follower = must(
       cluster.members.find(({ process }) => process !== leader),
@@ -57,7 +57,7 @@ const steps: Readonly<Record<string, (leader: Member, cluster: Cluster) => Promi
     );
     await cluster.kill(follower);
     await put(leader, { calls: 20_000, bytes: 1_000, inFlight: 16 });
-    await etcdctl(await cluster.run(follower, "existing"), "get", keyOf(0));
+    await maintain(await cluster.run(follower, "existing"), "get", keyOf(0));
   },
 };
 

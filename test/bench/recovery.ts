@@ -12,7 +12,7 @@ import { Cluster } from "../tools/cluster.ts";
 import { loopback, type Member } from "../tools/member.ts";
 import type { Contender } from "./contenders.ts";
 import { benchmark } from "./load.ts";
-import { ask, etcdctl, promote, restore } from "./maintenance.ts";
+import { ask, maintain, promote, restore } from "./maintenance.ts";
 import { Puts } from "./puts.ts";
 import { type Figure, figuresOf, median } from "./table.ts";
 import { revisionOf, roomyQuota } from "./workloads.ts";
@@ -48,7 +48,7 @@ export async function measureRecovery(contender: Contender, keys: number): Promi
       if ((await hashOf(member)) !== hash) throw new Error("the new member has another hash");
     };
     const file = join(folder, "snapshot.db");
-    const [, saveMs] = await timed(() => etcdctl(leader, "snapshot", "save", file));
+    const [, saveMs] = await timed(() => maintain(leader, "snapshot", "save", file));
     const [restored, restoreMs] = await timed(() =>
       restore(file, { ...contender, dataDir: join(folder, "restored"), flags: roomyQuota }),
     );

@@ -1,17 +1,22 @@
 // The command as a user meets it: help, version, flags, environment, configuration file, log and exit codes.
+
 import assert from "node:assert/strict";
 import { readFile, stat, writeFile } from "node:fs/promises";
 import { test } from "node:test";
-import { freePort, scratchFolder } from "../../node/lib/testing/scratch.ts";
+import { scratchFolder } from "../../node/lib/testing/scratch.ts";
 import { TestClient } from "../conformance/client.ts";
+import { freePort } from "../tools/ports.ts";
 import { checkout, logLines, Running, runCommand, startCommand } from "./support/command.ts";
 import { keyValue, put } from "./support/kv.ts";
 
 const ready = "ready to serve client requests";
 
+/** The default peer port may be taken. */
+const peerUrl = `http://127.0.0.1:${await freePort()}`;
+
 function listenFlags(port: number): readonly string[] {
   const url = `http://127.0.0.1:${port}`;
-  return ["--listen-client-urls", url, "--advertise-client-urls", url];
+  return ["--listen-client-urls", url, "--advertise-client-urls", url, "--listen-peer-urls", peerUrl];
 }
 
 test("--version prints etcd's four lines first, and exits 0", async () => {
@@ -129,6 +134,7 @@ test("environment variables set flags, unknown ones are warned about, a flag and
     ETCD_DATA_DIR: `${cwd}/env-data`,
     ETCD_LISTEN_CLIENT_URLS: url,
     ETCD_ADVERTISE_CLIENT_URLS: url,
+    ETCD_LISTEN_PEER_URLS: peerUrl,
     ETCD_INITIAL_CLUSTER: "from-env=http://localhost:2380",
     ETCD_NO_SUCH_THING: "1",
   };
@@ -162,6 +168,7 @@ test("the configuration file rules alone, in etcd's YAML", async (t) => {
       `data-dir: ${cwd}/file-data`,
       `listen-client-urls: http://127.0.0.1:${port}`,
       `advertise-client-urls: http://127.0.0.1:${port}`,
+      `listen-peer-urls: ${peerUrl}`,
       "initial-cluster: from-file=http://localhost:2380",
       "snapshot-count: 77",
       "watch-progress-notify-interval: 5000000000",
@@ -210,9 +217,9 @@ test("a port that is taken ends the start with 1 and its name, and leaves no loc
   const port = await freePort();
   const first = startCommand([...listenFlags(port), "--data-dir", `${cwd}/one`], { cwd });
   await first.printed(ready);
-  const peerUrl = `http://127.0.0.1:${await freePort()}`;
+  const otherUrl = `http://127.0.0.1:${await freePort()}`;
   const second = await runCommand(
-    [...listenFlags(port), "--listen-peer-urls", peerUrl, "--data-dir", `${cwd}/two`],
+    [...listenFlags(port), "--listen-peer-urls", otherUrl, "--data-dir", `${cwd}/two`],
     { cwd },
   );
   assert.equal(second.code, 1);

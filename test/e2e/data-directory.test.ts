@@ -1,28 +1,29 @@
 // What a data directory goes through: a second process, snapshots that release the log, and damage.
+
 import assert from "node:assert/strict";
 import { chmod, open, readdir, readFile, stat, truncate } from "node:fs/promises";
 import { type TestContext, test } from "node:test";
 import { savedSnapshot } from "../../node/core/replica/snapshot/snapshotter.ts";
 import { exitCodes } from "../../node/lib/fatal.ts";
 import { eventually } from "../../node/lib/testing/eventually.ts";
-import { freePort, scratchFolder } from "../../node/lib/testing/scratch.ts";
+import { scratchFolder } from "../../node/lib/testing/scratch.ts";
 import { TestClient } from "../conformance/client.ts";
-import { type Member, start } from "../tools/member.ts";
+import { type Member, startMember } from "../tools/member.ts";
 import { toolPath } from "../tools/toolchain.ts";
-import { type Finished, logLines, Running, runCommand } from "./support/command.ts";
+import { type Finished, freeListenFlags, logLines, Running, runCommand } from "./support/command.ts";
 import { hashKv, keyValue, put, succeed } from "./support/kv.ts";
 
-async function startOn(t: TestContext, dataDir: string, flags: readonly string[] = []): Promise<Member> {
-  const member = await start({ kind: "etcdlike", dataDir, flags });
-  t.after(() => member.stop());
-  return member;
+function startOn(t: TestContext, dataDir: string, flags: readonly string[] = []): Promise<Member> {
+  return startMember(t, { kind: "etcdlike", dataDir, flags });
 }
 
 async function runOn(dataDir: string, terminationLog: string): Promise<Finished> {
-  const url = `http://127.0.0.1:${await freePort()}`;
   return runCommand([
-    ...["--data-dir", dataDir, "--listen-client-urls", url, "--advertise-client-urls", url],
-    ...["--termination-log", terminationLog],
+    "--data-dir",
+    dataDir,
+    ...(await freeListenFlags()),
+    "--termination-log",
+    terminationLog,
   ]);
 }
 

@@ -3,25 +3,26 @@
 import assert from "node:assert/strict";
 import { readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { type TestContext, test } from "node:test";
+import { test } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
 import { eventually } from "../../node/lib/testing/eventually.ts";
 import { isFull } from "../../node/lib/testing/mode.ts";
 import { scratchFolder } from "../../node/lib/testing/scratch.ts";
-import { TestClient } from "../conformance/client.ts";
+import type { TestClient } from "../conformance/client.ts";
 import type { Message } from "../conformance/messages.ts";
-import { type Member, type MemberOptions, start } from "../tools/member.ts";
+import { type Member, startMember } from "../tools/member.ts";
 import { bulkKey, fill } from "./support/bulk.ts";
 import { runCommand } from "./support/command.ts";
-import { hashKv, keyValue, put, revisionOf, succeed } from "./support/kv.ts";
+import { clientOf, hashKv, keyValue, put, revisionOf, succeed } from "./support/kv.ts";
 import { latencyText, putsDuring } from "./support/latency.ts";
 
+const kind = "etcdlike";
 const noSpaceCode = 8;
 /** Kills of one test, spread over the length of a defragmentation. */
 const rounds = isFull ? 40 : 6;
 
 test("after 90 % are deleted, Defragment under puts gives the room back and changes no hash", async (t) => {
-  const member = await startMember(t, {});
+  const member = await startMember(t, { kind });
   const client = clientOf(t, member);
   const keys = isFull ? 1_000_000 : 20_000;
   await fill(client, keys, 1000);
@@ -38,13 +39,13 @@ test("after 90 % are deleted, Defragment under puts gives the room back and chan
   await put(client, "later", "x");
   await member.kill();
   assert.deepEqual(storesIn(member.dataDir), ["store-2"]);
-  const again = clientOf(t, await startMember(t, { dataDir: member.dataDir }));
+  const again = clientOf(t, await startMember(t, { kind, dataDir: member.dataDir }));
   assert.equal(await hashKv(again, revision), hash);
   assert.equal(await keyValue(again, "later"), "x");
 });
 
 test("X1: transactions of thousands of keys go through during and after a defragmentation", async (t) => {
-  const client = clientOf(t, await startMember(t, { flags: ["--max-txn-ops=5000"] }));
+  const client = clientOf(t, await startMember(t, { kind, flags: ["--max-txn-ops=5000"] }));
   await fill(client, 5000, 500);
   for (let round = 0; round < 3; round++) {
     let isDone = false;
@@ -60,7 +61,10 @@ test("X1: transactions of thousands of keys go through during and after a defrag
 });
 
 test("O1: out of space, a member deletes, compacts, defragments, disarms and takes puts again", async (t) => {
-  const client = clientOf(t, await startMember(t, { flags: [`--quota-backend-bytes=${4 * 1024 * 1024}`] }));
+  const client = clientOf(
+    t,
+    await startMember(t, { kind, flags: [`--quota-backend-bytes=${4 * 1024 * 1024}`] }),
+  );
   let i = 0;
   while ((await client.call("Put", { key: bulkKey(i), value: "x".repeat(50_000) })).ok) i++;
   const refused = await client.call("Put", { key: "refused", value: "x" });
@@ -79,7 +83,7 @@ test("O1: out of space, a member deletes, compacts, defragments, disarms and tak
 
 test("M2: kill -9 at any moment of a defragmentation under load loses nothing and applies nothing twice", async (t) => {
   const dataDir = scratchFolder(t);
-  let member = await startMember(t, { dataDir });
+  let member = await startMember(t, { kind, dataDir });
   let client = clientOf(t, member);
   await fill(client, 10_000, 500);
   const startedMs = performance.now();
@@ -97,7 +101,7 @@ test("M2: kill -9 at any moment of a defragmentation under load loses nothing an
     else await defragmenting;
     await member.kill();
     await Promise.all([counting, defragmenting]);
-    member = await startMember(t, { dataDir });
+    member = await startMember(t, { kind, dataDir });
     client = clientOf(t, member);
     const stores = storesIn(dataDir);
     assert.equal(stores.length, 1);
@@ -117,7 +121,7 @@ test("M2: kill -9 at any moment of a defragmentation under load loses nothing an
 
 test("a stopped member is defragmented by the command, and only then", async (t) => {
   const dataDir = scratchFolder(t);
-  const member = await startMember(t, { dataDir });
+  const member = await startMember(t, { kind, dataDir });
   const client = clientOf(t, member);
   await fill(client, 5000, 1000);
   const revision = await withoutNineTenths(client, 5000);
@@ -133,7 +137,7 @@ test("a stopped member is defragmented by the command, and only then", async (t)
   assert.deepEqual(storesIn(dataDir), ["store-2"]);
   const after = statSync(join(dataDir, "member", "store-2", "data.mdb")).size;
   assert.ok(after < before / 4, `${before} -> ${after}`);
-  const again = clientOf(t, await startMember(t, { dataDir }));
+  const again = clientOf(t, await startMember(t, { kind, dataDir }));
   assert.equal(await hashKv(again, revision), hash);
   const missing = await runCommand(["defrag", "--data-dir", join(dataDir, "nowhere")]);
   assert.match(missing.stderr, /holds no store of etcdlike/);
@@ -141,13 +145,13 @@ test("a stopped member is defragmented by the command, and only then", async (t)
 
 test("a member defragments at its start where that frees as much as it is told", async (t) => {
   const dataDir = scratchFolder(t);
-  const first = await startMember(t, { dataDir });
+  const first = await startMember(t, { kind, dataDir });
   const client = clientOf(t, first);
   await fill(client, 5000, 1000);
   await withoutNineTenths(client, 5000);
   await first.stop();
   const withThreshold = (megabytes: number): Promise<Member> =>
-    startMember(t, { dataDir, flags: ["--bootstrap-defrag-threshold-megabytes", String(megabytes)] });
+    startMember(t, { kind, dataDir, flags: ["--bootstrap-defrag-threshold-megabytes", String(megabytes)] });
   const patient = await withThreshold(1000);
   assert.match(readFileSync(patient.logFile, "utf8"), /"msg":"Skipping defragmentation"/);
   assert.deepEqual(storesIn(dataDir), ["store-1"]);
@@ -155,18 +159,6 @@ test("a member defragments at its start where that frees as much as it is told",
   await withThreshold(1);
   await eventually("the new store is the only one", () => storesIn(dataDir).join() === "store-2");
 });
-
-async function startMember(t: TestContext, options: Partial<MemberOptions>): Promise<Member> {
-  const member = await start({ kind: "etcdlike", readyTimeoutMs: 120_000, ...options });
-  t.after(() => member.kill());
-  return member;
-}
-
-function clientOf(t: TestContext, { endpoint }: Member): TestClient {
-  const client = new TestClient(endpoint);
-  t.after(() => client.close());
-  return client;
-}
 
 /** Deletes and compacts. Returns the revision behind, whose hash depends on nothing that is remembered. */
 async function withoutNineTenths(client: TestClient, keys: number): Promise<number> {

@@ -1,11 +1,11 @@
 // A member whose process may open few files keeps those that it needs for itself, however many clients come.
+
 import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import { connect, type Socket } from "node:net";
 import { test } from "node:test";
-import { TestClient } from "../conformance/client.ts";
-import { start } from "../tools/member.ts";
-import { put, succeed } from "./support/kv.ts";
+import { startMember } from "../tools/member.ts";
+import { clientOf, put, succeed } from "./support/kv.ts";
 
 const descriptorLimit = 200;
 const connectionCount = 400;
@@ -13,13 +13,11 @@ const writeCount = 200;
 const refusal = "refusing connections";
 
 test("a member out of file descriptors for clients goes on writing, and says so once", async (t) => {
-  const member = await start({
+  const member = await startMember(t, {
     kind: "etcdlike",
     prefix: ["prlimit", `--nofile=${descriptorLimit}:${descriptorLimit}`],
   });
-  t.after(() => member.stop());
-  const client = new TestClient(member.endpoint);
-  t.after(() => client.close());
+  const client = clientOf(t, member);
   await put(client, "before", "x");
 
   const sockets: Socket[] = [];

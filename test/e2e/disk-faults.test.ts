@@ -1,5 +1,6 @@
 // X2: what a member does when the kernel fails a call on its store or its log, and when its store is cut short under it.
 // It ends with its reason and nothing else, and what it had acknowledged is there afterwards, or the start is refused.
+
 import assert from "node:assert/strict";
 import { readFile, stat, truncate, writeFile } from "node:fs/promises";
 import { constants } from "node:os";
@@ -7,12 +8,12 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { exitCodes, type FatalReason } from "../../node/lib/fatal.ts";
 import { eventually } from "../../node/lib/testing/eventually.ts";
-import { freePort, scratchFolder } from "../../node/lib/testing/scratch.ts";
+import { scratchFolder } from "../../node/lib/testing/scratch.ts";
 import { TestClient } from "../conformance/client.ts";
-import { type Member, start } from "../tools/member.ts";
+import { type Member, start, startMember } from "../tools/member.ts";
 import { preloadLibrary } from "../tools/preload.ts";
-import { runCommand } from "./support/command.ts";
-import { keyValue, put } from "./support/kv.ts";
+import { freeListenFlags, runCommand } from "./support/command.ts";
+import { clientOf, keyValue, put } from "./support/kv.ts";
 
 const { EIO, ENOSPC } = constants.errno;
 const writesBefore = 30;
@@ -42,7 +43,7 @@ for (const fault of faults) {
     const dataDir = join(scratch, "data");
     const trigger = join(scratch, "trigger");
     const lastWords = join(scratch, "last-words");
-    const member = await start({
+    const member = await startMember(t, {
       kind: "etcdlike",
       dataDir,
       flags: ["--termination-log", lastWords],
@@ -55,16 +56,13 @@ for (const fault of faults) {
         UV_USE_IO_URING: "0",
       },
     });
-    t.after(() => member.kill());
     const acknowledged = await writeUntilItEnds(member, () => writeFile(trigger, ""));
     assert.equal(await member.exited, exitCodes[fault.reason]);
     // LMDB prints about it, too, without an end of the line; this file holds the last words alone.
     assert.equal(JSON.parse(await readFile(lastWords, "utf8")).reason, fault.reason);
 
-    const again = await start({ kind: "etcdlike", dataDir });
-    t.after(() => again.stop());
-    const client = new TestClient(again.endpoint);
-    t.after(() => client.close());
+    const again = await startMember(t, { kind: "etcdlike", dataDir });
+    const client = clientOf(t, again);
     assert.ok(acknowledged.size >= writesBefore);
     for (const [key, value] of acknowledged) assert.equal(await keyValue(client, key), value);
     await put(client, "after", "x");
@@ -80,13 +78,11 @@ test("X2: a store that is cut short under a running member is served no more, an
   client.close();
   await first.stop();
 
-  const member = await start({ kind: "etcdlike", dataDir });
-  t.after(() => member.kill());
+  const member = await startMember(t, { kind: "etcdlike", dataDir });
   const file = join(dataDir, "member", "store-1", "data.mdb");
   const bytes = Math.floor((await stat(file)).size / 4);
   await truncate(file, bytes);
-  const reader = new TestClient(member.endpoint);
-  t.after(() => reader.close());
+  const reader = clientOf(t, member);
   for (let i = 0; i < 200; i++) {
     const outcome = await reader.call("Range", { key: `key ${i}` });
     if (!outcome.ok) break;
@@ -101,10 +97,7 @@ test("X2: a store that is cut short under a running member is served no more, an
   const code = await member.exited;
   assert.ok(code === exitCodes.IO_ERROR || code === exitCodes.STORE_DAMAGED, `it ended with ${code}`);
 
-  const url = `http://127.0.0.1:${await freePort()}`;
-  const refused = await runCommand([
-    ...["--data-dir", dataDir, "--listen-client-urls", url, "--advertise-client-urls", url],
-  ]);
+  const refused = await runCommand(["--data-dir", dataDir, ...(await freeListenFlags())]);
   assert.equal(refused.code, exitCodes.STORE_DAMAGED, refused.stderr);
   assert.equal((await stat(file)).size, bytes, "the file is left as it was found");
 });

@@ -1,13 +1,14 @@
 // Every field of every unary request takes the most extreme values of its type. Whatever the answers are, the member lives, and
 // starts again on the entries that they have left.
+
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
 import { scratchFolder } from "../../node/lib/testing/scratch.ts";
-import { methods, TestClient } from "../conformance/client.ts";
+import { methods } from "../conformance/client.ts";
 import { enums, type Field, fieldsOf, type Input, type InputMessage } from "../conformance/messages.ts";
-import { start } from "../tools/member.ts";
-import { succeed } from "./support/kv.ts";
+import { startMember } from "../tools/member.ts";
+import { clientOf, succeed } from "./support/kv.ts";
 
 /** These are just above the longest keys of LMDB and bbolt, and above what 16 bits count. */
 const longTexts = [4_027, 32_769, 70_000].flatMap((bytes) => ["n".repeat(bytes), "\0".repeat(bytes)]);
@@ -45,10 +46,8 @@ test("no extreme value of any field ends a member, or keeps it from starting aga
     dataDir: join(scratchFolder(t), "data"),
     flags: ["--bcrypt-cost", "4"],
   } as const;
-  const member = await start(options);
-  t.after(() => member.kill());
-  const client = new TestClient(member.endpoint, callTimeoutMs);
-  t.after(() => client.close());
+  const member = await startMember(t, options);
+  const client = clientOf(t, member, callTimeoutMs);
   let calls = 0;
   for (const [method, { request: type }] of Object.entries(methods))
     for (const request of requestsOf(type)) {
@@ -58,10 +57,8 @@ test("no extreme value of any field ends a member, or keeps it from starting aga
     }
   assert.ok(calls > 500, `${calls} calls`);
   await member.kill();
-  const again = await start({ ...options, ports: member.ports });
-  t.after(() => again.kill());
-  const later = new TestClient(again.endpoint);
-  t.after(() => later.close());
+  const again = await startMember(t, { ...options, ports: member.ports });
+  const later = clientOf(t, again);
   await succeed(later, "Put", { key: "k" });
   await succeed(later, "Defragment", {});
   await again.stop();

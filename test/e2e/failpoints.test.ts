@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import { test } from "node:test";
-import { type Member, start } from "../tools/member.ts";
+import { type Member, start, startMember } from "../tools/member.ts";
 import { freePorts } from "../tools/ports.ts";
 
 /** Of the main thread, the log's and the store's. */
@@ -36,8 +36,11 @@ test("a panic ends the process at once, whichever thread reaches the point, and 
 test("a member whose log hangs is alive, but neither healthy nor ready", async (t) => {
   const { client: port } = await freePorts();
   const point = `http://127.0.0.1:${port}/walBeforeSync`;
-  const member = await start({ kind: "etcdlike", env: { GOFAIL_HTTP: `127.0.0.1:${port}` }, readyTimeoutMs });
-  t.after(() => member.kill().then(member.stop));
+  const member = await startMember(t, {
+    kind: "etcdlike",
+    env: { GOFAIL_HTTP: `127.0.0.1:${port}` },
+    readyTimeoutMs,
+  });
   const statuses = () =>
     Promise.all(
       ["livez", "health", "readyz"].map(async (path) => (await fetch(`${member.clientUrl}/${path}`)).status),

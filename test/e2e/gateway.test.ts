@@ -1,4 +1,5 @@
 // The JSON gateway as curl sees it, and what is too much for one turn of the member.
+
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { writeFile } from "node:fs/promises";
@@ -6,7 +7,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { promisify } from "node:util";
 import { scratchFolder } from "../../node/lib/testing/scratch.ts";
-import { start } from "../tools/member.ts";
+import { startMember } from "../tools/member.ts";
 import { toolPath } from "../tools/toolchain.ts";
 import { binPath, nodePath, Running } from "./support/command.ts";
 import { subject } from "./support/mode.ts";
@@ -27,16 +28,13 @@ async function post(clientUrl: string, path: string, message: unknown): Promise<
   return text;
 }
 
-const base64 = (text: string): string => Buffer.from(text).toString("base64");
-
 test("curl writes, reads and watches", async (t) => {
-  const member = await start({ kind: subject });
-  t.after(() => member.stop());
+  const member = await startMember(t, { kind: subject });
   const url = (path: string): string => `${member.clientUrl}/v3/${path}`;
-  const watched = { create_request: { key: base64("greeting") } };
+  const watched = { create_request: { key: btoa("greeting") } };
   const watch = new Running(["curl", "--silent", "--no-buffer", url("watch"), "-d", JSON.stringify(watched)]);
   await watch.printed(`"created":true`);
-  const put = { key: base64("greeting"), value: base64("hello") };
+  const put = { key: btoa("greeting"), value: btoa("hello") };
   assert.match(await curl(url("kv/put"), "-d", JSON.stringify(put)), /"revision":"2"/);
   await watch.printed(`"value":"${put.value}"`);
   watch.child.kill();
@@ -54,10 +52,9 @@ test("curl writes, reads and watches", async (t) => {
 });
 
 test("a snapshot that came in JSON is a snapshot", async (t) => {
-  const member = await start({ kind: subject });
-  t.after(() => member.stop());
+  const member = await startMember(t, { kind: subject });
   for (let i = 0; i < 20; i++) {
-    const put = { key: base64(`key ${i}`), value: base64("x".repeat(100_000)) };
+    const put = { key: btoa(`key ${i}`), value: btoa("x".repeat(100_000)) };
     await post(member.clientUrl, "kv/put", put);
   }
   const lines = (await curl(`${member.clientUrl}/v3/maintenance/snapshot`, "-d", "{}")).trim().split("\n");
@@ -71,12 +68,11 @@ test("a snapshot that came in JSON is a snapshot", async (t) => {
 });
 
 test("long ranges leave as JSON, several at once", async (t) => {
-  const member = await start({ kind: subject });
-  t.after(() => member.stop());
-  const value = base64("v".repeat(1000));
+  const member = await startMember(t, { kind: subject });
+  const value = btoa("v".repeat(1000));
   for (let i = 0; i < 300; i++) {
     const success = Array.from({ length: 100 }, (_, j) => ({
-      request_put: { key: base64(`key ${String(i * 100 + j).padStart(6, "0")}`), value },
+      request_put: { key: btoa(`key ${String(i * 100 + j).padStart(6, "0")}`), value },
     }));
     await post(member.clientUrl, "kv/txn", { success });
   }
@@ -86,13 +82,12 @@ test("long ranges leave as JSON, several at once", async (t) => {
   const texts = await Promise.all(ranges);
   for (const text of texts) {
     const { kvs, count } = JSON.parse(text);
-    assert.deepEqual([kvs.length, count, kvs.at(-1).key], [30_000, "30000", base64("key 029999")]);
+    assert.deepEqual([kvs.length, count, kvs.at(-1).key], [30_000, "30000", btoa("key 029999")]);
   }
 });
 
 test("--enable-grpc-gateway=false removes it", async (t) => {
-  const member = await start({ kind: subject, flags: ["--enable-grpc-gateway=false"] });
-  t.after(() => member.stop());
+  const member = await startMember(t, { kind: subject, flags: ["--enable-grpc-gateway=false"] });
   const status = ["--write-out", "%{http_code}", "-d", "{}"];
   assert.equal(await curl(`${member.clientUrl}/v3/kv/range`, ...status), "404 page not found\n404");
   assert.match(await curl(`${member.clientUrl}/health`), /"true"/);

@@ -5,6 +5,7 @@
 // What the parts do alone is tested beside them: node/network/grpc/hostile*.test.ts (frames, messages), node/member/clients/hostile-http.test.ts
 // (HTTP routes), node/network/peer/hostile.test.ts (peer port), node/member/peers/hostile-peer.test.ts (Raft), node/network/tls/hostile.test.ts (TLS),
 // test/conformance (edges of values).
+
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { readdir, readFile } from "node:fs/promises";
@@ -29,10 +30,10 @@ import type { Entry as RaftEntry, Message as RaftMessage } from "../../node/wire
 import { raftCodecs } from "../../node/wire/raft-codec.ts";
 import { TestClient } from "../conformance/client.ts";
 import type { Message } from "../conformance/messages.ts";
-import { type Member, start } from "../tools/member.ts";
+import { type Member, start, startMember } from "../tools/member.ts";
 import { freePorts } from "../tools/ports.ts";
 import { membersOf } from "./support/clusters.ts";
-import { keyValue, put, succeed } from "./support/kv.ts";
+import { clientOf, keyValue, put, succeed } from "./support/kv.ts";
 import { inMebibytes, type Memory, mebibyte, memoryOf } from "./support/memory.ts";
 
 const prototypeNames = ["__proto__", "constructor", "prototype", "toString", "hasOwnProperty", "valueOf"];
@@ -290,10 +291,8 @@ test("ten thousand clients that say hello and nothing more are held, and cost li
 
 test("clients that are gone without a word are let go, and one that answers is not", liveness, async (t) => {
   const flags = ["--grpc-keepalive-interval", "1s", "--grpc-keepalive-timeout", "1s"];
-  const strict = await start({ kind: "etcdlike", flags });
-  t.after(() => strict.stop());
-  const honest = new TestClient(strict.endpoint);
-  t.after(() => honest.close());
+  const strict = await startMember(t, { kind: "etcdlike", flags });
+  const honest = clientOf(t, strict);
   const stream = honest.watch();
   stream.send({ create_request: { key: "k" } });
   // They never answer a ping.

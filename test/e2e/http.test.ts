@@ -1,10 +1,11 @@
 // The client port over HTTP/1.1 and gRPC side by side: health, version, metrics, and services that are not built.
+
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { Client, credentials } from "@grpc/grpc-js";
-import { freePort } from "../../node/lib/testing/scratch.ts";
 import { TestClient } from "../conformance/client.ts";
 import { type Member, start } from "../tools/member.ts";
+import { freePort } from "../tools/ports.ts";
 import { put } from "./support/kv.ts";
 
 let member: Member;

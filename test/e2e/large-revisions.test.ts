@@ -1,4 +1,5 @@
 // A deletion that is too large for memory, as watchers get it over gRPC and JSON: one response, whatever compactions follow.
+
 import assert from "node:assert/strict";
 import { request } from "node:http";
 import { type ClientHttp2Stream, connect } from "node:http2";
@@ -7,11 +8,11 @@ import { type TestContext, test } from "node:test";
 import { eventually } from "../../node/lib/testing/eventually.ts";
 import { message } from "../../node/network/grpc/testing/raw-client.ts";
 import { codecs } from "../../node/wire/codecs.ts";
-import { TestClient } from "../conformance/client.ts";
+import type { TestClient } from "../conformance/client.ts";
 import { encode, type InputMessage, type Message } from "../conformance/messages.ts";
-import { type Member, start } from "../tools/member.ts";
+import { type Member, startMember } from "../tools/member.ts";
 import { fill, wholeBulk } from "./support/bulk.ts";
-import { succeed } from "./support/kv.ts";
+import { clientOf, succeed } from "./support/kv.ts";
 
 /** Without previous values the events are too many for one response in memory, and with them too large as well. */
 const keyCount = 52_000;
@@ -136,10 +137,8 @@ class JsonWatch extends Watch {
 }
 
 async function filledMember(t: TestContext): Promise<{ member: Member; client: TestClient }> {
-  const member = await start({ kind: "etcdlike" });
-  t.after(() => member.stop());
-  const client = new TestClient(member.endpoint, 120_000);
-  t.after(() => client.close());
+  const member = await startMember(t, { kind: "etcdlike" });
+  const client = clientOf(t, member, 120_000);
   await fill(client, keyCount, valueBytes);
   return { member, client };
 }

@@ -9,6 +9,7 @@
 // Three are read, and the middle one counts. They follow without a pause, in which the member would give that room
 // back. What the very first stream costs is printed.
 // Range: the first one of the process, sampled every 5 ms, garbage and all.
+
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
@@ -16,11 +17,12 @@ import { setTimeout as delay } from "node:timers/promises";
 import { eventually } from "../../node/lib/testing/eventually.ts";
 import { FrameType, Setting } from "../../node/network/grpc/http2/protocol.ts";
 import { message, RawClient, setting, uint32 } from "../../node/network/grpc/testing/raw-client.ts";
-import { TestClient } from "../conformance/client.ts";
+import type { TestClient } from "../conformance/client.ts";
 import { encode } from "../conformance/messages.ts";
-import { type Member, start } from "../tools/member.ts";
+import { type Member, startMember } from "../tools/member.ts";
 import { fill, RawReader, wholeBulk } from "./support/bulk.ts";
 import { nodePath, Running } from "./support/command.ts";
+import { clientOf } from "./support/kv.ts";
 import { latencyText, putsDuring } from "./support/latency.ts";
 import { inMebibytes, mebibyte, memoryOf, peakAnonymous, resetPeak } from "./support/memory.ts";
 
@@ -45,10 +47,8 @@ const stalledLimit = 10 * 1024;
 const stalledBytesMax = 256 * mebibyte;
 
 test("long ranges stay within their memory, and puts go on", async (t) => {
-  const member = await start({ kind: "etcdlike" });
-  t.after(() => member.stop());
-  const client = new TestClient(member.endpoint);
-  t.after(() => client.close());
+  const member = await startMember(t, { kind: "etcdlike" });
+  const client = clientOf(t, member);
   await fill(client, keyCount, valueBytes);
   await settle(client);
 

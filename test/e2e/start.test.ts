@@ -8,12 +8,14 @@
 // again after every key was read once. Both members take snapshots of the log often, in small segments, and end with
 // the same small puts: the part of the log that a start reads, and the entries that stay in memory, are then the
 // same, which by default depends on where in a segment of 64 MB the log happens to be.
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { isFull } from "../../node/lib/testing/mode.ts";
-import { freePort, scratchFolder } from "../../node/lib/testing/scratch.ts";
+import { scratchFolder } from "../../node/lib/testing/scratch.ts";
 import { TestClient } from "../conformance/client.ts";
 import { type Member, start } from "../tools/member.ts";
+import { freePort } from "../tools/ports.ts";
 import { fill, RawReader } from "./support/bulk.ts";
 import { put } from "./support/kv.ts";
 import { inspectorEnvironment, type LiveMemory, liveMemory } from "./support/live-memory.ts";

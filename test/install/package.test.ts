@@ -6,7 +6,7 @@ import { before, test } from "node:test";
 import { promisify } from "node:util";
 import { freePort } from "../../node/lib/testing/scratch.ts";
 import { checkout, logLines, nodePath, type Running } from "../e2e/support/command.ts";
-import { toolPath } from "../tools/toolchain.ts";
+import { etcdctl } from "../tools/etcdctl.ts";
 import { emptyProject, npm, olderNode, scratch, startAsUser } from "./npm.ts";
 
 /** The oldest that is allowed. It cannot become another program by itself. */
@@ -45,16 +45,6 @@ async function memberFlags(dataDir: string) {
       ...["--initial-cluster", `default=${peer}`],
     ],
   };
-}
-
-async function etcdctl(endpoint: string, ...args: readonly string[]): Promise<string> {
-  const { stdout } = await promisify(execFile)(await toolPath("etcdctl"), [
-    "--endpoints",
-    endpoint,
-    "--command-timeout=60s",
-    ...args,
-  ]);
-  return stdout;
 }
 
 /** Serves, keeps what is put, and ends well at SIGTERM. */

@@ -1,10 +1,12 @@
 // Starts and stops one real member, ours or etcd's, as a process of its own on free loopback ports with a
 // temporary data directory. Both take the same flags, so everything above is written once.
+
 import { type ChildProcess, spawn } from "node:child_process";
 import { createWriteStream } from "node:fs";
 import { mkdir, mkdtemp, readFile, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import type { TestContext } from "node:test";
 import { must } from "../../node/lib/assert.ts";
 import { bundledProgram, nodePath } from "./bundle.ts";
 import { freePorts } from "./ports.ts";
@@ -129,6 +131,13 @@ export async function start(options: MemberOptions): Promise<Member> {
       await exited;
     },
   };
+}
+
+/** Starts a member that is killed, and whose temporary files are removed, when the test ends. */
+export async function startMember(t: TestContext, options: MemberOptions): Promise<Member> {
+  const member = await start(options);
+  t.after(() => member.kill().then(member.stop));
+  return member;
 }
 
 /** Returns the program of a member, and the arguments that come before its flags. */

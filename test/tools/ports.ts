@@ -75,3 +75,8 @@ export function freePorts(): Promise<Ports> {
   queue = ports.catch(() => undefined);
   return ports;
 }
+
+/** A loopback port nobody listens on. */
+export async function freePort(): Promise<number> {
+  return (await freePorts()).client;
+}

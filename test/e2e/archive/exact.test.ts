@@ -21,7 +21,8 @@ import { withSnapshot } from "../../../node/migrate/open-snapshot.ts";
 import { codecs } from "../../../node/wire/codecs.ts";
 import { CompareResult, CompareTarget, type RequestOp } from "../../../node/wire/rpc.ts";
 import { services } from "../../../node/wire/services.ts";
-import { etcdctl, startMember, tool } from "../snapshot/support.ts";
+import { etcdctl, etcdctlLines, tool } from "../../tools/etcdctl.ts";
+import { startMember } from "../../tools/member.ts";
 import { TestCluster } from "../support/clusters.ts";
 import { runCommand } from "../support/command.ts";
 import {
@@ -93,9 +94,7 @@ test("random revisions have the cluster's keys, leases, users and hash, whatever
     kinds: ["etcdlike", "etcdlike", "etcdlike"],
     flags: ["--bcrypt-cost=4"],
   });
-  for (const command of ["user add root:secret", "user grant-role root root", "auth enable"]) {
-    await cluster.etcdctl(cluster.place(0), command.split(" "));
-  }
+  await etcdctlLines(cluster.place(0), ["user add root:secret", "user grant-role root root", "auth enable"]);
   const endpoints = `--endpoints=${cluster.places.map(({ endpoint }) => endpoint).join()}`;
   const args = [location, endpoints, "--user=root:secret", "--base-interval=5s"];
   const archivers = [startArchiver(t, args), startArchiver(t, args)];

@@ -5,10 +5,12 @@ import { globSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { freePort, scratchFolder } from "../../../node/lib/testing/scratch.ts";
+import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
 import { debianTool } from "../../tools/debian.ts";
+import { etcdctl } from "../../tools/etcdctl.ts";
+import { startMember } from "../../tools/member.ts";
+import { freePort } from "../../tools/ports.ts";
 import { releasedProgram } from "../../tools/released.ts";
-import { etcdctl, startMember } from "../snapshot/support.ts";
 import { nodePath, Running, runCommand } from "../support/command.ts";
 import {
   connect,

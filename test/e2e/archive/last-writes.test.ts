@@ -8,7 +8,8 @@ import { eventually } from "../../../node/lib/testing/eventually.ts";
 import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
 import { services } from "../../../node/wire/services.ts";
 import { GrpcMembers } from "../../../operator/member/grpc-members.ts";
-import { etcdctl, startMember } from "../snapshot/support.ts";
+import { etcdctlLines } from "../../tools/etcdctl.ts";
+import { startMember } from "../../tools/member.ts";
 import { connect, put, valuesOf } from "./support.ts";
 
 /** Runs concurrent writers until each has had a write rejected. Resolves to the last acknowledged revision. */
@@ -30,8 +31,7 @@ async function writeUntilRejected(
 
 test("a fenced member acknowledges no later write, and serves logins and reads until the fence expires", async (t) => {
   const member = await startMember(t, { kind: "etcdlike", dataDir: join(scratchFolder(t), "data") });
-  for (const words of ["user add root:secret", "user grant-role root root", "auth enable"])
-    await etcdctl(member, ...words.split(" "));
+  await etcdctlLines(member, ["user add root:secret", "user grant-role root root", "auth enable"]);
   const login = { name: "root", password: "secret" };
   const members = new GrpcMembers();
   t.after(() => members.close());

@@ -11,8 +11,8 @@ import { restoreOnTrial } from "../../../node/backup/archive/restore.ts";
 import { parseFolder } from "../../../node/backup/location.ts";
 import { openStore } from "../../../node/backup/open-store.ts";
 import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
+import { startMember } from "../../tools/member.ts";
 import { startMinio } from "../../tools/minio.ts";
-import { startMember } from "../snapshot/support.ts";
 import {
   connect,
   put,

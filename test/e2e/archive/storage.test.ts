@@ -6,10 +6,12 @@ import { existsSync, globSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { freePort, scratchFolder } from "../../../node/lib/testing/scratch.ts";
+import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
 import { debianTool } from "../../tools/debian.ts";
+import { tool } from "../../tools/etcdctl.ts";
+import { startMember } from "../../tools/member.ts";
 import { startMinio } from "../../tools/minio.ts";
-import { startMember, tool } from "../snapshot/support.ts";
+import { freePort } from "../../tools/ports.ts";
 import { runCommand } from "../support/command.ts";
 import {
   connect,

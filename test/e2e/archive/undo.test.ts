@@ -9,8 +9,9 @@ import { leaseId } from "../../../node/lib/ids.ts";
 import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
 import { Authority } from "../../../node/network/tls/testing/authority.ts";
 import { services } from "../../../node/wire/services.ts";
+import { etcdctl, etcdctlLines } from "../../tools/etcdctl.ts";
+import { startMember } from "../../tools/member.ts";
 import { freePorts } from "../../tools/ports.ts";
-import { etcdctl, startMember } from "../snapshot/support.ts";
 import { runCommand, startCommand } from "../support/command.ts";
 import { connect, put, startArchiver, succeeding, untilArchived, valuesOf } from "./support.ts";
 
@@ -71,12 +72,10 @@ test("a tenant with TLS and a login undoes by time, and from an archive or a sna
   const urls = `--listen-client-urls=http://127.0.0.1:${ports.client},https://127.0.0.1:${port}`;
   const flags = [urls, "--cert-file", pair.certFile, "--key-file", pair.keyFile, "--bcrypt-cost=4"];
   const member = await startMember(t, { kind: "etcdlike", ports, flags });
-  for (const command of [
+  await etcdctlLines(member, [
     ...["user add root:r", "user grant-role root root", "user add tenant:t", "role add app"],
     ...["role grant-permission app readwrite app/ --prefix", "user grant-role tenant app", "auth enable"],
-  ]) {
-    await etcdctl(member, ...command.split(" "));
-  }
+  ]);
   const root = connect(t, member.clientUrl, { login: { name: "root", password: "r" } });
   const env = {
     ETCDCTL_ENDPOINTS: `127.0.0.1:${port}`,
@@ -122,7 +121,7 @@ test("a tenant with TLS and a login undoes by time, and from an archive or a sna
 
 test("one key or a printed binary prefix is put back, and a key that cannot be written is skipped", async (t) => {
   const member = await startMember(t, { kind: "etcdlike", flags: ["--bcrypt-cost=4"] });
-  for (const command of [
+  await etcdctlLines(member, [
     ...[
       "user add root:r",
       "user grant-role root root",
@@ -136,9 +135,7 @@ test("one key or a printed binary prefix is put back, and a key that cannot be w
       "role grant-permission app write app/n app0",
     ],
     "auth enable",
-  ]) {
-    await etcdctl(member, ...command.split(" "));
-  }
+  ]);
   const root = connect(t, member.clientUrl, { login: { name: "root", password: "r" } });
   const keys = ["app/a", "app/ab", "app/m", "app/z"];
   await put(root, "", "old", { key: Uint8Array.of(...utf8("app/"), 0xff, 1) });

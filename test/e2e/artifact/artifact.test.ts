@@ -1,5 +1,6 @@
 // Snapshots of real members on a real S3 server: taken from a follower, verified, refused when one byte changed, and
 // the beginning of a new cluster. etcd's own tool reads what is stored.
+
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { createHash } from "node:crypto";
@@ -9,8 +10,10 @@ import { after, before, test } from "node:test";
 import { promisify } from "node:util";
 import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
 import { Cluster } from "../../tools/cluster.ts";
+import { etcdctl, etcdctlLines, tool } from "../../tools/etcdctl.ts";
+import { startMember } from "../../tools/member.ts";
 import { type Minio, startMinio } from "../../tools/minio.ts";
-import { allKeys, etcdctl, hashKv, makeHistory, startMember, tool } from "../snapshot/support.ts";
+import { allKeys, hashKv, makeHistory } from "../snapshot/support.ts";
 import { binPath, nodePath } from "../support/command.ts";
 
 interface Result {
@@ -166,14 +169,12 @@ test("a new member begins with the snapshot of a real etcd", async (t) => {
 test("the latest snapshot in a bucket is restored offline with a new root password, and other users keep theirs", async (t) => {
   const folder = scratchFolder(t);
   const etcd = await startMember(t, { kind: "etcd" });
-  for (const words of [
+  await etcdctlLines(etcd, [
     "user add root:lost",
     "user grant-role root root",
     "user add shop:kept",
     "auth enable",
-  ]) {
-    await etcdctl(etcd, ...words.split(" "));
-  }
+  ]);
   const from = [
     "--endpoints",
     etcd.clientUrl,

@@ -1,11 +1,13 @@
 // Restores of data with authentication: a survivor needs no login, and a trial restore says whether a login will work.
+
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { test } from "node:test";
 import { promisify } from "node:util";
 import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
-import { etcdctl, startMember } from "../snapshot/support.ts";
+import { etcdctl, etcdctlLines } from "../../tools/etcdctl.ts";
+import { startMember } from "../../tools/member.ts";
 import { binPath, nodePath } from "../support/command.ts";
 
 const enabling = ["user add root:right", "user grant-role root root", "user add shop:own", "auth enable"];
@@ -20,8 +22,7 @@ test("a survivor with authentication is salvaged without a working login", async
   const folder = scratchFolder(t);
   const [from, dataDir] = [join(folder, "old"), join(folder, "new", "data")];
   const survivor = await startMember(t, { kind: "etcdlike", dataDir: from });
-  for (const words of [...enabling, "--user=root:right put last write"])
-    await etcdctl(survivor, ...words.split(" "));
+  await etcdctlLines(survivor, [...enabling, "--user=root:right put last write"]);
   await survivor.kill();
   const env = { ETCDCTL_USER: "root", ETCDCTL_PASSWORD: "wrong", ETCDLIKE_ROOT_PASSWORD: "new" };
   const member = ["--name=default", "--initial-advertise-peer-urls=http://127.0.0.1:2380"];
@@ -38,7 +39,7 @@ test("a trial restore reports why the snapshot would reject a login", async (t) 
   const member = await startMember(t, { kind: "etcdlike", dataDir: join(folder, "data") });
   const [open, locked] = [join(folder, "open.db"), join(folder, "locked.db")];
   await etcdctl(member, "snapshot", "save", open);
-  for (const words of enabling) await etcdctl(member, ...words.split(" "));
+  await etcdctlLines(member, enabling);
   await etcdctl(member, "--user=root:right", "snapshot", "save", locked);
   const problemOf = async (file: string, user: string, check = "true") => {
     const env = { ETCDCTL_USER: user, ETCDLIKE_CHECK_LOGIN: check };

@@ -1,4 +1,5 @@
 // The S3 store on a real MinIO: conditional writes, versions, Object Lock, multipart uploads and server-side encryption.
+
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { after, before, test } from "node:test";
@@ -17,8 +18,8 @@ import { newIdentity } from "../../../node/lib/age.ts";
 import { utf8 } from "../../../node/lib/bytes.ts";
 import { silentLogger as log } from "../../../node/lib/log.ts";
 import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
+import { startMember } from "../../tools/member.ts";
 import { type Minio, minioKmsKeyId, startMinio } from "../../tools/minio.ts";
-import { startMember } from "../snapshot/support.ts";
 
 let minio: Minio;
 

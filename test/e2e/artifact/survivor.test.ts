@@ -1,5 +1,6 @@
 // A cluster of five loses three disks while one of the two others was behind: the operator's choice has every write that
 // was acknowledged, and its disk gives all of them back.
+
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { join } from "node:path";
@@ -10,7 +11,8 @@ import { GrpcMembers } from "../../../operator/member/grpc-members.ts";
 import { chooseSurvivor } from "../../../operator/model/survivor.ts";
 import { TestClient } from "../../conformance/client.ts";
 import { Cluster, type ClusterMember } from "../../tools/cluster.ts";
-import { etcdctl, startMember } from "../snapshot/support.ts";
+import { etcdctl } from "../../tools/etcdctl.ts";
+import { startMember } from "../../tools/member.ts";
 import { binPath, nodePath } from "../support/command.ts";
 import { put } from "../support/kv.ts";
 

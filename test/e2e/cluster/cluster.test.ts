@@ -1,8 +1,10 @@
 // Three members of ours that form a cluster by their flags: what clients and etcdctl see while members come and go.
+
 import assert from "node:assert/strict";
 import { rm } from "node:fs/promises";
 import { test } from "node:test";
 import { eventually } from "../../../node/lib/testing/eventually.ts";
+import { etcdctl } from "../../tools/etcdctl.ts";
 import { expectAgreement, membersOf, TestCluster } from "../support/clusters.ts";
 import { keyValue, put, succeed } from "../support/kv.ts";
 
@@ -25,7 +27,7 @@ test("three members form a cluster, and each of them answers for all", { timeout
     const listed = members.find(({ name }) => name === place.name);
     assert.deepEqual(listed?.peerUrls, [place.peerUrl]);
     assert.deepEqual(listed?.clientUrls, [`http://${place.endpoint}`]);
-    const health = await cluster.etcdctl(place, ["endpoint", "health", "--cluster"]);
+    const health = await etcdctl(place, "endpoint", "health", "--cluster");
     assert.equal(health.match(/is healthy/g)?.length ?? 0, 3, health);
     await eventually("the cluster has settled on its version", async () => {
       const version = await (await fetch(`http://${place.endpoint}/version`)).json();

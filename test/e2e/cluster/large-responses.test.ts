@@ -1,5 +1,6 @@
 // Large responses as production has them: on a follower of three members with a memory limit, over TLS, for a user with
 // a password, and read by etcdctl. The cgroups need root.
+
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
@@ -9,10 +10,10 @@ import { createInterface } from "node:readline";
 import { json } from "node:stream/consumers";
 import { test } from "node:test";
 import { eventually } from "../../../node/lib/testing/eventually.ts";
+import { etcdctlCommand, etcdctlLines } from "../../tools/etcdctl.ts";
 import { loopback } from "../../tools/member.ts";
 import { MemoryGroup } from "../../tools/memory-group.ts";
 import { freePorts } from "../../tools/ports.ts";
-import { toolPath } from "../../tools/toolchain.ts";
 import { fill } from "../support/bulk.ts";
 import { TestCluster } from "../support/clusters.ts";
 import { put } from "../support/kv.ts";
@@ -43,7 +44,7 @@ test("large responses on a follower with TLS, authentication and 512 MiB", {
   await follower.start("existing", {
     flags: ["--auto-tls", `--listen-client-urls=http://${follower.endpoint},${url}`],
   });
-  for (const command of [
+  await etcdctlLines(follower, [
     "user add root:secret",
     "user add app:secret",
     "role add app",
@@ -51,23 +52,19 @@ test("large responses on a follower with TLS, authentication and 512 MiB", {
     "role grant-permission app read --prefix large/",
     "user grant-role app app",
     "auth enable",
-  ]) {
-    await cluster.etcdctl(follower, command.split(" "));
-  }
+  ]);
 
-  const program = await toolPath("etcdctl");
-  const flags = [
-    `--endpoints=${url}`,
+  const [program, ...flags] = await etcdctlCommand(
+    url,
     "--insecure-skip-tls-verify",
-    "--dial-timeout=60s",
     "--command-timeout=120s",
-  ];
-  const etcdctl = (user: string, command: string) =>
+  );
+  const begin = (user: string, command: string) =>
     spawn(program, [...flags, `--user=${user}:secret`, ...command.split(" ")], {
       stdio: ["ignore", "pipe", "inherit"],
     });
   const outputBytes = async (user: string, command: string): Promise<number> => {
-    const child = etcdctl(user, command);
+    const child = begin(user, command);
     const [chunks, [code]] = await Promise.all([child.stdout.toArray(), once(child, "close")]);
     assert.equal(code, 0, command);
     return Buffer.concat(chunks).length;
@@ -90,7 +87,7 @@ test("large responses on a follower with TLS, authentication and 512 MiB", {
   await t.test(
     "a watcher gets a large deletion in one response, although a compaction follows",
     async (t) => {
-      const watcher = etcdctl("app", "watch --prefix bulk/ --write-out=json");
+      const watcher = begin("app", "watch --prefix bulk/ --write-out=json");
       t.after(() => void watcher.kill());
       const responses: { Events: { type?: number }[] }[] = [];
       createInterface(watcher.stdout).on("line", (line) => responses.push(JSON.parse(line)));
@@ -99,7 +96,7 @@ test("large responses on a follower with TLS, authentication and 512 MiB", {
         return responses.length > 0;
       });
       await outputBytes("app", "del --prefix bulk/");
-      const status = (await json(etcdctl("root", "put last x --write-out=json").stdout)) as {
+      const status = (await json(begin("root", "put last x --write-out=json").stdout)) as {
         header: { revision: number };
       };
       await outputBytes("root", `compact --physical ${status.header.revision}`);

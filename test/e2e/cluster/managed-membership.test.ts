@@ -1,4 +1,5 @@
 // `--membership-manager`, with real members, etcdctl, and the curl commands of docs/clustering.md.
+
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { readFile } from "node:fs/promises";
@@ -6,16 +7,19 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { promisify } from "node:util";
 import { eventually } from "../../../node/lib/testing/eventually.ts";
-import { TestClient } from "../../conformance/client.ts";
 import type { Message } from "../../conformance/messages.ts";
-import { etcdctl, startMember } from "../snapshot/support.ts";
+import { etcdctl, etcdctlLines } from "../../tools/etcdctl.ts";
+import { startMember } from "../../tools/member.ts";
+import { freePort } from "../../tools/ports.ts";
 import { expectAgreement, membersOf, TestCluster } from "../support/clusters.ts";
-import { succeed } from "../support/kv.ts";
+import { clientOf, succeed } from "../support/kv.ts";
 
 const manager = "EtcdLikeCluster shop/shop-etcd: change its spec.replicas";
 const text = `etcdlike: membership is managed by ${manager} (to override, see --membership-manager)`;
 const override = { "etcdlike-membership-override": "true" };
-const learner = { peerURLs: ["http://127.0.0.1:1"], isLearner: true };
+const unusedUrl = async () => `http://127.0.0.1:${await freePort()}`;
+const otherUrl = await unusedUrl();
+const learner = { peerURLs: [await unusedUrl()], isLearner: true };
 const timeout = 300_000;
 
 /** Runs the shell block with this index in the manual's section, and returns its output. */
@@ -33,8 +37,7 @@ test("a managed member changes the membership only with the override", { timeout
     env: { ETCD_MEMBERSHIP_MANAGER: manager },
     flags: ["--bcrypt-cost=4"],
   });
-  const client = new TestClient(member.endpoint);
-  t.after(() => client.close());
+  const client = clientOf(t, member);
   const addLearner = async (metadata: Readonly<Record<string, string>>) => {
     const added = await client.call("MemberAdd", learner, { ...override, ...metadata });
     assert.ok(added.ok);
@@ -42,7 +45,7 @@ test("a managed member changes the membership only with the override", { timeout
   };
   const ID = await addLearner({});
   const changes = [
-    ["add", "other", "--learner", "--peer-urls=http://127.0.0.1:2"],
+    ["add", "other", "--learner", `--peer-urls=${otherUrl}`],
     ["remove", ID.toString(16)],
     ["promote", ID.toString(16)],
   ];
@@ -62,7 +65,7 @@ test("a managed member changes the membership only with the override", { timeout
     assert.deepEqual(
       (await rejections()).map(({ level, change, member, remote }) => [level, change, member, remote]),
       [
-        ["warn", "add", "http://127.0.0.1:2", "127.0.0.1"],
+        ["warn", "add", otherUrl, "127.0.0.1"],
         ["warn", "remove", ID.toString(16), "127.0.0.1"],
         ["warn", "promote", ID.toString(16), "127.0.0.1"],
       ],
@@ -80,7 +83,7 @@ test("a managed member changes the membership only with the override", { timeout
   });
 
   await t.test("a peer URL can be updated", async () => {
-    await succeed(client, "MemberUpdate", { ID, peerURLs: ["http://127.0.0.1:3"] });
+    await succeed(client, "MemberUpdate", { ID, peerURLs: [await unusedUrl()] });
   });
 
   await t.test("the documented override removes a member", async () => {
@@ -90,9 +93,12 @@ test("a managed member changes the membership only with the override", { timeout
 
   await t.test("permissions are checked first, and root needs the override too", async () => {
     const id = (await addLearner({})).toString(16);
-    for (const words of ["user add root:pw", "user grant-role root root", "user add web:pw", "auth enable"]) {
-      await etcdctl(member, ...words.split(" "));
-    }
+    await etcdctlLines(member, [
+      "user add root:pw",
+      "user grant-role root root",
+      "user add web:pw",
+      "auth enable",
+    ]);
     const { token } = await succeed(client, "Authenticate", { name: "web", password: "pw" });
     for (const metadata of [{}, override]) {
       const outcome = await client.call("MemberRemove", { ID }, { token: String(token), ...metadata });

@@ -5,7 +5,7 @@ import { cp, rm } from "node:fs/promises";
 import { test } from "node:test";
 import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
 import type { MemberKind } from "../../tools/member.ts";
-import { type Place, TestCluster } from "../support/clusters.ts";
+import { TestCluster } from "../support/clusters.ts";
 import { keyValue, put } from "../support/kv.ts";
 
 const timeout = 180_000;
@@ -28,17 +28,8 @@ for (const leaderKind of ["etcdlike", "etcd"] as const satisfies readonly Member
     await voter.stop();
     await rm(voter.dataDir, { recursive: true });
     await cp(copy, voter.dataDir, { recursive: true });
-    assert.match(await endOf(voter), /"reason":"DATA_LOST"/);
+    // It may be ready before the leader tells it on a stream: what is only posted does not count.
+    assert.match(await voter.logOfFailedStart(), /"reason":"DATA_LOST"/);
     assert.equal(await keyValue(leader.client, "after/19"), "1");
   });
-}
-
-/** What it printed. It may be ready before the leader tells it on a stream: what is only posted does not count. */
-async function endOf(place: Place): Promise<string> {
-  try {
-    await place.start();
-  } catch (error) {
-    return String(error);
-  }
-  return (await place.ended()).log;
 }

@@ -1,13 +1,14 @@
 // Members that must not begin: both kinds are started with the same flags, refuse, and say why in the same words.
+
 import assert from "node:assert/strict";
 import { lookup } from "node:dns/promises";
 import { cp, rm } from "node:fs/promises";
 import { hostname } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { freePort, scratchFolder } from "../../../node/lib/testing/scratch.ts";
+import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
 import { type Member, type MemberKind, start } from "../../tools/member.ts";
-import { freePorts } from "../../tools/ports.ts";
+import { freePort, freePorts } from "../../tools/ports.ts";
 import { toolPath } from "../../tools/toolchain.ts";
 import { type Place, TestCluster } from "../support/clusters.ts";
 import { binPath, type Finished, logLines, nodePath, Running } from "../support/command.ts";

@@ -1,10 +1,12 @@
 // What a cluster does for its clients beside keys: leases that outlive a paused leader, learners that become voters by
 // themselves, and users.
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
 import { eventually } from "../../../node/lib/testing/eventually.ts";
 import type { TestClient } from "../../conformance/client.ts";
+import { etcdctl } from "../../tools/etcdctl.ts";
 import { membersOf, TestCluster } from "../support/clusters.ts";
 import { keyValue, put, succeed } from "../support/kv.ts";
 
@@ -78,7 +80,7 @@ test("a member of ours among real ones knows the users that they make, and they 
   const cluster = await TestCluster.start(t, { kinds: ["etcd", "etcd"] });
   const real = await cluster.leader();
   const ours = await cluster.join("etcdlike", real);
-  await cluster.etcdctl(real, ["user", "add", "theirs", "--no-password"]);
+  await etcdctl(real, "user", "add", "theirs", "--no-password");
   await succeed(ours.client, "UserAdd", { name: "ours", options: { no_password: true } });
   for (const member of [real, ours]) {
     const names = async () => (await succeed(member.client, "UserList", {}))["users"];

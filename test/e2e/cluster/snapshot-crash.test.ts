@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { must } from "../../../node/lib/assert.ts";
-import { expectAgreement, type Place, TestCluster } from "../support/clusters.ts";
+import { expectAgreement, TestCluster } from "../support/clusters.ts";
 import { put } from "../support/kv.ts";
 
 /** The first two leave the member as it was. With the third, its log is the new one already. */
@@ -23,20 +23,10 @@ test("a member that ends while it installs the leader's store comes back and cat
   for (let i = 0; i < 40; i++) await put(client, `key/${i % 7}`, String(i));
   for (const point of points) {
     process.env["GOFAIL_FAILPOINTS"] = `${point}=panic`;
-    const log = await endOf(follower);
+    const log = await follower.logOfFailedStart();
     delete process.env["GOFAIL_FAILPOINTS"];
     assert.match(log, new RegExp(`panic: failpoint panic: ${point}`));
   }
   await follower.start();
   await expectAgreement(cluster);
 });
-
-/** What it printed. It may end before it is ready, or after. */
-async function endOf(place: Place): Promise<string> {
-  try {
-    await place.start();
-  } catch (error) {
-    return String(error);
-  }
-  return (await place.ended()).log;
-}

@@ -4,24 +4,16 @@ import assert from "node:assert/strict";
 import { request } from "node:http";
 import { type TestContext, test } from "node:test";
 import { leaseId } from "../../../node/lib/ids.ts";
+import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
 import { Authority } from "../../../node/network/tls/testing/authority.ts";
 import { Cluster } from "../../tools/cluster.ts";
+import { etcdctl, etcdctlLines } from "../../tools/etcdctl.ts";
 import type { Member, MemberKind } from "../../tools/member.ts";
-import { freePorts } from "../../tools/ports.ts";
+import { startMember } from "../../tools/member.ts";
+import { freePort, freePorts } from "../../tools/ports.ts";
 import { connect, put, valuesOf } from "../archive/support.ts";
-import { etcdctl, startMember } from "../snapshot/support.ts";
 import { runCommand } from "../support/command.ts";
-import {
-  ask,
-  button,
-  card,
-  goTo,
-  openPage,
-  scratchFolder,
-  shows,
-  startConsole,
-  treeItem,
-} from "./support.ts";
+import { ask, button, card, goTo, openPage, shows, startConsole, treeItem } from "./support.ts";
 
 function post(
   url: string,
@@ -88,7 +80,8 @@ test("a call needs the token, the console's own host and origin, and --allow-wri
 });
 
 test("wrong flags are rejected with the reason", async (t) => {
-  const { url } = await startConsole(t, []);
+  const endpoints = ["--endpoints", `127.0.0.1:${await freePort()}`];
+  const { url } = await startConsole(t, endpoints);
   const cases = [
     [
       ["--listen", "0.0.0.0:0"],
@@ -109,7 +102,8 @@ test("wrong flags are rejected with the reason", async (t) => {
     [["--dial-timeout", "soon"], 2, /--dial-timeout must be a duration .* not "soon"/],
   ] as const;
   for (const [args, expected, pattern] of cases) {
-    const { code, stdout, stderr } = await runCommand(["console", ...args]);
+    const source = args[0] === "--snapshot" || args[0] === "--endpoints" ? [] : endpoints;
+    const { code, stdout, stderr } = await runCommand(["console", ...source, ...args]);
     assert.deepEqual({ code, stdout }, { code: expected, stdout: "" }, stderr);
     assert.match(stderr.trim().split("\n").at(-1) ?? "", pattern);
   }
@@ -117,7 +111,7 @@ test("wrong flags are rejected with the reason", async (t) => {
 
 /** Three members with mutual TLS and authentication. The user "ada" may read and write /shop/ only. */
 async function securedCluster(t: TestContext, kind: MemberKind) {
-  const authority = await Authority.create(await scratchFolder(t));
+  const authority = await Authority.create(scratchFolder(t));
   const server = await authority.issue({ name: "server", hosts: ["127.0.0.1"] });
   const ada = await authority.issue({ name: "ada" });
   const cluster = await Cluster.start({ kinds: [kind, kind, kind], isVerified: false });
@@ -131,7 +125,7 @@ async function securedCluster(t: TestContext, kind: MemberKind) {
   for (let i = 0; i < 777; i++)
     await put(client, `/hidden/${i}`, "x".repeat(100), { lease: i === 0 ? own : hidden });
   await put(client, "/shop-hidden", "x");
-  for (const command of [
+  await etcdctlLines(member, [
     "user add root:top",
     "user grant-role root root",
     "user add ada:secret",
@@ -141,8 +135,7 @@ async function securedCluster(t: TestContext, kind: MemberKind) {
     "role grant-permission shop readwrite /shop/ --prefix",
     "user grant-role ada shop",
     "auth enable",
-  ])
-    await etcdctl(member, ...command.split(" "));
+  ]);
   const urls = cluster.members.map(({ ports }) => `https://127.0.0.1:${ports.client}`);
   for (const [i, one] of cluster.members.entries()) {
     await cluster.end(one);

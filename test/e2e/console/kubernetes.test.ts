@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { parse } from "yaml";
 import { startControlPlane } from "../../k8s/support/control-plane.ts";
 import { kubernetesTool } from "../../tools/kubectl-helm.ts";
-import { startMember } from "../snapshot/support.ts";
+import { startMember } from "../../tools/member.ts";
 import { ask, button, card, goTo, openPage, screenshot, shows, startConsole, treeItem } from "./support.ts";
 
 const password = "correct horse";

@@ -4,16 +4,18 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
 import type { Page } from "playwright-core";
+import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
+import { etcdctl } from "../../tools/etcdctl.ts";
+import { startMember } from "../../tools/member.ts";
 import { connect, put } from "../archive/support.ts";
-import { etcdctl, startMember } from "../snapshot/support.ts";
 import { putRegistryKeys } from "../usage/support.ts";
-import { card, goTo, openPage, scratchFolder, screenshot, shows, startConsole, treeItem } from "./support.ts";
+import { card, goTo, openPage, screenshot, shows, startConsole, treeItem } from "./support.ts";
 
 const hog = "/registry/configmaps/ns-0042/build-cache";
 
 for (const kind of ["etcdlike", "etcd"] as const) {
   test(`${kind}: the tree, search and usage of 1,000,000 keys`, async (t) => {
-    const dataDir = join(await scratchFolder(t), "data");
+    const dataDir = join(scratchFolder(t), "data");
     const loaded = await startMember(t, { kind, dataDir });
     const client = connect(t, loaded.clientUrl);
     await putRegistryKeys(client, { count: 1_000_000, valueBytes: 64, isSorted: true });

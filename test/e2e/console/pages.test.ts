@@ -8,25 +8,15 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { MemberClient } from "../../../node/client/member-client.ts";
 import { utf8 } from "../../../node/lib/bytes.ts";
 import { leaseId } from "../../../node/lib/ids.ts";
+import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
 import { codecs } from "../../../node/wire/codecs.ts";
 import { services } from "../../../node/wire/services.ts";
 import { Cluster } from "../../tools/cluster.ts";
+import { etcdctl, etcdctlCommand } from "../../tools/etcdctl.ts";
 import type { Member } from "../../tools/member.ts";
-import { toolPath } from "../../tools/toolchain.ts";
 import { connect, put, valuesOf } from "../archive/support.ts";
-import { etcdctl } from "../snapshot/support.ts";
 import { Running } from "../support/command.ts";
-import {
-  button,
-  card,
-  goTo,
-  openPage,
-  scratchFolder,
-  screenshot,
-  shows,
-  startConsole,
-  treeItem,
-} from "./support.ts";
+import { button, card, goTo, openPage, screenshot, shows, startConsole, treeItem } from "./support.ts";
 
 const config = (replicas: number) =>
   JSON.stringify({ name: "shop", replicas, regions: ["eu", "us"], id: 12 }).replace(
@@ -52,10 +42,9 @@ async function fill(t: TestContext, member: Member, client: MemberClient) {
   await etcdctl(member, "user", "grant-role", "ada", "shop");
   const contenders = [];
   for (let i = 1; i <= 2; i++) {
-    const contender = new Running(
-      [await toolPath("etcdctl"), "--endpoints", member.endpoint, "lock", "/locks/deploy", "--ttl=600"],
-      { timeoutMs: 600_000 },
-    );
+    const contender = new Running(await etcdctlCommand(member, "lock", "/locks/deploy", "--ttl=600"), {
+      timeoutMs: 600_000,
+    });
     t.after(() => contender.child.kill("SIGKILL"));
     const keys = async () => Object.keys(await valuesOf(client)).filter((key) => key.startsWith("/locks/"));
     while ((await keys()).length < i) assert.equal(contender.child.exitCode, null, contender.stderr);
@@ -73,7 +62,7 @@ for (const kind of ["etcdlike", "etcd"] as const) {
     const member = cluster.member(0).process as Member;
     const client = connect(t, member.clientUrl);
     const { before, holder } = await fill(t, member, client);
-    const snapshot = join(await scratchFolder(t), "backup.db");
+    const snapshot = join(scratchFolder(t), "backup.db");
     await etcdctl(member, "snapshot", "save", snapshot);
     const { url } = await startConsole(t, ["--cluster", "--allow-writes"], {
       ETCDCTL_ENDPOINTS: member.endpoint,
@@ -285,7 +274,7 @@ for (const kind of ["etcdlike", "etcd"] as const) {
     });
 
     await step("its snapshot is shown read-only, and leaves no files", async (t) => {
-      const scratch = await scratchFolder(t);
+      const scratch = scratchFolder(t);
       const { url, running } = await startConsole(t, ["--snapshot", snapshot, "--scratch-dir", scratch]);
       const page = await openPage(t, url);
       await shows(

@@ -2,8 +2,6 @@
 // another origin fails the test. With CONSOLE_SCREENSHOTS=DIR, the tests also save screenshots there.
 
 import assert from "node:assert/strict";
-import { mkdtemp, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, type TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -109,10 +107,4 @@ export async function ask<Name extends CallName>(
   const line: Line<ResultOf<Name>> = JSON.parse((await response.text()).trim().split("\n").at(-1) ?? "");
   if ("result" in line) return line.result;
   throw new Error("error" in line ? line.error : "the response has no result");
-}
-
-export async function scratchFolder(t: TestContext): Promise<string> {
-  const folder = await mkdtemp(join(tmpdir(), "console-test-"));
-  t.after(() => rm(folder, { recursive: true, force: true }));
-  return folder;
 }

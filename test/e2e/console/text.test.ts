@@ -7,8 +7,9 @@ import { leaseId } from "../../../node/lib/ids.ts";
 import { keyText } from "../../../node/lib/text/key-text.ts";
 import { codecs } from "../../../node/wire/codecs.ts";
 import { services } from "../../../node/wire/services.ts";
+import { etcdctl } from "../../tools/etcdctl.ts";
+import { startMember } from "../../tools/member.ts";
 import { connect } from "../archive/support.ts";
-import { etcdctl, startMember } from "../snapshot/support.ts";
 import { ask, button, card, goTo, openPage, screenshot, shows, startConsole } from "./support.ts";
 
 const markup = '<img src=x onerror=alert(1)><script>alert(2)</script><b id="planted">';

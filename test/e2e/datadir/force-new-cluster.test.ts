@@ -1,8 +1,11 @@
 // What is left of a cluster whose other members are lost for good: one member's data directory.
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { eventually } from "../../../node/lib/testing/eventually.ts";
+import { etcdctl } from "../../tools/etcdctl.ts";
 import type { MemberKind } from "../../tools/member.ts";
+import { freePort } from "../../tools/ports.ts";
 import { membersOf, TestCluster } from "../support/clusters.ts";
 import { hashKv, keyValue, put } from "../support/kv.ts";
 
@@ -26,8 +29,8 @@ for (const kind of ["etcdlike", "etcd"] as const satisfies readonly MemberKind[]
 
     for (const place of [cluster.place(1), cluster.place(2), learner]) await place.kill();
     // It leads until it notices, and takes the change into its log: no other member will ever have it.
-    const add = ["member", "add", "never", "--peer-urls", "http://127.0.0.1:1"];
-    await assert.rejects(cluster.etcdctl(survivor, [...add, "--command-timeout=3s"]));
+    const add = ["member", "add", "never", "--peer-urls", `http://127.0.0.1:${await freePort()}`];
+    await assert.rejects(etcdctl(survivor, ...add, "--command-timeout=3s"));
     const write = await survivor.client.call("Put", { key: "never", value: "committed" });
     assert.equal(write.ok, false);
     await survivor.kill();

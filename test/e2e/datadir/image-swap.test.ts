@@ -1,13 +1,18 @@
 // A cluster of three changes its program member by member, each on its own data directory, while clients write.
+
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
-import { freePort, scratchFolder } from "../../../node/lib/testing/scratch.ts";
-import { etcdctl, hashKv, makeHistory, tool } from "../snapshot/support.ts";
+import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
+import { etcdctl, tool } from "../../tools/etcdctl.ts";
+import { startMember } from "../../tools/member.ts";
+import { freePort } from "../../tools/ports.ts";
+import { hashKv, makeHistory } from "../snapshot/support.ts";
 import { ClusterLoad } from "../support/cluster-load.ts";
 import { expectAgreement, expectNoPanic, TestCluster } from "../support/clusters.ts";
+import { etcdlike } from "../support/command.ts";
 import { keyValue, put, succeed } from "../support/kv.ts";
-import { exportInPlace, offline, startOn } from "./support.ts";
+import { exportInPlace } from "./support.ts";
 
 const timeout = 300_000;
 
@@ -60,7 +65,7 @@ test("three members restore one snapshot each for itself, and are a cluster then
   timeout,
 }, async (t) => {
   const folder = scratchFolder(t);
-  const source = await startOn(t, { kind: "etcd", dataDir: join(folder, "source") });
+  const source = await startMember(t, { kind: "etcd", dataDir: join(folder, "source") });
   await makeHistory(source);
   const file = join(folder, "snapshot.db");
   await etcdctl(source, "snapshot", "save", file);
@@ -79,10 +84,10 @@ test("three members restore one snapshot each for itself, and are a cluster then
       const own = ["--initial-advertise-peer-urls", peerUrl(i), "--data-dir", dataDir];
       const restore = ["snapshot", "restore", file, ...flags, ...own, ...bump];
       if (kind === "etcd") await tool("etcdutl", ...restore);
-      else assert.equal((await offline(...restore)).code, 0);
+      else assert.equal((await etcdlike(...restore)).code, 0);
       const at = ports[i];
       assert.ok(at !== undefined);
-      return startOn(t, { kind, dataDir, ports: at, flags });
+      return startMember(t, { kind, dataDir, ports: at, flags });
     }),
   );
   const [first] = members;

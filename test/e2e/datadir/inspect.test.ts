@@ -1,17 +1,20 @@
 // `etcdlike inspect` on directories that are damaged, in use, or none.
+
 import assert from "node:assert/strict";
 import { open, readdir, readFile, rm, truncate } from "node:fs/promises";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
 import type { Inspection } from "../../../node/migrate/inspect.ts";
-import { etcdctl, tool } from "../snapshot/support.ts";
-import { offline, startOn, sums, without } from "./support.ts";
+import { etcdctl, tool } from "../../tools/etcdctl.ts";
+import { startMember } from "../../tools/member.ts";
+import { etcdlike } from "../support/command.ts";
+import { sums, without } from "./support.ts";
 
 async function inspect(
   dataDir: string,
 ): Promise<{ readonly code: number | null; readonly seen: Inspection }> {
-  const { code, stdout, stderr } = await offline("inspect", dataDir);
+  const { code, stdout, stderr } = await etcdlike("inspect", dataDir);
   assert.equal(stderr, "");
   return { code, seen: JSON.parse(stdout) as Inspection };
 }
@@ -20,7 +23,7 @@ async function inspect(
 async function filled(t: TestContext): Promise<string> {
   const dataDir = join(scratchFolder(t), "data");
   const flags = ["--snapshot-count", "20", "--snapshot-catchup-entries", "5"];
-  const member = await startOn(t, { kind: "etcdlike", dataDir, flags });
+  const member = await startMember(t, { kind: "etcdlike", dataDir, flags });
   for (let i = 0; i < 40; i++) await etcdctl(member, "put", `key${i}`, "value of a key");
   await etcdctl(member, "compact", "10");
   await member.stop();
@@ -64,7 +67,7 @@ test("a sound directory is told from both sides, and a running one, and nothing 
   const lock = "member/store-1/lock.mdb";
   assert.deepEqual(without([lock], await sums(dataDir)), without([lock], before));
 
-  const member = await startOn(t, { kind: "etcdlike", dataDir });
+  const member = await startMember(t, { kind: "etcdlike", dataDir });
   await etcdctl(member, "put", "while", "it runs");
   assert.equal((await inspect(dataDir)).code, 0);
   await etcdctl(member, "put", "and", "it goes on");
@@ -115,26 +118,26 @@ test("a store that is cut short or holds a flipped byte is named, and the log is
 
 test("what is no data directory is an error, and arguments are checked", async (t) => {
   const folder = scratchFolder(t);
-  const none = await offline("inspect", folder);
+  const none = await etcdlike("inspect", folder);
   assert.equal(none.code, 1);
   assert.match(none.stderr, /^Error: \S+ is not a data directory: it has no folder \S+\/member\n$/);
-  const bare = await offline("inspect");
+  const bare = await etcdlike("inspect");
   assert.match(bare.stderr, /inspect requires exactly one data directory, got 0\n/);
-  assert.match((await offline("inspect", "--help")).stdout, /^Usage:\n {2}etcdlike inspect DIR/);
+  assert.match((await etcdlike("inspect", "--help")).stdout, /^Usage:\n {2}etcdlike inspect DIR/);
 });
 
 test("an export is refused while the member runs, into a directory with content, and from one of etcd", async (t) => {
   const folder = scratchFolder(t);
   const dataDir = join(folder, "data");
   const out = join(folder, "out");
-  const exportTo = (from: string, to: string) => offline("export-datadir", "--data-dir", from, "--out", to);
-  const member = await startOn(t, { kind: "etcdlike", dataDir });
+  const exportTo = (from: string, to: string) => etcdlike("export-datadir", "--data-dir", from, "--out", to);
+  const member = await startMember(t, { kind: "etcdlike", dataDir });
   assert.match((await exportTo(dataDir, out)).stderr, /Error: \S+\/member\/lock is held by another process/);
   await member.stop();
   assert.match((await exportTo(dataDir, folder)).stderr, /Error: "\S+" is not an empty directory/);
-  const etcd = await startOn(t, { kind: "etcd", dataDir: join(folder, "etcd") });
+  const etcd = await startMember(t, { kind: "etcd", dataDir: join(folder, "etcd") });
   await etcd.stop();
   assert.match((await exportTo(join(folder, "etcd"), out)).stderr, /holds no store of etcdlike/);
-  assert.match((await offline("export-datadir", "--out", out)).stderr, /Error: --data-dir is required\n$/);
+  assert.match((await etcdlike("export-datadir", "--out", out)).stderr, /Error: --data-dir is required\n$/);
   assert.ok(!(await readdir(folder)).includes("out"));
 });

@@ -4,21 +4,15 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
-import { TestClient } from "../../conformance/client.ts";
+import { etcdctl, tool } from "../../tools/etcdctl.ts";
 import type { Member } from "../../tools/member.ts";
-import { etcdctl, startMember, tool } from "../snapshot/support.ts";
-import { succeed } from "../support/kv.ts";
-import { offline } from "./support.ts";
+import { startMember } from "../../tools/member.ts";
+import { etcdlike } from "../support/command.ts";
+import { clientOf, succeed } from "../support/kv.ts";
 
 const flags = ["--bcrypt-cost", "4"];
 /** They are in order, and those from the third on begin with the same 4,026 bytes. The last one is etcd's longest. */
 const names = ["a", ...[4_025, 4_026, 4_027, 5_000, 32_768].map((bytes) => "n".repeat(bytes)), "z"];
-
-function clientOf(t: TestContext, member: Member): TestClient {
-  const client = new TestClient(member.endpoint);
-  t.after(() => client.close());
-  return client;
-}
 
 async function holdsAll(t: TestContext, member: Member): Promise<void> {
   const client = clientOf(t, member);
@@ -49,7 +43,7 @@ test("users and roles with long names go from etcd to us and back, by data direc
   await etcdctl(ours, "snapshot", "save", file);
   await ours.stop();
 
-  assert.equal((await offline("export-datadir", "--data-dir", dataDir, "--out", out)).code, 0);
+  assert.equal((await etcdlike("export-datadir", "--data-dir", dataDir, "--out", out)).code, 0);
   const onExport = await startMember(t, { kind: "etcd", dataDir: out, ports: ours.ports });
   await holdsAll(t, onExport);
   assert.equal((await succeed(clientOf(t, onExport), "Hash", {}))["hash"], hash);

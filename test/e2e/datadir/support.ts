@@ -4,30 +4,20 @@ import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { cp, readdir, readFile, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
-import type { TestContext } from "node:test";
 import { must } from "../../../node/lib/assert.ts";
 import { eventually } from "../../../node/lib/testing/eventually.ts";
-import { freePort } from "../../../node/lib/testing/scratch.ts";
 import { TestClient } from "../../conformance/client.ts";
 import type { Message } from "../../conformance/messages.ts";
-import { type Member, type MemberOptions, start } from "../../tools/member.ts";
-import { allKeys, etcdctl, hashKv, leaseText, makeHistory } from "../snapshot/support.ts";
-import { type Finished, runCommand } from "../support/command.ts";
+import { etcdctl } from "../../tools/etcdctl.ts";
+import type { Member } from "../../tools/member.ts";
+import { allKeys, hashKv, leaseText, makeHistory } from "../snapshot/support.ts";
+import { etcdlike, type Finished, freeListenFlags } from "../support/command.ts";
 import { succeed } from "../support/kv.ts";
-
-/** A busy machine takes its time. */
-const readyTimeoutMs = 90_000;
-const commandTimeoutMs = 120_000;
-
-/** Runs a command on files to its end. */
-export function offline(...args: readonly string[]): Promise<Finished> {
-  return runCommand(args, { timeoutMs: commandTimeoutMs });
-}
 
 /** Replaces a stopped member's data directory by its export for a real etcd. */
 export async function exportInPlace({ dataDir }: { readonly dataDir: string }): Promise<void> {
   const out = `${dataDir}.out`;
-  const { code, stderr } = await offline("export-datadir", "--data-dir", dataDir, "--out", out);
+  const { code, stderr } = await etcdlike("export-datadir", "--data-dir", dataDir, "--out", out);
   assert.equal(code, 0, stderr);
   await rm(dataDir, { recursive: true });
   await rename(out, dataDir);
@@ -43,15 +33,6 @@ export interface MemberState {
   readonly alarms: string;
   readonly members: string;
   readonly clusterId: string;
-}
-
-export async function startOn(
-  t: TestContext,
-  options: MemberOptions & { readonly dataDir: string },
-): Promise<Member> {
-  const member = await start({ readyTimeoutMs, ...options });
-  t.after(() => member.stop());
-  return member;
 }
 
 /** `lease`: hexadecimal, one of `makeHistory`. */
@@ -127,12 +108,6 @@ export function without(names: readonly string[], files: ReadonlyMap<string, str
 
 /** Runs etcdlike on a directory where it is expected to end by itself. */
 export async function runOn(dataDir: string, ...flags: readonly string[]): Promise<Finished> {
-  const [client, peer] = [await freePort(), await freePort()].map((port) => `http://127.0.0.1:${port}`);
-  return runCommand(
-    [
-      ...["--data-dir", dataDir, "--listen-client-urls", `${client}`, "--advertise-client-urls", `${client}`],
-      ...["--listen-peer-urls", `${peer}`, "--termination-log", join(dataDir, "..", "last-words"), ...flags],
-    ],
-    { timeoutMs: commandTimeoutMs },
-  );
+  const lastWords = ["--termination-log", join(dataDir, "..", "last-words")];
+  return etcdlike("--data-dir", dataDir, ...(await freeListenFlags()), ...lastWords, ...flags);
 }

@@ -1,13 +1,15 @@
 // A takeover that is cut short, at any time: the next start does it again or finds it done, and the original stays.
+
 import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
-import { freePort, scratchFolder } from "../../../node/lib/testing/scratch.ts";
-import { hashKv, tool } from "../snapshot/support.ts";
-import { startCommand } from "../support/command.ts";
-import { startOn } from "./support.ts";
+import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
+import { tool } from "../../tools/etcdctl.ts";
+import { startMember } from "../../tools/member.ts";
+import { hashKv } from "../snapshot/support.ts";
+import { freeListenFlags, startCommand } from "../support/command.ts";
 
 const timeout = 300_000;
 
@@ -16,7 +18,7 @@ test("a member killed while it takes over a large store does it again, and the o
 }, async (t) => {
   const folder = scratchFolder(t);
   const dataDir = join(folder, "data");
-  const etcd = await startOn(t, { kind: "etcd", dataDir });
+  const etcd = await startMember(t, { kind: "etcd", dataDir });
   const load = [
     "put",
     "--total",
@@ -34,8 +36,7 @@ test("a member killed while it takes over a large store does it again, and the o
   await etcd.stop();
   const db = await readFile(join(dataDir, "member/snap/db"));
 
-  const url = `http://127.0.0.1:${await freePort()}`;
-  const flags = ["--data-dir", dataDir, "--listen-client-urls", url, "--advertise-client-urls", url];
+  const flags = ["--data-dir", dataDir, ...(await freeListenFlags())];
   let wasCut = 0;
   for (const afterMs of [0, 30, 100, 200, 400, 800]) {
     const running = startCommand(flags, { timeoutMs: timeout });
@@ -47,7 +48,7 @@ test("a member killed while it takes over a large store does it again, and the o
     wasCut++;
   }
   assert.ok(wasCut > 0, "it was cut short once at least");
-  const ours = await startOn(t, { kind: "etcdlike", dataDir, ports });
+  const ours = await startMember(t, { kind: "etcdlike", dataDir, ports });
   assert.equal(await hashKv(ours), hash);
   assert.ok(db.equals(await readFile(join(dataDir, "member/snap/db"))));
 });

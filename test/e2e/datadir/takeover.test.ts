@@ -6,23 +6,16 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { exitCodes } from "../../../node/lib/fatal.ts";
 import { eventually } from "../../../node/lib/testing/eventually.ts";
-import { freePort, scratchFolder } from "../../../node/lib/testing/scratch.ts";
+import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
 import { TestClient } from "../../conformance/client.ts";
+import { etcdctl, tool } from "../../tools/etcdctl.ts";
 import type { Member } from "../../tools/member.ts";
-import { etcdctl, hashKv, tool } from "../snapshot/support.ts";
-import { logLines } from "../support/command.ts";
+import { startMember } from "../../tools/member.ts";
+import { freePort } from "../../tools/ports.ts";
+import { hashKv } from "../snapshot/support.ts";
+import { etcdlike, logLines } from "../support/command.ts";
 import { succeed } from "../support/kv.ts";
-import {
-  clusterVersionIs,
-  copyOf,
-  fill,
-  offline,
-  runOn,
-  startOn,
-  stateOf,
-  sums,
-  without,
-} from "./support.ts";
+import { clusterVersionIs, copyOf, fill, runOn, stateOf, sums, without } from "./support.ts";
 
 const lockFile = "member/lock";
 
@@ -36,7 +29,7 @@ for (const ending of ["stop", "kill"] as const) {
       const folder = scratchFolder(t);
       const dataDir = join(folder, "data");
       const flags = ["--snapshot-count", "20"];
-      const before = await startOn(t, { kind: "etcd", tool: name, dataDir, flags });
+      const before = await startMember(t, { kind: "etcd", tool: name, dataDir, flags });
       const { ports } = before;
       const lease = await fill(before);
       // etcd 3.5 does not say of which revision its answer is.
@@ -44,13 +37,13 @@ for (const ending of ["stop", "kill"] as const) {
       await before[ending]();
 
       const reference = await copyOf(dataDir, join(folder, "reference"));
-      const etcd = await startOn(t, { kind: "etcd", tool: nextName, dataDir: reference, ports });
+      const etcd = await startMember(t, { kind: "etcd", tool: nextName, dataDir: reference, ports });
       await clusterVersionIs(etcd, `${next}.0`);
       const expected = await stateOf(etcd, lease);
       await etcd.stop();
 
       const db = await readFile(join(dataDir, "member/snap/db"));
-      const ours = await startOn(t, { kind: "etcdlike", dataDir, ports });
+      const ours = await startMember(t, { kind: "etcdlike", dataDir, ports });
       await clusterVersionIs(ours, `${next}.0`);
       assert.deepEqual(await stateOf(ours, lease), expected);
       assert.equal((await hashKv(ours)).split(", ")[0], hash);
@@ -61,16 +54,16 @@ for (const ending of ["stop", "kill"] as const) {
       await ours.stop();
 
       // The next start finds the original still there, and it is behind.
-      const again = await startOn(t, { kind: "etcdlike", dataDir, ports });
+      const again = await startMember(t, { kind: "etcdlike", dataDir, ports });
       assert.equal(await hashKv(again), later);
       const swapped = await stateOf(again, lease);
       await again.stop();
 
       const out = join(folder, "out");
-      const exported = await offline("export-datadir", "--data-dir", dataDir, "--out", out);
+      const exported = await etcdlike("export-datadir", "--data-dir", dataDir, "--out", out);
       assert.equal(exported.code, 0, exported.stderr);
       const env = { ETCD_VERIFY: "all" };
-      const back = await startOn(t, { kind: "etcd", tool: nextName, dataDir: out, ports, env });
+      const back = await startMember(t, { kind: "etcd", tool: nextName, dataDir: out, ports, env });
       assert.deepEqual(await stateOf(back, lease), swapped);
       assert.equal(await etcdctl(back, "get", "--print-value-only", "after"), "the swap\n");
       await etcdctl(back, "put", "back", "again");
@@ -87,7 +80,7 @@ for (const [version, name] of [
     const dataDir = join(folder, "data");
     // Nothing is written to the store before the end, which is a kill: members, versions and keys are in the log only.
     const flags = ["--backend-batch-interval", "1h", "--backend-batch-limit", "1000000"];
-    const before = await startOn(t, { kind: "etcd", tool: name, dataDir, flags });
+    const before = await startMember(t, { kind: "etcd", tool: name, dataDir, flags });
     const { ports } = before;
     await clusterVersionIs(before, `${version}.0`);
     const granted = await etcdctl(before, "lease", "grant", "3000");
@@ -95,15 +88,15 @@ for (const [version, name] of [
     for (let i = 0; i < 30; i++)
       await etcdctl(before, "put", `key${i % 12}`, `value${i}`, `--lease=${lease}`);
     await before.kill();
-    const { log, store } = JSON.parse((await offline("inspect", dataDir)).stdout);
+    const { log, store } = JSON.parse((await etcdlike("inspect", dataDir)).stdout);
     assert.ok(log.commit - (store.appliedIndex ?? 0) > 25, JSON.stringify({ log, store }));
 
     const reference = await copyOf(dataDir, join(folder, "reference"));
-    const etcd = await startOn(t, { kind: "etcd", dataDir: reference, ports });
+    const etcd = await startMember(t, { kind: "etcd", dataDir: reference, ports });
     await clusterVersionIs(etcd, "3.6.0");
     const expected = await stateOf(etcd, lease);
     await etcd.stop();
-    const ours = await startOn(t, { kind: "etcdlike", dataDir, ports });
+    const ours = await startMember(t, { kind: "etcdlike", dataDir, ports });
     await clusterVersionIs(ours, "3.6.0");
     assert.deepEqual(await stateOf(ours, lease), expected);
   });
@@ -112,7 +105,7 @@ for (const [version, name] of [
 test("a 3.7 member that was lowered to 3.6 is taken over at 3.6", async (t) => {
   const folder = scratchFolder(t);
   const dataDir = join(folder, "data");
-  const etcd = await startOn(t, { kind: "etcd", tool: "etcd-3.7", dataDir });
+  const etcd = await startMember(t, { kind: "etcd", tool: "etcd-3.7", dataDir });
   const { ports } = etcd;
   const lease = await fill(etcd);
   await clusterVersionIs(etcd, "3.7.0");
@@ -122,11 +115,11 @@ test("a 3.7 member that was lowered to 3.6 is taken over at 3.6", async (t) => {
   await etcd.stop();
 
   const reference = await copyOf(dataDir, join(folder, "reference"));
-  const real = await startOn(t, { kind: "etcd", dataDir: reference, ports });
+  const real = await startMember(t, { kind: "etcd", dataDir: reference, ports });
   await downgradeIsOver(real);
   const expected = await stateOf(real, lease);
   await real.stop();
-  const ours = await startOn(t, { kind: "etcdlike", dataDir, ports });
+  const ours = await startMember(t, { kind: "etcdlike", dataDir, ports });
   await downgradeIsOver(ours);
   const after = await stateOf(ours, lease);
   assert.deepEqual(after, expected);
@@ -151,7 +144,7 @@ async function downgradeIsOver({ endpoint }: Member): Promise<void> {
 test("a directory with users is taken over with them, and goes back with them", async (t) => {
   const folder = scratchFolder(t);
   const dataDir = join(folder, "data");
-  const etcd = await startOn(t, { kind: "etcd", dataDir });
+  const etcd = await startMember(t, { kind: "etcd", dataDir });
   const { ports } = etcd;
   await etcdctl(etcd, "put", "key", "value");
   await etcdctl(etcd, "user", "add", "root:secret");
@@ -162,18 +155,18 @@ test("a directory with users is taken over with them, and goes back with them", 
     await assert.rejects(etcdctl(member, "get", "key"), /user name is empty/);
     assert.match(await etcdctl(member, "--user", "root:secret", "get", "key"), /^key\nvalue\n/);
   };
-  const ours = await startOn(t, { kind: "etcdlike", dataDir, ports });
+  const ours = await startMember(t, { kind: "etcdlike", dataDir, ports });
   await expectGuarded(ours);
   await ours.stop();
   const out = join(folder, "exported");
-  const { code, stderr } = await offline("export-datadir", "--data-dir", dataDir, "--out", out);
+  const { code, stderr } = await etcdlike("export-datadir", "--data-dir", dataDir, "--out", out);
   assert.equal(code, 0, stderr);
-  await expectGuarded(await startOn(t, { kind: "etcd", dataDir: out, ports }));
+  await expectGuarded(await startMember(t, { kind: "etcd", dataDir: out, ports }));
 });
 
 test("a cluster that etcdutl restored with other members is taken over, before and after etcd ran on it", async (t) => {
   const folder = scratchFolder(t);
-  const source = await startOn(t, { kind: "etcd", dataDir: join(folder, "source") });
+  const source = await startMember(t, { kind: "etcd", dataDir: join(folder, "source") });
   await etcdctl(source, "put", "a", "1");
   await etcdctl(source, "snapshot", "save", join(folder, "s.db"));
   await source.stop();
@@ -183,9 +176,9 @@ test("a cluster that etcdutl restored with other members is taken over, before a
   const restore = ["snapshot", "restore", join(folder, "s.db"), `--data-dir=${dataDir}`];
   await tool("etcdutl", ...restore, ...cluster, "--initial-cluster-token=restored");
   const unused = await copyOf(dataDir, join(folder, "unused"));
-  await (await startOn(t, { kind: "etcd", dataDir, ports })).stop();
+  await (await startMember(t, { kind: "etcd", dataDir, ports })).stop();
   for (const one of [unused, dataDir]) {
-    const ours = await startOn(t, { kind: "etcdlike", dataDir: one, ports });
+    const ours = await startMember(t, { kind: "etcdlike", dataDir: one, ports });
     await etcdctl(ours, "put", "b", "2");
     assert.equal(await etcdctl(ours, "get", "--print-value-only", "a"), "1\n");
     await ours.stop();
@@ -204,30 +197,35 @@ test("v2 keys of etcd 3.5 are rejected in the WAL and in a snapshot, and the adv
     assert.match(stderr, text);
     assert.deepEqual(without([lockFile], await sums(dataDir)), without([lockFile], files));
   };
-  const first = await startOn(t, { ...old, flags: ["--enable-v2"] });
+  const first = await startMember(t, { ...old, flags: ["--enable-v2"] });
   const { ports } = first;
   const body = new URLSearchParams({ value: "only copy" });
   assert.ok((await fetch(`${first.clientUrl}/v2/keys/shop/network`, { method: "PUT", body })).ok);
   await first.stop();
   await expectRejected(/disallowed v2 WAL.*PUT \/shop\/network/, skip);
 
-  const second = await startOn(t, { ...old, ports, flags: ["--snapshot-count=1"] });
+  const second = await startMember(t, { ...old, ports, flags: ["--snapshot-count=1"] });
   await etcdctl(second, "put", "a", "1");
   await second.stop();
   await expectRejected(/disallowed custom content in v2store.*\.snap has data of the v2 API \(\/shop\)/);
   await expectRejected(/disallowed custom content in v2store/, "--v2-deprecation=gone");
 
-  const dropping = await startOn(t, { kind: "etcdlike", dataDir, ports, flags: [skip] });
+  const dropping = await startMember(t, { kind: "etcdlike", dataDir, ports, flags: [skip] });
   assert.match(await readFile(dropping.logFile, "utf8"), /"warn".*dropping v2store content.*\/shop/);
   await dropping.stop();
-  const ours = await startOn(t, { kind: "etcdlike", dataDir, ports });
+  const ours = await startMember(t, { kind: "etcdlike", dataDir, ports });
   assert.equal(await etcdctl(ours, "get", "--print-value-only", "a"), "1\n");
 });
 
 test("a snapshot with v2 keys from a 3.5 leader is installed only when the flag drops them", async (t) => {
   const folder = scratchFolder(t);
   const flags = ["--enable-v2", "--snapshot-count=1"];
-  const leader = await startOn(t, { kind: "etcd", tool: "etcd-3.5", dataDir: join(folder, "leader"), flags });
+  const leader = await startMember(t, {
+    kind: "etcd",
+    tool: "etcd-3.5",
+    dataDir: join(folder, "leader"),
+    flags,
+  });
   const body = new URLSearchParams({ value: "only copy" });
   assert.ok((await fetch(`${leader.clientUrl}/v2/keys/shop`, { method: "PUT", body })).ok);
   await etcdctl(leader, "put", "a", "1");
@@ -238,8 +236,8 @@ test("a snapshot with v2 keys from a 3.5 leader is installed only when the flag 
   const joining = ["--name=new", cluster, "--initial-cluster-state=existing"];
   const learner = { kind: "etcdlike", dataDir: join(folder, "learner"), ports } as const;
   const readyText = "disallowed custom content in v2store";
-  await (await startOn(t, { ...learner, flags: joining, readyText })).stop();
-  const ours = await startOn(t, {
+  await (await startMember(t, { ...learner, flags: joining, readyText })).stop();
+  const ours = await startMember(t, {
     ...learner,
     flags: [...joining, "--v2-deprecation=write-only-skip-check"],
   });
@@ -249,7 +247,7 @@ test("a snapshot with v2 keys from a 3.5 leader is installed only when the flag 
 test("a directory on which a real etcd runs is refused as locked", async (t) => {
   const folder = scratchFolder(t);
   const dataDir = join(folder, "data");
-  const etcd = await startOn(t, { kind: "etcd", dataDir });
+  const etcd = await startMember(t, { kind: "etcd", dataDir });
   const refused = await runOn(dataDir);
   assert.equal(refused.code, exitCodes.LOCKED, refused.stderr);
   assert.match(refused.stderr, /held by a running etcd/);
@@ -259,29 +257,29 @@ test("a directory on which a real etcd runs is refused as locked", async (t) => 
 test("when a real etcd ran again in between, what it acknowledged is there", async (t) => {
   const folder = scratchFolder(t);
   const dataDir = join(folder, "data");
-  const first = await startOn(t, { kind: "etcd", dataDir });
+  const first = await startMember(t, { kind: "etcd", dataDir });
   const { ports } = first;
   await etcdctl(first, "put", "a", "etcd");
   await first.stop();
-  const ours = await startOn(t, { kind: "etcdlike", dataDir, ports });
+  const ours = await startMember(t, { kind: "etcdlike", dataDir, ports });
   await etcdctl(ours, "put", "b", "ours");
   await ours.kill();
 
   // Our log is etcd's: what we acknowledged is there for it, too. It releases segments that we would have needed.
   const flags = ["--snapshot-count", "20", "--experimental-snapshot-catchup-entries", "5"];
-  const between = await startOn(t, { kind: "etcd", dataDir, ports, flags });
+  const between = await startMember(t, { kind: "etcd", dataDir, ports, flags });
   assert.equal(await etcdctl(between, "get", "--print-value-only", "b"), "ours\n");
   for (let i = 0; i < 50; i++) await etcdctl(between, "put", "c", `etcd ${i}`);
   const hash = await hashKv(between);
   await between.stop();
 
-  const again = await startOn(t, { kind: "etcdlike", dataDir, ports });
+  const again = await startMember(t, { kind: "etcdlike", dataDir, ports });
   assert.equal(await hashKv(again), hash);
   assert.equal(await etcdctl(again, "get", "--print-value-only", "c"), "etcd 49\n");
   const messages = logLines(await readFile(again.logFile, "utf8")).map(({ msg }) => msg);
   assert.ok(messages.includes("took over the store of a real etcd"));
   await again.stop();
-  const inspected = await offline("inspect", dataDir);
+  const inspected = await etcdlike("inspect", dataDir);
   assert.equal(JSON.parse(inspected.stdout).kind, "etcdlike");
 });
 
@@ -289,12 +287,12 @@ test("a store behind the newest snapshot of its log is refused, and so is one th
   const folder = scratchFolder(t);
   const dataDir = join(folder, "data");
   const db = join(dataDir, "member/snap/db");
-  const etcd = await startOn(t, { kind: "etcd", dataDir, flags: ["--snapshot-count", "20"] });
+  const etcd = await startMember(t, { kind: "etcd", dataDir, flags: ["--snapshot-count", "20"] });
   const { ports } = etcd;
   await etcdctl(etcd, "put", "a", "1");
   await etcd.stop();
   const stale = await readFile(db);
-  const again = await startOn(t, { kind: "etcd", dataDir, ports, flags: ["--snapshot-count", "20"] });
+  const again = await startMember(t, { kind: "etcd", dataDir, ports, flags: ["--snapshot-count", "20"] });
   for (let i = 0; i < 50; i++) await etcdctl(again, "put", "a", `${i}`);
   await again.stop();
 
@@ -309,7 +307,7 @@ test("a store behind the newest snapshot of its log is refused, and so is one th
   const cut = await runOn(dataDir);
   assert.equal(cut.code, exitCodes.STORE_DAMAGED, cut.stderr);
   assert.match(cut.stderr, /snap\/db: the file has 8192 bytes/);
-  const inspected = await offline("inspect", dataDir);
+  const inspected = await etcdlike("inspect", dataDir);
   assert.equal(inspected.code, 1);
   const { log, problems } = JSON.parse(inspected.stdout);
   assert.ok(log.commit > 50);
@@ -317,7 +315,7 @@ test("a store behind the newest snapshot of its log is refused, and so is one th
 
   await rm(db);
   await writeFile(db, newest);
-  const ours = await startOn(t, { kind: "etcdlike", dataDir, ports });
+  const ours = await startMember(t, { kind: "etcdlike", dataDir, ports });
   assert.equal(await etcdctl(ours, "get", "--print-value-only", "a"), "49\n");
 });
 
@@ -325,23 +323,23 @@ test("a snapshot that etcd received and did not put into place is what counts (W
   const folder = scratchFolder(t);
   const dataDir = join(folder, "data");
   const flags = ["--snapshot-count", "20"];
-  const etcd = await startOn(t, { kind: "etcd", dataDir, flags });
+  const etcd = await startMember(t, { kind: "etcd", dataDir, flags });
   const { ports } = etcd;
   await etcdctl(etcd, "put", "a", "1");
   await etcd.stop();
   const db = join(dataDir, "member/snap/db");
   const stale = await readFile(db);
-  const again = await startOn(t, { kind: "etcd", dataDir, ports, flags });
+  const again = await startMember(t, { kind: "etcd", dataDir, ports, flags });
   for (let i = 0; i < 50; i++) await etcdctl(again, "put", "a", `${i}`);
   await again.stop();
-  const { snapshot } = JSON.parse((await offline("inspect", dataDir)).stdout);
+  const { snapshot } = JSON.parse((await etcdlike("inspect", dataDir)).stdout);
   // The store that came with the snapshot, under the name under which etcd receives it.
   await writeFile(
     join(dataDir, "member/snap", `${snapshot.index.toString(16).padStart(16, "0")}.snap.db`),
     await readFile(db),
   );
   await writeFile(db, stale);
-  const ours = await startOn(t, { kind: "etcdlike", dataDir, ports });
+  const ours = await startMember(t, { kind: "etcdlike", dataDir, ports });
   assert.equal(await etcdctl(ours, "get", "--print-value-only", "a"), "49\n");
   assert.ok(stale.equals(await readFile(db)));
 });
@@ -357,7 +355,7 @@ test("a real etcd opens the log and the snapshot files of a member that has rele
     "--wal-segment-bytes",
     "65536",
   ];
-  const ours = await startOn(t, { kind: "etcdlike", dataDir, flags });
+  const ours = await startMember(t, { kind: "etcdlike", dataDir, flags });
   const { ports } = ours;
   const load = ["put", "--total", "600", "--val-size", "1000", "--key-space-size", "100"];
   await tool("benchmark", "--endpoints", ours.endpoint, ...load);
@@ -368,8 +366,8 @@ test("a real etcd opens the log and the snapshot files of a member that has rele
   );
   assert.ok(!segments.some((name) => name.startsWith("0000000000000000-")), segments.join());
   const out = join(folder, "out");
-  const exported = await offline("export-datadir", "--data-dir", dataDir, "--out", out);
+  const exported = await etcdlike("export-datadir", "--data-dir", dataDir, "--out", out);
   assert.equal(exported.code, 0, exported.stderr);
-  const etcd = await startOn(t, { kind: "etcd", dataDir: out, ports, env: { ETCD_VERIFY: "all" } });
+  const etcd = await startMember(t, { kind: "etcd", dataDir: out, ports, env: { ETCD_VERIFY: "all" } });
   assert.equal(await hashKv(etcd), hash);
 });

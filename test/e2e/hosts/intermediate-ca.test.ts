@@ -1,5 +1,6 @@
 // A CA file may hold an intermediate without its root, as cert-manager writes it. Go accepts that, and OpenSSL only
 // when asked to. Each of our clients has to accept it, and still reject a certificate of the intermediate's sibling.
+
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
@@ -12,7 +13,7 @@ import { RegistryClient } from "../../../node/network/discovery/registry-client.
 import { Authority } from "../../../node/network/tls/testing/authority.ts";
 import { createTransport } from "../../../operator/kube/transport.ts";
 import { GrpcMembers } from "../../../operator/member/grpc-members.ts";
-import { start } from "../../tools/member.ts";
+import { startMember } from "../../tools/member.ts";
 import { freePorts } from "../../tools/ports.ts";
 import { runCommand } from "../support/command.ts";
 
@@ -27,7 +28,7 @@ test("an intermediate CA is a trust anchor", async (t) => {
   const ports = await freePorts();
   const address = `127.0.0.1:${ports.client}`;
   const url = `https://${address}`;
-  const member = await start({
+  await startMember(t, {
     kind: "etcdlike",
     ports,
     flags: [
@@ -35,7 +36,6 @@ test("an intermediate CA is a trust anchor", async (t) => {
       ...["--cert-file", certFile, "--key-file", keyFile, "--trusted-ca-file", authority.caFile],
     ],
   });
-  t.after(() => member.stop());
   const web = createServer({ cert: read(certFile), key: read(keyFile) }, ({ url }, response) => {
     if (url === "/version") response.end("{}");
     else response.writeHead(404).end();

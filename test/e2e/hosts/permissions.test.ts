@@ -1,4 +1,5 @@
 // Volumes differ in what they permit. These tests need root, to run members as other users.
+
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { chmodSync, mkdirSync } from "node:fs";
@@ -6,9 +7,9 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
 import { TestClient } from "../../conformance/client.ts";
-import { start } from "../../tools/member.ts";
+import { start, startMember } from "../../tools/member.ts";
 import { binPath, nodePath, Running } from "../support/command.ts";
-import { keyValue, put, succeed } from "../support/kv.ts";
+import { clientOf, keyValue, put, succeed } from "../support/kv.ts";
 
 const group = 41000;
 const asUser = (uid: number) => ["setpriv", `--reuid=${uid}`, `--regid=${group}`, "--clear-groups"] as const;
@@ -24,17 +25,18 @@ test("another user of the group serves and defragments the data, as with fsGroup
   execFileSync("chown", ["-R", `41001:${group}`, volume]);
   execFileSync("chmod", ["-R", "g+rwX", volume]);
 
-  const second = await start({ kind: "etcdlike", dataDir, prefix: ["env", "-C", "/", ...asUser(41002)] });
-  t.after(() => second.stop());
-  const client = new TestClient(second.endpoint);
-  t.after(() => client.close());
+  const second = await startMember(t, {
+    kind: "etcdlike",
+    dataDir,
+    prefix: ["env", "-C", "/", ...asUser(41002)],
+  });
+  const client = clientOf(t, second);
   await succeed(client, "Defragment", {});
   assert.equal(await keyValue(client, "a"), "b");
 });
 
 test("a snapshot is saved and restored below a directory that can be written but not read", async (t) => {
-  const member = await start({ kind: "etcdlike" });
-  t.after(() => member.stop());
+  const member = await startMember(t, { kind: "etcdlike" });
   const scratch = scratchFolder(t);
   const drop = join(scratch, "drop");
   mkdirSync(drop);

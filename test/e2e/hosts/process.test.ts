@@ -7,9 +7,10 @@ import { createServer } from "node:http";
 import { type AddressInfo, connect } from "node:net";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { freePort, scratchFolder } from "../../../node/lib/testing/scratch.ts";
+import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
 import { bundledProgram, sourceProgram } from "../../tools/bundle.ts";
-import { start } from "../../tools/member.ts";
+import { startMember } from "../../tools/member.ts";
+import { freePort } from "../../tools/ports.ts";
 import { secureListener } from "../../tools/secure.ts";
 import { TestCluster } from "../support/clusters.ts";
 import { logLines, nodePath, Running, runCommand } from "../support/command.ts";
@@ -20,8 +21,7 @@ const inspectorOnFreePort = { NODE_OPTIONS: "--inspect-port=127.0.0.1:0" };
 
 for (const kind of ["etcd", "etcdlike"] as const) {
   test(`${kind} ignores user signals`, async (t) => {
-    const member = await start({ kind, env: inspectorOnFreePort });
-    t.after(() => member.stop());
+    const member = await startMember(t, { kind, env: inspectorOnFreePort });
     for (const signal of ignoredSignals) {
       process.kill(member.pid, signal);
       assert.equal((await fetch(`${member.clientUrl}/version`)).status, 200, signal);
@@ -32,8 +32,7 @@ for (const kind of ["etcd", "etcdlike"] as const) {
   test(`${kind} does not warn about probes`, async (t) => {
     const secure = await secureListener();
     t.after(() => secure.remove());
-    const member = await start({ kind, ports: secure.ports, flags: secure.flags });
-    t.after(() => member.stop());
+    const member = await startMember(t, { kind, ports: secure.ports, flags: secure.flags });
     const lines = () => logLines(readFileSync(member.logFile, "utf8"));
     const isAboutProbe = ({ level, msg }: Record<string, unknown>) =>
       level !== "info" && /rejected|health/i.test(String(msg));
@@ -119,7 +118,6 @@ test("a member without /proc serves its metrics", async (t) => {
      Object.defineProperty(process, "platform", { get: () => platform() });`,
   );
   const prefix = ["unshare", "--mount", "sh", "-c", 'mount -t tmpfs none /proc && exec "$@"', "-"];
-  const member = await start({ kind: "etcdlike", env, prefix, program: sourceProgram });
-  t.after(() => member.stop());
+  const member = await startMember(t, { kind: "etcdlike", env, prefix, program: sourceProgram });
   assert.match(await (await fetch(`${member.clientUrl}/metrics`)).text(), /^os_fd_used 0$/m);
 });

@@ -1,8 +1,11 @@
 // We have no gateway and no grpc-proxy. The docs and the commands' errors send people to etcd's, so these have to work.
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { eventually } from "../../../node/lib/testing/eventually.ts";
-import { freePort, scratchFolder } from "../../../node/lib/testing/scratch.ts";
+import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
+import { etcdctl, etcdctlCommand } from "../../tools/etcdctl.ts";
+import { freePort } from "../../tools/ports.ts";
 import { toolPath } from "../../tools/toolchain.ts";
 import { TestCluster } from "../support/clusters.ts";
 import { Running, runCommand } from "../support/command.ts";
@@ -24,21 +27,18 @@ for (const word of ["gateway", "grpc-proxy"]) {
       timeoutMs,
     });
     t.after(() => proxy.child.kill("SIGKILL"));
-    const etcdctl = await toolPath("etcdctl");
-    const begin = (...words: string[]) =>
-      new Running([etcdctl, `--endpoints=${address}`, "--command-timeout=60s", ...words], { timeoutMs });
-    const run = async (...words: string[]): Promise<string> => {
-      const { code, stdout, stderr } = await begin(...words).finished;
-      assert.equal(code, 0, `${words}: ${stderr}`);
-      return stdout;
-    };
+    const run = (...words: string[]) => etcdctl(address, ...words);
     await eventually(
       "the proxy to serve",
-      async () => (await begin("get", "a").finished).code === 0,
+      () =>
+        run("get", "a").then(
+          () => true,
+          () => false,
+        ),
       timeoutMs,
     );
 
-    const watch = begin("watch", "a", "--rev=1");
+    const watch = new Running(await etcdctlCommand(address, "watch", "a", "--rev=1"), { timeoutMs });
     t.after(() => watch.child.kill("SIGKILL"));
     const lease = (await run("lease", "grant", "600")).split(" ")[1] ?? "";
     await run("put", "a", "first", `--lease=${lease}`);
@@ -52,6 +52,6 @@ for (const word of ["gateway", "grpc-proxy"]) {
     await run("user", "add", "root:secret");
     await run("auth", "enable");
     assert.equal(await run("--user=root:secret", "put", "b", "c"), "OK\n");
-    assert.equal((await begin("put", "b", "d").finished).code, 1);
+    await assert.rejects(run("put", "b", "d"), { code: 1 });
   });
 }

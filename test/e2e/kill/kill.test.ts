@@ -4,6 +4,7 @@
 // etcd is fed the history, one transaction a revision, and both answer HashKV alike: at the newest revision, at
 // several older ones, and after a compaction that another kill interrupts. Without a tool that builds etcd the
 // comparison cannot be made, and the test fails.
+
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { must } from "../../../node/lib/assert.ts";
@@ -11,7 +12,7 @@ import { SeededRandom } from "../../../node/lib/random.ts";
 import { isFull } from "../../../node/lib/testing/mode.ts";
 import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
 import { TestClient } from "../../conformance/client.ts";
-import { type Member, start } from "../../tools/member.ts";
+import { type Member, startMember } from "../../tools/member.ts";
 import { hashKv, revisionOf, succeed } from "../support/kv.ts";
 import { type History, observe, readHistory, textOf } from "./history.ts";
 import { Load, replay } from "./load.ts";
@@ -80,10 +81,8 @@ test(`${rounds} times kill -9 under load lose nothing that was acknowledged`, as
   await compareWithEtcd(t, { dataDir, history, current, random });
 });
 
-async function startOn(t: TestContext, dataDir: string): Promise<Member> {
-  const member = await start({ kind: "etcdlike", dataDir, flags });
-  t.after(() => member.stop());
-  return member;
+function startOn(t: TestContext, dataDir: string): Promise<Member> {
+  return startMember(t, { kind: "etcdlike", dataDir, flags });
 }
 
 /** Acknowledged writes at their revisions, and nothing else but whole unanswered ones. Returns how many of those. */
@@ -120,8 +119,7 @@ async function compareWithEtcd(
   t: TestContext,
   { dataDir, history, current, random }: Replayed,
 ): Promise<void> {
-  const etcd = await start({ kind: "etcd", flags: ["--unsafe-no-fsync"] });
-  t.after(() => etcd.stop());
+  const etcd = await startMember(t, { kind: "etcd", flags: ["--unsafe-no-fsync"] });
   const reference = new TestClient(etcd.endpoint);
   for (let round = 0; round < rounds; round++) {
     await succeed(reference, "LeaseGrant", { ID: 1000 + round, TTL: leaseSeconds });
@@ -147,8 +145,7 @@ async function compareWithEtcd(
   const taken = await Promise.all(compared.map((revision) => hashKv(reference, revision)));
   reference.close();
   await etcd.kill();
-  const etcdAgain = await start({ kind: "etcd", dataDir: etcd.dataDir, ports: etcd.ports });
-  t.after(() => etcdAgain.stop());
+  const etcdAgain = await startMember(t, { kind: "etcd", dataDir: etcd.dataDir, ports: etcd.ports });
   const restarted = new TestClient(etcdAgain.endpoint);
   const afresh = await Promise.all(compared.map((revision) => hashKv(restarted, revision)));
   restarted.close();

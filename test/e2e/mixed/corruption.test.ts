@@ -1,10 +1,12 @@
 // A member whose data differ from those of the others, from its first start with them to the end of the alarm: who notices,
 // what clients see meanwhile, and how the cluster becomes whole again.
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { eventually } from "../../../node/lib/testing/eventually.ts";
 import type { Message } from "../../conformance/messages.ts";
 import { damageStore } from "../../tools/damage.ts";
+import { etcdctl } from "../../tools/etcdctl.ts";
 import type { MemberKind } from "../../tools/member.ts";
 import { expectAgreement, type Place, TestCluster } from "../support/clusters.ts";
 import { keyValue, put, revisionOf, succeed } from "../support/kv.ts";
@@ -97,7 +99,7 @@ for (const { check, kinds, leads, differs } of worlds) {
     await cluster.remove(victim, leader);
     await cluster.join(victim.kind, leader);
     await expectAgreement(cluster);
-    await cluster.etcdctl(leader, ["alarm", "disarm"]);
+    await etcdctl(leader, "alarm", "disarm");
     await put(leader.client, "a", "written again");
     await expectAgreement(cluster);
 

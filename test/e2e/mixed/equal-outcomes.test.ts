@@ -1,8 +1,10 @@
 // Requests that etcd members would apply differently or wrongly if our member proposed them as they arrive: transactions
 // that are rejected because of a range, and grants that lower a permission.
+
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import type { InputMessage, Message } from "../../conformance/messages.ts";
+import { etcdctl, etcdctlLines } from "../../tools/etcdctl.ts";
 import { expectAgreement, expectNoPanic, type Place, TestCluster } from "../support/clusters.ts";
 import { keyValue, put, succeed } from "../support/kv.ts";
 
@@ -128,13 +130,11 @@ for (const tool of ["etcd-3.5", "etcd", "etcd-3.7"]) {
       }
     });
 
-    for (const words of [
+    await etcdctlLines(ours, [
       ...["user add root:pw", "user grant-role root root", "user add web:pw", "role add web"],
       ...["user grant-role web web", "role grant-permission web read app/"],
       ...["role grant-permission web readwrite --prefix app/", "auth enable"],
-    ]) {
-      await cluster.etcdctl(ours, words.split(" "));
-    }
+    ]);
     const [web, root] = [await login(ours, "web"), await login(ours, "root")];
     await runRows(t, cluster, permissionRows, web);
 
@@ -154,7 +154,7 @@ for (const tool of ["etcd-3.5", "etcd", "etcd-3.7"]) {
       }
     });
 
-    await cluster.etcdctl(ours, ["--user=root:pw", "auth", "disable"]);
+    await etcdctl(ours, "--user=root:pw", "auth", "disable");
     await expectAgreement(cluster);
     await expectNoPanic(cluster);
   });

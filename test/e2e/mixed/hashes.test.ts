@@ -1,9 +1,11 @@
 // The operator's comparison of KV hashes during a migration, on real etcd members with a learner of ours.
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { eventually } from "../../../node/lib/testing/eventually.ts";
 import { GrpcMembers } from "../../../operator/member/grpc-members.ts";
 import type { HashResult } from "../../../operator/model/observation.ts";
+import { freePort } from "../../tools/ports.ts";
 import { ClusterLoad } from "../support/cluster-load.ts";
 import { type Place, TestCluster } from "../support/clusters.ts";
 import { put, succeed } from "../support/kv.ts";
@@ -73,7 +75,7 @@ test("the operator changes the membership of a member that rejects such changes 
   const at = { address: endpoint };
   const learnerId = async () =>
     (await members.ask(at)).roster?.members.find(({ isLearner }) => isLearner)?.id;
-  await members.addLearner(at, "http://127.0.0.1:1");
+  await members.addLearner(at, `http://127.0.0.1:${await freePort()}`);
   const id = (await learnerId()) ?? "";
   await assert.rejects(
     succeed(client, "MemberRemove", { ID: BigInt(`0x${id}`).toString() }),

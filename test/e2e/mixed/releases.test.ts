@@ -1,9 +1,11 @@
 // Every etcd release that the documentation names works as a peer: in a swap and back, as leader and follower, with
 // snapshots in both directions, and with authentication.
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { eventually } from "../../../node/lib/testing/eventually.ts";
 import type { InputMessage, Message } from "../../conformance/messages.ts";
+import { etcdctl } from "../../tools/etcdctl.ts";
 import { clusterVersionIs, exportInPlace } from "../datadir/support.ts";
 import { ClusterLoad } from "../support/cluster-load.ts";
 import { expectAgreement, expectNoPanic, type Place, TestCluster } from "../support/clusters.ts";
@@ -31,7 +33,7 @@ async function versionIs(cluster: TestCluster, version: string): Promise<void> {
 
 async function downgrade(cluster: TestCluster, from: string, to: string): Promise<void> {
   await versionIs(cluster, from);
-  await cluster.etcdctl(await cluster.leader(), ["downgrade", "enable", to]);
+  await etcdctl(await cluster.leader(), "downgrade", "enable", to);
   await versionIs(cluster, to);
   await eventually(
     `every store is at ${to}`,
@@ -115,8 +117,8 @@ for (const { version, tool } of releases) {
     const [real, ours] = [cluster.place(0), cluster.place(1)];
     const asRoot = ["--user", "root:secret"];
     await cluster.moveLeader(real);
-    await cluster.etcdctl(real, ["user", "add", "root:secret"]);
-    await cluster.etcdctl(ours, ["auth", "enable"]);
+    await etcdctl(real, "user", "add", "root:secret");
+    await etcdctl(ours, "auth", "enable");
     for (const [leader, follower] of [
       [real, ours],
       [ours, real],
@@ -128,7 +130,7 @@ for (const { version, tool } of releases) {
         ["role", "grant-permission", name, "readwrite", "mine"],
         ["user", "grant-role", name, name],
       ]) {
-        await cluster.etcdctl(follower, [...asRoot, ...args]);
+        await etcdctl(follower, ...asRoot, ...args);
       }
       const token = String(
         (await succeed(leader.client, "Authenticate", { name, password: "password" }))["token"],
@@ -156,12 +158,10 @@ for (const { version, tool } of releases) {
           (await call(follower, "LeaseTimeToLive", { ID: short["ID"] }))["grantedTTL"] === undefined,
         60_000,
       );
-      const id = /"member_id":(\d+)/.exec(
-        await cluster.etcdctl(follower, [...asRoot, "get", "a", "-w", "json"]),
-      );
-      await cluster.etcdctl(leader, [...asRoot, "move-leader", BigInt(id?.[1] ?? 0).toString(16)]);
+      const id = /"member_id":(\d+)/.exec(await etcdctl(follower, ...asRoot, "get", "a", "-w", "json"));
+      await etcdctl(leader, ...asRoot, "move-leader", BigInt(id?.[1] ?? 0).toString(16));
     }
-    await cluster.etcdctl(ours, [...asRoot, "auth", "disable"]);
+    await etcdctl(ours, ...asRoot, "auth", "disable");
     await expectSoundPeers(cluster);
   });
 }

@@ -1,13 +1,14 @@
 // What a migration needs of a member, against a real etcd with each kind of peer TLS: the check of the peer connections, the
 // second peer listener, and the block of retired peer URLs.
+
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { eventually } from "../../../node/lib/testing/eventually.ts";
 import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
 import { Authority } from "../../../node/network/tls/testing/authority.ts";
-import { type Member, type MemberOptions, start } from "../../tools/member.ts";
+import { etcdctl } from "../../tools/etcdctl.ts";
+import { type Member, type MemberOptions, startMember } from "../../tools/member.ts";
 import { freePorts } from "../../tools/ports.ts";
-import { etcdctl } from "../snapshot/support.ts";
 import { runCommand } from "../support/command.ts";
 
 /** Returns the flags for a new CA and a certificate of it, without their prefix. */
@@ -45,8 +46,7 @@ for (const [name, options, flagsOf] of sources) {
       `--initial-advertise-peer-urls=${oldUrl}`,
       `--initial-cluster=default=${oldUrl}`,
     ];
-    const old = await start({ ...options, ports, flags: [...place, ...prefixed("peer-", tls)] });
-    t.after(() => old.stop());
+    const old = await startMember(t, { ...options, ports, flags: [...place, ...prefixed("peer-", tls)] });
     await etcdctl(old, "put", "a", "1");
 
     const check = (peerUrl: string, advertised: string, seconds: number) =>
@@ -87,10 +87,11 @@ for (const [name, options, flagsOf] of sources) {
         ...prefixed("secondary-peer-", tls),
       ],
     ];
-    const joined = await start({ kind: "etcdlike", ports: own, flags });
-    t.after(() => joined.stop());
-    const succeeds = (...words: Parameters<typeof etcdctl>) =>
-      eventually(words.slice(1).join(" "), () => etcdctl(...words).then(Boolean, () => false), 60_000);
+    const joined = await startMember(t, { kind: "etcdlike", ports: own, flags });
+    const succeeds = (member: Member, ...words: string[]) =>
+      eventually(words.join(" "), () =>
+        etcdctl(member, "--command-timeout=5s", ...words).then(Boolean, () => false),
+      );
     await succeeds(old, "member", "promote", id);
     await succeeds(old, "move-leader", id);
     // etcd forwards this request to the leader's peer URL.

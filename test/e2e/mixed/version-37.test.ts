@@ -7,11 +7,14 @@ import { setTimeout as delay } from "node:timers/promises";
 import { eventually } from "../../../node/lib/testing/eventually.ts";
 import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
 import type { Message } from "../../conformance/messages.ts";
+import { etcdctl, tool } from "../../tools/etcdctl.ts";
+import { startMember } from "../../tools/member.ts";
 import { releasedProgram } from "../../tools/released.ts";
-import { clusterVersionIs, exportInPlace, fill, offline, startOn } from "../datadir/support.ts";
+import { clusterVersionIs, exportInPlace, fill } from "../datadir/support.ts";
 import { scrape } from "../observe/exposition.ts";
-import { etcdctl, hashKv, tool } from "../snapshot/support.ts";
+import { hashKv } from "../snapshot/support.ts";
 import { expectAgreement, type Place, TestCluster } from "../support/clusters.ts";
+import { etcdlike } from "../support/command.ts";
 import { put, succeed } from "../support/kv.ts";
 
 const timeout = 600_000;
@@ -54,7 +57,7 @@ test("a cluster rises to 3.7 when all members ask, stays there without the flag,
   for (const place of [second, third]) await restart(place, []);
   await allReport(cluster, "3.7.1 with data of 3.7.0");
 
-  await cluster.etcdctl(await cluster.leader(), ["downgrade", "enable", "3.6"]);
+  await etcdctl(await cluster.leader(), "downgrade", "enable", "3.6");
   await clusterVersionIs(first.process, "3.6.0");
   await delay(twoDecisionsMs);
   assert.equal(await versionsOf(first), "3.7.1 with data of 3.6.0, downgrading");
@@ -68,7 +71,7 @@ test("a cluster rises to 3.7 when all members ask, stays there without the flag,
   const [file, dataDir] = [join(folder, "snapshot.db"), join(folder, "data")];
   await etcdctl(first.process, "snapshot", "save", file);
   await tool("etcdutl", "snapshot", "restore", file, "--data-dir", dataDir);
-  assert.equal(await hashKv(await startOn(t, { kind: "etcd", dataDir })), await hashKv(first.process));
+  assert.equal(await hashKv(await startMember(t, { kind: "etcd", dataDir })), await hashKv(first.process));
 });
 
 test("after a downgrade, etcdlike 0.1.0 starts on the data, and etcd 3.6 on an export", {
@@ -76,28 +79,31 @@ test("after a downgrade, etcdlike 0.1.0 starts on the data, and etcd 3.6 on an e
 }, async (t) => {
   const dataDir = join(scratchFolder(t), "data");
   const program = await releasedProgram("2a818f9");
-  const raised = await startOn(t, { kind: "etcdlike", dataDir, flags: askFor37 });
+  const raised = await startMember(t, { kind: "etcdlike", dataDir, flags: askFor37 });
   const { ports } = raised;
   await fill(raised);
   await clusterVersionIs(raised, "3.7.0");
   const hash = await hashKv(raised);
   await raised.stop();
-  await assert.rejects(startOn(t, { kind: "etcdlike", dataDir, ports, program }), /downgrade enable 3\.6/);
+  await assert.rejects(
+    startMember(t, { kind: "etcdlike", dataDir, ports, program }),
+    /downgrade enable 3\.6/,
+  );
 
-  const lowered = await startOn(t, { kind: "etcdlike", dataDir, ports });
+  const lowered = await startMember(t, { kind: "etcdlike", dataDir, ports });
   await etcdctl(lowered, "downgrade", "enable", "3.6");
   await clusterVersionIs(lowered, "3.6.0");
   await lowered.stop();
-  const released = await startOn(t, { kind: "etcdlike", dataDir, ports, program });
+  const released = await startMember(t, { kind: "etcdlike", dataDir, ports, program });
   assert.equal(await hashKv(released), hash);
   await released.stop();
   await exportInPlace({ dataDir });
-  assert.equal(await hashKv(await startOn(t, { kind: "etcd", dataDir, ports })), hash);
+  assert.equal(await hashKv(await startMember(t, { kind: "etcd", dataDir, ports })), hash);
 });
 
 test("a snapshot of etcd 3.7 is restored at 3.7, and ours restores on both", { timeout }, async (t) => {
   const folder = scratchFolder(t);
-  let member = await startOn(t, { kind: "etcd", tool: "etcd-3.7", dataDir: join(folder, "etcd") });
+  let member = await startMember(t, { kind: "etcd", tool: "etcd-3.7", dataDir: join(folder, "etcd") });
   await fill(member);
   await clusterVersionIs(member, "3.7.0");
   const hash = await hashKv(member);
@@ -105,12 +111,12 @@ test("a snapshot of etcd 3.7 is restored at 3.7, and ours restores on both", { t
     const [file, dataDir] = [join(folder, `${name}.db`), join(folder, name)];
     await etcdctl(member, "snapshot", "save", file);
     assert.equal(
-      JSON.parse((await offline("snapshot", "status", file, "-w", "json")).stdout).version,
+      JSON.parse((await etcdlike("snapshot", "status", file, "-w", "json")).stdout).version,
       "3.7.0",
     );
-    const restored = await offline("snapshot", "restore", file, "--data-dir", dataDir);
+    const restored = await etcdlike("snapshot", "restore", file, "--data-dir", dataDir);
     assert.equal(restored.code, 0, restored.stderr);
-    member = await startOn(t, { kind: "etcdlike", dataDir });
+    member = await startMember(t, { kind: "etcdlike", dataDir });
     await clusterVersionIs(member, "3.7.0");
     assert.equal(await hashKv(member), hash);
   }
@@ -118,7 +124,7 @@ test("a snapshot of etcd 3.7 is restored at 3.7, and ours restores on both", { t
   assert.equal(stream.headers.get("x-server-version"), "3.7.1");
   const dataDir = join(folder, "back");
   await tool("etcdutl-3.7", "snapshot", "restore", join(folder, "second.db"), "--data-dir", dataDir);
-  assert.equal(await hashKv(await startOn(t, { kind: "etcd", tool: "etcd-3.7", dataDir })), hash);
+  assert.equal(await hashKv(await startMember(t, { kind: "etcd", tool: "etcd-3.7", dataDir })), hash);
 });
 
 for (const [version, name, flags] of [
@@ -148,8 +154,8 @@ async function behaviourOf(cluster: TestCluster, version: string) {
   await succeed(client, "Range", { key: "a" });
   await client.call("Range", { key: "a", revision: 1_000 });
   await succeed(client, "Txn", { success: [{ request_range: { key: "a" } }] });
-  await cluster.etcdctl(place, ["user", "add", "root:secret"]);
-  await cluster.etcdctl(place, ["auth", "enable"]);
+  await etcdctl(place, "user", "add", "root:secret");
+  await etcdctl(place, "auth", "enable");
   const isStatusPublic = (await client.call("AuthStatus", {})).ok;
   const series = [...(await scrape(process.clientUrl))]
     .filter(([family]) =>

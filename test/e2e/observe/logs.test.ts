@@ -1,5 +1,6 @@
 // People and tools search logs for etcd's lines. Each is provoked with real members here; those about single requests are
 // compared with the lines of a real etcd for the same requests.
+
 import assert from "node:assert/strict";
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -7,13 +8,12 @@ import { test } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
 import { eventually } from "../../../node/lib/testing/eventually.ts";
 import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
-import { TestClient } from "../../conformance/client.ts";
 import type { InputMessage } from "../../conformance/messages.ts";
-import { type MemberKind, start } from "../../tools/member.ts";
+import { type MemberKind, startMember } from "../../tools/member.ts";
 import { preloadLibrary } from "../../tools/preload.ts";
 import { type Place, TestCluster } from "../support/clusters.ts";
 import { logLines } from "../support/command.ts";
-import { put, succeed } from "../support/kv.ts";
+import { clientOf, put, succeed } from "../support/kv.ts";
 
 type Line = Readonly<Record<string, unknown>>;
 
@@ -157,7 +157,7 @@ test("a leader that is held up, waits for others, has an alarm or compacts says 
 
 test("a slow disk is told", { timeout }, async (t) => {
   const trigger = join(scratchFolder(t), "trigger");
-  const member = await start({
+  const member = await startMember(t, {
     kind: "etcdlike",
     readyTimeoutMs: 90_000,
     env: {
@@ -169,9 +169,7 @@ test("a slow disk is told", { timeout }, async (t) => {
       UV_USE_IO_URING: "0",
     },
   });
-  t.after(() => member.stop());
-  const client = new TestClient(member.endpoint);
-  t.after(() => client.close());
+  const client = clientOf(t, member);
   await writeFile(trigger, "");
   await put(client, "key", "value");
   await eventually("the line", async () =>

@@ -58,7 +58,7 @@ async function observe(kind: MemberKind): Promise<Observed> {
     const place = cluster.place(0);
     const url = `http://${place.endpoint}`;
     const before = await scrape(url);
-    await workAlone(cluster, place);
+    await workAlone(place);
     await workTogether(cluster, place);
     await eventually("the keys are counted, and a round trip was measured", async () => {
       const now = await scrape(url);

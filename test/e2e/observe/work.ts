@@ -3,6 +3,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { eventually } from "../../../node/lib/testing/eventually.ts";
 import type { InputMessage } from "../../conformance/messages.ts";
+import { etcdctl } from "../../tools/etcdctl.ts";
 import type { Place, TestCluster } from "../support/clusters.ts";
 import { put, revisionOf, succeed } from "../support/kv.ts";
 
@@ -16,7 +17,7 @@ export const workFlags = [
 const streamTimeoutMs = 30_000;
 
 /** Asks for everything a single member answers. An open watch is left behind. */
-export async function workAlone(cluster: TestCluster, place: Place): Promise<void> {
+export async function workAlone(place: Place): Promise<void> {
   const { client } = place;
   const call = (method: string, request: InputMessage) => succeed(client, method, request);
   for (let i = 0; i < 40; i++) await put(client, `key ${i % 20}`, "value");
@@ -55,7 +56,7 @@ export async function workAlone(cluster: TestCluster, place: Place): Promise<voi
   await call("Hash", {});
   await call("Status", {});
   await call("UserAdd", { name: "somebody", options: { no_password: true } });
-  await cluster.etcdctl(place, ["snapshot", "save", `${place.dataDir}/../${place.name}-snapshot`]);
+  await etcdctl(place, "snapshot", "save", `${place.dataDir}/../${place.name}-snapshot`);
   await call("Defragment", {});
   const url = `http://${place.endpoint}`;
   await fetch(`${url}/v3/kv/range`, { method: "POST", body: '{"key":"YQ=="}' });

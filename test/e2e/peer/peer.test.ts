@@ -1,19 +1,18 @@
 // The peer adapter beside a real etcd 3.6: it poses as another member of a static cluster.
+
 import assert from "node:assert/strict";
-import { execFile } from "node:child_process";
 import { readFile } from "node:fs/promises";
 import { type TestContext, test } from "node:test";
-import { promisify } from "node:util";
 import { utf8 } from "../../../node/lib/bytes.ts";
 import { hexId, leaseId, nodeId } from "../../../node/lib/ids.ts";
 import { eventually } from "../../../node/lib/testing/eventually.ts";
-import { freePort } from "../../../node/lib/testing/scratch.ts";
 import { PeerCalls } from "../../../node/network/peer/peer-calls.ts";
 import { codecs } from "../../../node/wire/codecs.ts";
-import { TestClient } from "../../conformance/client.ts";
-import { type Member, start } from "../../tools/member.ts";
-import { toolPath } from "../../tools/toolchain.ts";
-import { hashKv, keyValue, put, succeed } from "../support/kv.ts";
+import type { TestClient } from "../../conformance/client.ts";
+import { etcdctl } from "../../tools/etcdctl.ts";
+import { type Member, startMember } from "../../tools/member.ts";
+import { freePort } from "../../tools/ports.ts";
+import { clientOf, hashKv, keyValue, put, succeed } from "../support/kv.ts";
 import { type ClusterMember, memberId, PosingMember } from "./posing-member.ts";
 
 interface Cluster {
@@ -57,7 +56,7 @@ async function startCluster(
   const ours: PosingMember[] = [];
   for (const one of posing.slice(0, oursCount)) ours.push(await startOurs(one));
   const initialCluster = cluster.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join(",");
-  const etcd = await start({
+  const etcd = await startMember(t, {
     kind: "etcd",
     ports,
     env: { ETCD_VERIFY: "all" },
@@ -67,9 +66,7 @@ async function startCluster(
       ...flags,
     ],
   });
-  t.after(() => etcd.stop());
-  const client = new TestClient(etcd.endpoint);
-  t.after(() => client.close());
+  const client = clientOf(t, etcd);
   return {
     etcd,
     client,
@@ -225,13 +222,12 @@ test("stores travel both ways: a real etcd sends us its own, and takes it back",
   await etcd.kill();
   await eventually("we two have a leader", async () => [one, late].some((our) => our.isLeader), 20_000);
   for (const our of [one, late]) our.offerStore(snapshot, store);
-  const again = await start({
+  const again = await startMember(t, {
     kind: "etcd",
     ports: etcd.ports,
     env: { ETCD_VERIFY: "all" },
     flags: ["--initial-cluster", initialCluster, "--initial-cluster-state=existing"],
   });
-  t.after(() => again.stop());
   await eventually("it has what was in the store", async () => (await keyValue(client, "key-0")) === "value");
   assert.equal(await keyValue(client, "after"), "value");
   await put(client, "at-last", "value");
@@ -257,21 +253,19 @@ test("streams come back after etcd was killed, and a removed member is told", {
     ours.every((our) => our.valuesOf("meanwhile").length === 1),
   );
 
-  const again = await start({
+  const again = await startMember(t, {
     kind: "etcd",
     ports: etcd.ports,
     dataDir: etcd.dataDir,
     env: { ETCD_VERIFY: "all" },
     flags: ["--feature-gates=InitialCorruptCheck=true", "--strict-reconfig-check=false"],
   });
-  t.after(() => again.stop());
   await eventually("all are connected again", allConnected);
   assert.match(one.member.asked.join(), /hashkv \d/);
   await eventually("etcd caught up", async () => (await keyValue(client, "meanwhile")) === "2");
 
   const removed = ours.find((our) => !our.isLeader) as PosingMember;
-  const flags = [`--endpoints=${again.endpoint}`, "member", "remove", hexId(removed.id)];
-  await promisify(execFile)(await toolPath("etcdctl"), flags, { timeout: 20_000 });
+  await etcdctl(again, "member", "remove", hexId(removed.id));
   await eventually("the removed member hears of it", async () => removed.wasRemoved);
   assert.equal(first(ours.filter((our) => our !== removed)).wasRemoved, false);
 });

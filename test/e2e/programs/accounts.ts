@@ -1,9 +1,7 @@
 // Users for the programs under test: authentication is on, and each has a role with the rights that the documentation
 // names for it, and no others.
-import { execFile } from "node:child_process";
-import { promisify } from "node:util";
+import { etcdctl } from "../../tools/etcdctl.ts";
 import type { Member } from "../../tools/member.ts";
-import { toolPath } from "../../tools/toolchain.ts";
 
 export interface Account {
   readonly user: string;
@@ -15,36 +13,19 @@ export interface Account {
 const rootLogin = "root:root-secret";
 
 /** Runs etcdctl as root. */
-export async function asRoot(member: Member, ...args: readonly string[]): Promise<string> {
-  const flags = [
-    "--endpoints",
-    member.endpoint,
-    "--user",
-    rootLogin,
-    "--command-timeout=60s",
-    "--dial-timeout=60s",
-  ];
-  return (await promisify(execFile)(await toolPath("etcdctl"), [...flags, ...args])).stdout;
+export function asRoot(member: Member, ...args: readonly string[]): Promise<string> {
+  return etcdctl(member, "--user", rootLogin, ...args);
 }
 
 /** Makes the accounts, and enables authentication. */
 export async function enableAccounts(member: Member, accounts: readonly Account[]): Promise<void> {
-  const etcdctl = async (...args: readonly string[]) => {
-    await promisify(execFile)(await toolPath("etcdctl"), [
-      "--endpoints",
-      member.endpoint,
-      "--command-timeout=60s",
-      "--dial-timeout=60s",
-      ...args,
-    ]);
-  };
-  await etcdctl("user", "add", rootLogin);
+  await etcdctl(member, "user", "add", rootLogin);
   for (const { user, password, prefixes } of accounts) {
-    await etcdctl("role", "add", user);
+    await etcdctl(member, "role", "add", user);
     for (const prefix of prefixes)
-      await etcdctl("role", "grant-permission", user, "readwrite", "--prefix", prefix);
-    await etcdctl("user", "add", `${user}:${password}`);
-    await etcdctl("user", "grant-role", user, user);
+      await etcdctl(member, "role", "grant-permission", user, "readwrite", "--prefix", prefix);
+    await etcdctl(member, "user", "add", `${user}:${password}`);
+    await etcdctl(member, "user", "grant-role", user, user);
   }
-  await etcdctl("auth", "enable");
+  await etcdctl(member, "auth", "enable");
 }

@@ -1,12 +1,13 @@
 // Data directories that released commits wrote open whole. Each archive holds history, a compaction, a lease, and long
 // and large keys. The expected values are what etcdctl reported of the released member.
+
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { join } from "node:path";
 import { test } from "node:test";
 import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
-import { startOn } from "../datadir/support.ts";
-import { etcdctl } from "../snapshot/support.ts";
+import { etcdctl } from "../../tools/etcdctl.ts";
+import { startMember } from "../../tools/member.ts";
 
 const directories = [
   { name: "82b1ff0-stopped", hash: 1372285259, revision: 348, lease: "02e96e4c91262a64" },
@@ -26,8 +27,8 @@ for (const { name, hash, revision, lease, user } of directories) {
     execFileSync("tar", ["-xJf", join(import.meta.dirname, `${name}.tar.xz`), "-C", dataDir]);
     const login = user === undefined ? [] : ["--user", user];
     for (const before of ["", "first\n"]) {
-      const member = await startOn(t, { kind: "etcdlike", dataDir });
-      const run = (...args: readonly string[]) => etcdctl(member, "--command-timeout=60s", ...login, ...args);
+      const member = await startMember(t, { kind: "etcdlike", dataDir });
+      const run = (...args: readonly string[]) => etcdctl(member, ...login, ...args);
       assert.match(
         await run("endpoint", "hashkv", "--rev", `${revision}`),
         RegExp(`, ${hash}, ${revision}\n`),

@@ -5,17 +5,11 @@ import { copyFile, readdir, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
 import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
-import {
-  allKeys,
-  etcdctl,
-  etcdlike,
-  etcdlikeSnapshot,
-  hashKv,
-  leaseText,
-  makeHistory,
-  startMember,
-  tool,
-} from "./support.ts";
+import { etcdctl, tool } from "../../tools/etcdctl.ts";
+import { startMember } from "../../tools/member.ts";
+import { etcdlike } from "../support/command.ts";
+import { putEach } from "../support/kv.ts";
+import { allKeys, etcdlikeSnapshot, hashKv, leaseText, makeHistory } from "./support.ts";
 
 const formats = ["simple", "table", "json", "fields"];
 
@@ -127,7 +121,7 @@ test("a restore that moves the revision on equals etcdutl's", async (t) => {
 test("a snapshot taken while many write is of one moment", async (t) => {
   const folder = scratchFolder(t);
   const ours = await startMember(t, { kind: "etcdlike" });
-  for (let i = 0; i < 10; i++) await etcdctl(ours, "put", `large${i}`, "x".repeat(100_000));
+  await putEach(ours, 10, (i) => ({ key: `large${i}`, value: "x".repeat(100_000) }));
   const benchmark = tool(
     "benchmark",
     ...["--endpoints", ours.endpoint, "--conns", "2", "--clients", "20"],
@@ -192,7 +186,7 @@ test("a file without its hash is taken when told so, and one with users keeps th
   await etcdctl(etcd, "user", "grant-role", "root", "root");
   await etcdctl(etcd, "auth", "enable");
   const guarded = join(folder, "guarded.db");
-  await tool("etcdctl", "--endpoints", etcd.endpoint, "--user", "root:secret", "snapshot", "save", guarded);
+  await etcdctl(etcd, "--user", "root:secret", "snapshot", "save", guarded);
   const dataDir = join(folder, "c");
   const kept = await etcdlikeSnapshot("restore", guarded, "--data-dir", dataDir);
   assert.equal(kept.code, 0, kept.stderr);

@@ -1,26 +1,25 @@
 // A cluster for one test: its processes with a client each, what is asked of it through etcdctl, and what has to
 // hold of every cluster.
+
 import assert from "node:assert/strict";
-import { execFile } from "node:child_process";
 import { readFile } from "node:fs/promises";
 import type { TestContext } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
-import { isDeepStrictEqual, promisify } from "node:util";
+import { isDeepStrictEqual } from "node:util";
 import { must } from "../../../node/lib/assert.ts";
 import { eventually } from "../../../node/lib/testing/eventually.ts";
 import { TestClient } from "../../conformance/client.ts";
 import type { Message } from "../../conformance/messages.ts";
 import { Cluster, type ClusterMember, type ClusterOptions, type Host } from "../../tools/cluster.ts";
+import { etcdctl } from "../../tools/etcdctl.ts";
 import type { Member, MemberKind } from "../../tools/member.ts";
-import { toolPath } from "../../tools/toolchain.ts";
 import { hashKv, revisionOf, succeed } from "./kv.ts";
 
 const leaderTimeoutMs = 60_000;
 const transferTimeoutMs = 5_000;
 const pollMs = 20;
 const healthyTimeoutMs = 60_000;
-const healthyRetryMs = 500;
-const commandTimeoutMs = 60_000;
+const healthyRetryMs = 250;
 
 /** One member's place in a cluster. */
 export class Place {
@@ -105,6 +104,16 @@ export class Place {
     return { code, log };
   }
 
+  /** Starts a member that is expected to exit, before or after it is ready. Resolves to what it printed. */
+  async logOfFailedStart(): Promise<string> {
+    try {
+      await this.start();
+    } catch (error) {
+      return String(error);
+    }
+    return (await this.ended()).log;
+  }
+
   /** The member was removed, and takes no part in what others are started with. */
   forget(): void {
     this.#cluster.forget(this.#seat);
@@ -183,7 +192,7 @@ export class TestCluster {
       `${learner.name} is promoted`,
       async () => {
         try {
-          await this.etcdctl(via, ["member", "promote", id]);
+          await etcdctl(via, "member", "promote", id);
         } catch {
           // Not in sync with the leader yet, or an earlier attempt went through: the list tells.
         }
@@ -232,21 +241,12 @@ export class TestCluster {
     return this.running.filter((place) => place !== leader);
   }
 
-  /** Runs etcdctl against one member; resolves to what it prints. */
-  async etcdctl(place: Place, args: readonly string[]): Promise<string> {
-    const flags = [`--endpoints=${place.endpoint}`, "--command-timeout=30s", ...args];
-    const { stdout } = await promisify(execFile)(await toolPath("etcdctl"), flags, {
-      timeout: commandTimeoutMs,
-    });
-    return stdout;
-  }
-
   /** Members take no change of the membership before they have been connected for some seconds. */
   async #onceHealthy(via: Place, args: readonly string[]): Promise<void> {
     const end = performance.now() + healthyTimeoutMs;
     while (true) {
       try {
-        await this.etcdctl(via, args);
+        await etcdctl(via, ...args);
         return;
       } catch (error) {
         if (performance.now() > end || !String(error).includes("unhealthy cluster")) throw error;

@@ -1,7 +1,9 @@
 // Runs the command the way a user does, and sees what comes out.
+
 import { type ChildProcessWithoutNullStreams, spawn } from "node:child_process";
 import { join } from "node:path";
 import { bundledProgram, nodePath } from "../../tools/bundle.ts";
+import { freePorts } from "../../tools/ports.ts";
 
 export const checkout = join(import.meta.dirname, "..", "..", "..");
 export { nodePath };
@@ -19,7 +21,8 @@ export interface CommandOptions {
   readonly timeoutMs?: number;
 }
 
-const defaultTimeoutMs = 30_000;
+/** It only tells a hang from slowness. */
+const defaultTimeoutMs = 120_000;
 
 /** A process under test. It never outlives the test's process. */
 export class Running {
@@ -80,6 +83,22 @@ export function startCommand(flags: readonly string[], options?: CommandOptions)
 /** Runs etcdlike with flags to its end. */
 export function runCommand(flags: readonly string[], options?: CommandOptions): Promise<Finished> {
   return startCommand(flags, options).finished;
+}
+
+/** Runs a command of etcdlike, whatever its exit code. */
+export function etcdlike(...args: readonly string[]): Promise<Finished> {
+  return runCommand(args);
+}
+
+/** Flags for free client and peer ports, because the default ports may be taken. */
+export async function freeListenFlags(): Promise<readonly string[]> {
+  const { client, peer } = await freePorts();
+  const url = `http://127.0.0.1:${client}`;
+  return [
+    `--listen-client-urls=${url}`,
+    `--advertise-client-urls=${url}`,
+    `--listen-peer-urls=http://127.0.0.1:${peer}`,
+  ];
 }
 
 /** Log lines, those that are JSON; lines a program of another kind printed are left out. */

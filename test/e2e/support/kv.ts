@@ -1,8 +1,9 @@
 // Short forms of calls, for tests that are about something else.
 
+import type { TestContext } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
 import { must } from "../../../node/lib/assert.ts";
-import type { TestClient } from "../../conformance/client.ts";
+import { TestClient } from "../../conformance/client.ts";
 import type { InputMessage, Message } from "../../conformance/messages.ts";
 
 /** Asking them again changes nothing. */
@@ -10,6 +11,17 @@ const reads: ReadonlySet<string> = new Set(["Range", "LeaseTimeToLive", "LeaseLe
 const unavailable = 14;
 const readTimeoutMs = 60_000;
 const readPauseMs = 100;
+
+/** A client that is closed when the test ends. */
+export function clientOf(
+  t: TestContext,
+  { endpoint }: { readonly endpoint: string },
+  timeoutMs?: number,
+): TestClient {
+  const client = new TestClient(endpoint, timeoutMs);
+  t.after(() => client.close());
+  return client;
+}
 
 /**
  * Calls and takes nothing but success. As clients do, it repeats a read for which a member has no time or no leader:
@@ -33,6 +45,20 @@ export function revisionOf(response: Message): number {
 /** Returns the revision. */
 export async function put(client: TestClient, key: string, value: string | Uint8Array): Promise<number> {
   return revisionOf(await succeed(client, "Put", { key, value }));
+}
+
+/** Writes `count` keys in turn, which is much faster than running etcdctl for each. */
+export async function putEach(
+  { endpoint }: { readonly endpoint: string },
+  count: number,
+  requestOf: (i: number) => InputMessage,
+): Promise<void> {
+  const client = new TestClient(endpoint);
+  try {
+    for (let i = 0; i < count; i++) await succeed(client, "Put", requestOf(i));
+  } finally {
+    client.close();
+  }
 }
 
 /** The value as text; undefined where there is no key. */

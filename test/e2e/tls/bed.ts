@@ -1,16 +1,16 @@
 // Members over TLS with certificates made for the test, and what is asked of them.
+import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import type { TestContext } from "node:test";
 import { promisify } from "node:util";
 import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
 import { Authority, type IssuedPair } from "../../../node/network/tls/testing/authority.ts";
+import { etcdctl } from "../../tools/etcdctl.ts";
 import { type Member, type MemberKind, type MemberOptions, start } from "../../tools/member.ts";
 import { freePorts } from "../../tools/ports.ts";
-import { toolPath } from "../../tools/toolchain.ts";
 
 const run = promisify(execFile);
 const readyTimeoutMs = 90_000;
-const commandTimeoutMs = 60_000;
 
 export interface Bed {
   readonly folder: string;
@@ -104,23 +104,15 @@ export interface Identity {
   readonly pair?: IssuedPair;
 }
 
-export async function etcdctl(endpoint: string, identity: Identity, ...argv: string[]): Promise<string> {
-  const { ca, pair } = identity;
+export function etcdctlAs(endpoint: string, { ca, pair }: Identity, ...argv: string[]): Promise<string> {
   const trust = ca === undefined ? ["--insecure-skip-tls-verify"] : ["--cacert", ca];
   const own = pair === undefined ? [] : ["--cert", pair.certFile, "--key", pair.keyFile];
-  const flags = ["--endpoints", endpoint, "--command-timeout", "30s", ...trust, ...own];
-  const { stdout } = await run(await toolPath("etcdctl"), [...flags, ...argv], { timeout: commandTimeoutMs });
-  return stdout;
+  return etcdctl(endpoint, ...trust, ...own, ...argv);
 }
 
-/** Whether etcdctl is let in, with a deadline that a refusal has to wait out. */
-export async function isLetIn(endpoint: string, identity: Identity): Promise<boolean> {
-  try {
-    await etcdctl(endpoint, identity, "--command-timeout", "3s", "get", "key");
-    return true;
-  } catch {
-    return false;
-  }
+/** etcdctl retries a rejected handshake until its deadline. */
+export function expectRejected(endpoint: string, identity: Identity, what?: string): Promise<void> {
+  return assert.rejects(etcdctlAs(endpoint, identity, "--command-timeout=3s", "get", "key"), Error, what);
 }
 
 /** What curl prints. Rejects when it was refused. */

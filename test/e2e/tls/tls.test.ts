@@ -1,16 +1,21 @@
 // TLS with real processes: etcd's own client, clientv3, curl, and members of both kinds in one cluster.
+
 import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import type { TestContext } from "node:test";
 import { test } from "node:test";
+import { eventually } from "../../../node/lib/testing/eventually.ts";
 import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
 import { Authority } from "../../../node/network/tls/testing/authority.ts";
 import type { MemberKind } from "../../tools/member.ts";
-import { start } from "../../tools/member.ts";
+import { startMember } from "../../tools/member.ts";
 import { freePorts } from "../../tools/ports.ts";
 import { toolPath } from "../../tools/toolchain.ts";
 import { Running } from "../support/command.ts";
-import { curl, etcdctl, type Identity, isLetIn, makeBed, secureFlags, startSecure } from "./bed.ts";
+import { curl, etcdctlAs, expectRejected, type Identity, makeBed, secureFlags, startSecure } from "./bed.ts";
 
 const timeout = 240_000;
+const campaign = "became pre-candidate";
 
 test("etcdctl and curl share a TLS port that asks for client certificates", { timeout }, async (t) => {
   const bed = await makeBed(t);
@@ -18,12 +23,12 @@ test("etcdctl and curl share a TLS port that asks for client certificates", { ti
   assert.ok(member !== undefined);
   const url = `https://${member.endpoint}`;
   const known: Identity = { ca: bed.ca.caFile, pair: bed.client };
-  assert.equal(await etcdctl(url, known, "put", "key", "value"), "OK\n");
-  assert.equal(await etcdctl(url, known, "get", "key"), "key\nvalue\n");
+  assert.equal(await etcdctlAs(url, known, "put", "key", "value"), "OK\n");
+  assert.equal(await etcdctlAs(url, known, "get", "key"), "key\nvalue\n");
   assert.match(await curl(known, `${url}/health`), /"health":"true"/);
   assert.match(await curl(known, `${url}/version`), /"etcdserver":"3\.6\./);
   await assert.rejects(curl({ ca: bed.ca.caFile }, `${url}/health`));
-  assert.equal(await isLetIn(url, { ca: bed.ca.caFile }), false);
+  await expectRejected(url, { ca: bed.ca.caFile });
 });
 
 test("clientv3 does over TLS what it does without", { timeout }, async (t) => {
@@ -61,7 +66,7 @@ test("members of both kinds form one cluster with certificates that each makes f
 test("a unix socket takes TLS", { timeout }, async (t) => {
   const bed = await makeBed(t);
   const socket = `${scratchFolder(t)}/client.sock`;
-  const member = await start({
+  await startMember(t, {
     kind: "etcdlike",
     readyTimeoutMs: timeout,
     flags: [
@@ -70,7 +75,6 @@ test("a unix socket takes TLS", { timeout }, async (t) => {
       ...["--trusted-ca-file", bed.ca.caFile, "--client-cert-auth"],
     ],
   });
-  t.after(() => member.stop());
   const known: Identity = { ca: bed.ca.caFile, pair: bed.client };
   const over = ["--unix-socket", socket, "https://127.0.0.1/health"];
   assert.match(await curl(known, ...over), /"health":"true"/);
@@ -98,7 +102,7 @@ for (const kind of ["etcd", "etcdlike"] as const)
     const url = `https://${member.endpoint}`;
     const knows = (pair: Identity["pair"]): Identity =>
       pair === undefined ? { ca: ca.caFile } : { ca: ca.caFile, pair };
-    assert.equal(await isLetIn(url, knows(good)), true);
+    await etcdctlAs(url, knows(good), "get", "key");
     const otherCa = await stranger.issue({ name: "good", hosts: ["good.example"] });
     const refused: Readonly<Record<string, Identity>> = {
       "no certificate": knows(undefined),
@@ -107,13 +111,10 @@ for (const kind of ["etcd", "etcdlike"] as const)
       "a certificate of another name": knows(bed.client),
       "a client that trusts another CA": { ca: stranger.caFile, pair: good },
     };
-    const outcomes = await Promise.all(
-      Object.entries(refused).map(async ([what, identity]) => [what, await isLetIn(url, identity)] as const),
-    );
-    for (const [what, isIn] of outcomes) assert.equal(isIn, false, what);
-    assert.equal(await isLetIn(url, knows(good)), true);
+    await Promise.all(Object.entries(refused).map(([what, identity]) => expectRejected(url, identity, what)));
+    await etcdctlAs(url, knows(good), "get", "key");
     await bed.ca.revoke(crlFile, [revoked.serial, good.serial], "der");
-    assert.equal(await isLetIn(url, knows(good)), false, "revoked meanwhile");
+    await expectRejected(url, knows(good), "revoked meanwhile");
   });
 
 for (const kind of ["etcd", "etcdlike"] as const)
@@ -129,14 +130,14 @@ for (const kind of ["etcd", "etcdlike"] as const)
     ];
     const kinds: readonly MemberKind[] = ["etcdlike", kind];
     await startSecure(t, kinds, () => flagsOf(peer));
-    await expectNoLeader(t.name, flagsOf(peer), kind, flagsOf(other));
+    await expectNoLeader(t, flagsOf(peer), kind, flagsOf(other));
   });
 
 /** What was written through one member is read through each. */
 async function expectOneCluster(urls: readonly string[], identity: Identity): Promise<void> {
-  for (const [i, url] of urls.entries()) await etcdctl(url, identity, "put", `from-${i}`, `${i}`);
+  for (const [i, url] of urls.entries()) await etcdctlAs(url, identity, "put", `from-${i}`, `${i}`);
   for (const url of urls) {
-    const text = await etcdctl(url, identity, "get", "from-", "--prefix", "--print-value-only");
+    const text = await etcdctlAs(url, identity, "get", "from-", "--prefix", "--print-value-only");
     const values = text.split("\n").filter((line) => line !== "");
     assert.deepEqual(
       values,
@@ -145,38 +146,37 @@ async function expectOneCluster(urls: readonly string[], identity: Identity): Pr
   }
 }
 
-/** Two members of which ours turns the other away never have a quorum: ours complains of it until it is ended. */
+/** Two members of which ours turns the other away never have a quorum. */
 async function expectNoLeader(
-  name: string,
+  t: TestContext,
   own: readonly string[],
   kind: MemberKind,
   theirs: readonly string[],
 ): Promise<void> {
   const ports = [await freePorts(), await freePorts()];
   const initial = ports.map(({ peer }, i) => `n${i}=https://127.0.0.1:${peer}`).join(",");
-  const [our, other] = await Promise.all(
+  const members = await Promise.all(
     [own, theirs].map(async (flags, i) => {
       const { client, peer } = ports[i] as (typeof ports)[number];
       const [clientUrl, peerUrl] = [`https://127.0.0.1:${client}`, `https://127.0.0.1:${peer}`];
-      return start({
+      return startMember(t, {
         kind: i === 0 ? "etcdlike" : kind,
         ports: { client, peer },
-        readyTimeoutMs: 20_000,
+        readyText: i === 0 ? "client certificate authentication failed" : campaign,
         flags: [
           ...["--name", `n${i}`, "--initial-cluster", initial],
           ...["--listen-client-urls", clientUrl, "--advertise-client-urls", clientUrl],
           ...["--listen-peer-urls", peerUrl, "--initial-advertise-peer-urls", peerUrl],
           ...flags,
         ],
-      }).then(
-        async (member) => {
-          await member.kill();
-          return "it became ready";
-        },
-        (error: Error) => error.message,
-      );
+      });
     }),
   );
-  assert.match(our ?? "", /client certificate authentication failed/, name);
-  assert.match(other ?? "", /did not become ready/, name);
+  for (const { logFile } of members) {
+    const log = () => readFileSync(logFile, "utf8");
+    const campaigns = () => log().split(campaign).length;
+    const before = campaigns();
+    await eventually("two more elections fail", () => campaigns() >= before + 2);
+    assert.doesNotMatch(log(), /elected leader/);
+  }
 }

@@ -14,11 +14,12 @@ import { Authority } from "../../../node/network/tls/testing/authority.ts";
 import { codecs } from "../../../node/wire/codecs.ts";
 import { ChildrenView } from "../../../node/wire/rpc.ts";
 import { services } from "../../../node/wire/services.ts";
+import { etcdctlLines } from "../../tools/etcdctl.ts";
 import { freePorts } from "../../tools/ports.ts";
 import { connect, put, succeeding } from "../archive/support.ts";
 import { TestCluster } from "../support/clusters.ts";
 import { runCommand } from "../support/command.ts";
-import { base64, post, putRegistryKeys, scanned, topJson, usageJson } from "./support.ts";
+import { post, putRegistryKeys, scanned, topJson, usageJson } from "./support.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "usage-test-"));
 let cluster: TestCluster;
@@ -46,13 +47,11 @@ before(async () => {
     });
   }
   const leader = await cluster.leader();
-  for (const line of [
+  await etcdctlLines(leader, [
     ...["user add root:secret", "user add team:secret", "user grant-role root root", "role add team"],
     ...["user grant-role team team", "role grant-permission team readwrite /m/team/ --prefix"],
     ...["role grant-permission team write /m/inbox/ --prefix", "auth enable"],
-  ]) {
-    await cluster.etcdctl(leader, line.split(" "));
-  }
+  ]);
 });
 
 after(async () => {
@@ -124,9 +123,9 @@ test("without credentials nothing is served, and the gateway obeys the permissio
   }
   const url = `http://${cluster.place(0).endpoint}/v3`;
   const { json } = await post(`${url}/auth/authenticate`, { name: "team", password: "secret" });
-  const request = { prefix: base64("/m/"), view: "NAMES" };
+  const request = { prefix: btoa("/m/"), view: "NAMES" };
   const listed = await post(`${url}/etcdlike/usage/children`, request, { token: String(json["token"]) });
-  assert.deepEqual(listed.json["children"], [{ key: base64("/m/team/"), is_prefix: true }]);
+  assert.deepEqual(listed.json["children"], [{ key: btoa("/m/team/"), is_prefix: true }]);
   assert.equal((await post(`${url}/etcdlike/usage/children`, request, { token: "old.1" })).status, 401);
 });
 

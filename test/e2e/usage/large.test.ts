@@ -9,25 +9,24 @@ import { codecs } from "../../../node/wire/codecs.ts";
 import { ChildrenView } from "../../../node/wire/rpc.ts";
 import { services } from "../../../node/wire/services.ts";
 import { contendersOf } from "../../bench/contenders.ts";
-import { type Member, start } from "../../tools/member.ts";
+import { type Member, start, startMember } from "../../tools/member.ts";
 import { MemoryGroup } from "../../tools/memory-group.ts";
 import { connect, put } from "../archive/support.ts";
 import { inMebibytes, mebibyte, peakAnonymous } from "../support/memory.ts";
-import { base64, post, putRegistryKeys, registryKinds, scanned, topJson, usageJson } from "./support.ts";
+import { post, putRegistryKeys, registryKinds, scanned, topJson, usageJson } from "./support.ts";
 
 const timeoutMs = 600_000;
 const everything = codecs.ChildrenRequest.create({ view: ChildrenView.BY_SIZE });
 
 test("among a million keys, a space hog and a hot client are found, and the figures equal a scan", async (t) => {
-  const member = await start({ kind: "etcdlike" });
-  t.after(() => member.stop());
+  const member = await startMember(t, { kind: "etcdlike" });
   const [client, at] = [connect(t, member.clientUrl), `--endpoints=${member.endpoint}`];
   await putRegistryKeys(client, { count: 1_000_000, valueBytes: 32, isSorted: false });
   const hog = "/registry/leases/ns-0517/hog";
   for (let i = 0; i < 40; i++) await put(client, hog, "x".repeat(1_000_000));
   const hotReads = Array.from({ length: 8 }, async () => {
     for (let i = 0; i < 5000; i++)
-      await post(`${member.clientUrl}/v3/kv/range`, { key: base64("/flags/app/x") }, { from: "127.0.0.9" });
+      await post(`${member.clientUrl}/v3/kv/range`, { key: btoa("/flags/app/x") }, { from: "127.0.0.9" });
   });
   await Promise.all(hotReads);
 

@@ -8,14 +8,13 @@ import { emptyBytes, utf8 } from "../../../node/lib/bytes.ts";
 import { codecs } from "../../../node/wire/codecs.ts";
 import { ChildrenView } from "../../../node/wire/rpc.ts";
 import { services } from "../../../node/wire/services.ts";
-import { type MemberKind, start } from "../../tools/member.ts";
+import { type MemberKind, startMember } from "../../tools/member.ts";
 import { connect, put, succeeding } from "../archive/support.ts";
 import { runCommand } from "../support/command.ts";
-import { base64, post, putRegistryKeys, scanned, topJson, usageJson } from "./support.ts";
+import { post, putRegistryKeys, scanned, topJson, usageJson } from "./support.ts";
 
 async function started(t: TestContext, kind: MemberKind = "etcdlike") {
-  const member = await start({ kind });
-  t.after(() => member.stop());
+  const member = await startMember(t, { kind });
   return { member, client: connect(t, member.clientUrl), at: `--endpoints=${member.endpoint}` };
 }
 
@@ -89,18 +88,17 @@ test("keys with escape sequences and invalid UTF-8 are printed as text, which wo
 test("the gateway serves the three methods as JSON, and its requests count for their address", async (t) => {
   const { member, at } = await started(t);
   const url = (path: string) => `${member.clientUrl}/v3/${path}`;
-  for (const key of ["a/1", "a/2", "b"])
-    await post(url("kv/put"), { key: base64(key) }, { from: "127.0.0.7" });
+  for (const key of ["a/1", "a/2", "b"]) await post(url("kv/put"), { key: btoa(key) }, { from: "127.0.0.7" });
   const children = await post(url("etcdlike/usage/children"), { view: "BY_SIZE", limit: 1 });
   assert.deepEqual(children.json["children"], [
-    { key: base64("a/"), is_prefix: true, key_count: "2", live_bytes: "22" },
+    { key: btoa("a/"), is_prefix: true, key_count: "2", live_bytes: "22" },
   ]);
   const search = await post(url("etcdlike/usage/search"), {
-    pattern: base64("a/?"),
+    pattern: btoa("a/?"),
     is_glob: true,
     limit: 1,
   });
-  assert.deepEqual([search.json["keys"], search.json["next_key"]], [[base64("a/1")], base64("a/2")]);
+  assert.deepEqual([search.json["keys"], search.json["next_key"]], [[btoa("a/1")], btoa("a/2")]);
   const top = await post(url("etcdlike/usage/top"), { limit: 1 });
   assert.match(
     JSON.stringify(top.json["clients"]),
@@ -117,11 +115,11 @@ test("bad requests get an error with the value and what was expected, and the me
     ["children", { limit: -1 }, /invalid limit -1: expected 0 to 1000/],
     ["children", { limit: "9223372036854775807" }, /invalid limit \d+: expected 0 to 1000/],
     ["children", { view: 7 }, /invalid view 7: expected BY_KEY/],
-    ["children", { separator: base64("ab") }, /2 bytes: expected one byte/],
-    ["children", { view: "BY_SIZE", start_key: base64("a") }, /single page/],
+    ["children", { separator: btoa("ab") }, /2 bytes: expected one byte/],
+    ["children", { view: "BY_SIZE", start_key: btoa("a") }, /single page/],
     ["children", "{", /./],
-    ["search", { pattern: base64("a".repeat(257)) }, /257 bytes: expected at most 256/],
-    ["search", { pattern: base64("a\\"), is_glob: true }, /ends with a backslash/],
+    ["search", { pattern: btoa("a".repeat(257)) }, /257 bytes: expected at most 256/],
+    ["search", { pattern: btoa("a\\"), is_glob: true }, /ends with a backslash/],
     ["top", { limit: 101 }, /invalid limit 101: expected 0 to 100/],
   ];
   for (const [method, body, message] of rejected) {

@@ -122,7 +122,3 @@ export async function post(
     json: JSON.parse(Buffer.concat(await response.toArray()).toString()),
   };
 }
-
-export function base64(text: string): string {
-  return Buffer.from(text).toString("base64");
-}

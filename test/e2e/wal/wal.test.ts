@@ -1,10 +1,8 @@
 // Our log and etcd's are the same files: etcd's tool reads ours, and we read and continue etcd's.
 
 import assert from "node:assert/strict";
-import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { test } from "node:test";
-import { promisify } from "node:util";
 import { utf8 } from "../../../node/lib/bytes.ts";
 import { hexId, nodeId } from "../../../node/lib/ids.ts";
 import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
@@ -19,10 +17,10 @@ import {
 import { Wal } from "../../../node/storage/wal/wal.ts";
 import { codecs } from "../../../node/wire/codecs.ts";
 import type { Entry } from "../../../node/wire/raft.ts";
+import { etcdctl, tool } from "../../tools/etcdctl.ts";
 import { start } from "../../tools/member.ts";
-import { toolPath } from "../../tools/toolchain.ts";
+import { putEach } from "../support/kv.ts";
 
-const run = promisify(execFile);
 const self = nodeId(0xcc4ac920d46ff089n);
 const clusterId = 0xa511a62ef3d4eb6an;
 
@@ -36,7 +34,7 @@ function putEntry(index: number, term: number, valueBytes = 300): Entry {
 async function dump(
   dataDir: string,
 ): Promise<{ readonly text: string; readonly indexes: readonly number[] }> {
-  const { stdout } = await run(await toolPath("etcd-dump-logs"), [dataDir], { maxBuffer: 1 << 26 });
+  const stdout = await tool("etcd-dump-logs", dataDir);
   const indexes = [...stdout.matchAll(/^\s+\d+\s+(\d+)\s+(?:norm|conf)/gm)].map(([, index]) => Number(index));
   return { text: stdout, indexes };
 }
@@ -79,10 +77,7 @@ for (const ending of ["stop", "kill"] as const) {
   test(`we read the log of a real etcd after ${ending}, and etcd goes on with what we append to it`, async (t) => {
     const dataDir = scratchFolder(t);
     const member = await start({ kind: "etcd", dataDir, flags: ["--snapshot-count", "20"] });
-    const etcdctl = await toolPath("etcdctl");
-    for (let i = 0; i < 50; i++) {
-      await run(etcdctl, ["--endpoints", member.endpoint, "put", `key${i}`, `value${i}`]);
-    }
+    await putEach(member, 50, (i) => ({ key: `key${i}`, value: `value${i}` }));
     await (ending === "stop" ? member.stop() : member.kill());
     const before = await dump(dataDir);
     const options: LogOptions = { disk: nodeDisk, memberDir: join(dataDir, "member") };
@@ -111,8 +106,7 @@ for (const ending of ["stop", "kill"] as const) {
     assert.deepEqual(after.indexes, [...before.indexes, ...range(next, next + 5)]);
 
     const again = await start({ kind: "etcd", dataDir, ports: member.ports });
-    const get = ["--endpoints", again.endpoint, "get", "--print-value-only", `key${next + 4}`];
-    const { stdout } = await run(etcdctl, get);
+    const stdout = await etcdctl(again, "get", "--print-value-only", `key${next + 4}`);
     await again.stop();
     assert.equal(stdout.trim(), "v".repeat(300));
   });
