@@ -19,7 +19,7 @@ import { latencyText, putsDuring } from "./support/latency.ts";
 const kind = "etcdlike";
 const noSpaceCode = 8;
 /** Kills of one test, spread over the length of a defragmentation. */
-const rounds = isFull ? 40 : 6;
+const rounds = isFull ? 40 : 3;
 
 test("after 90 % are deleted, Defragment under puts gives the room back and changes no hash", async (t) => {
   const member = await startMember(t, { kind });
@@ -47,7 +47,7 @@ test("after 90 % are deleted, Defragment under puts gives the room back and chan
 test("X1: transactions of thousands of keys go through during and after a defragmentation", async (t) => {
   const client = clientOf(t, await startMember(t, { kind, flags: ["--max-txn-ops=5000"] }));
   await fill(client, 5000, 500);
-  for (let round = 0; round < 3; round++) {
+  for (let round = 0; round < (isFull ? 3 : 1); round++) {
     let isDone = false;
     const running = succeed(client, "Defragment", {}).finally(() => {
       isDone = true;

@@ -15,6 +15,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { must } from "../../node/lib/assert.ts";
 import { hexId, nodeId } from "../../node/lib/ids.ts";
 import { eventually } from "../../node/lib/testing/eventually.ts";
+import { isFull } from "../../node/lib/testing/mode.ts";
 import { Flag, FrameType } from "../../node/network/grpc/http2/protocol.ts";
 import {
   frameBytes,
@@ -44,7 +45,7 @@ const greetedBytesMax = 32 * 1024;
 const slowConnections = 500;
 /** Twice as many as one stream may have. */
 const watches = 200_000;
-const leases = 100_000;
+const leases = isFull ? 100_000 : 10_000;
 /** What a storm may leave in memory: room that V8 and the allocator keep. */
 const leftBytesMax = 128 * mebibyte;
 const liveness = { timeout: 300_000 };
@@ -408,7 +409,7 @@ test("a storm of watches on one stream is answered, and goes with its stream", l
   assert.ok(left < 4 * leftBytesMax, `${inMebibytes(left)} are left`);
 });
 
-test("a hundred thousand leases are granted, listed and looked up", liveness, async () => {
+test(`${leases} leases are granted, listed and looked up`, liveness, async () => {
   const raw = await RawClient.open(member.ports.client);
   raw.frame(8, 0, 0, uint32(0x7000_0000));
   const perWave = 500;

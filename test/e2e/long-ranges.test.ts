@@ -15,14 +15,14 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
 import { eventually } from "../../node/lib/testing/eventually.ts";
+import { isFull } from "../../node/lib/testing/mode.ts";
 import { FrameType, Setting } from "../../node/network/grpc/http2/protocol.ts";
 import { message, RawClient, setting, uint32 } from "../../node/network/grpc/testing/raw-client.ts";
-import type { TestClient } from "../conformance/client.ts";
 import { encode } from "../conformance/messages.ts";
 import { type Member, startMember } from "../tools/member.ts";
 import { fill, RawReader, wholeBulk } from "./support/bulk.ts";
 import { nodePath, Running } from "./support/command.ts";
-import { clientOf } from "./support/kv.ts";
+import { clientOf, succeed } from "./support/kv.ts";
 import { latencyText, putsDuring } from "./support/latency.ts";
 import { inMebibytes, mebibyte, memoryOf, peakAnonymous, resetPeak } from "./support/memory.ts";
 
@@ -50,7 +50,8 @@ test("long ranges stay within their memory, and puts go on", async (t) => {
   const member = await startMember(t, { kind: "etcdlike" });
   const client = clientOf(t, member);
   await fill(client, keyCount, valueBytes);
-  await settle(client);
+  // A physical compaction ends with a flush.
+  await succeed(client, "Compact", { revision: 2, physical: true });
 
   await t.test("RangeStream over 200,000 keys of 1 KiB raises memory by at most 16 MiB", async (t) => {
     const first = await anonymousRise(member, "stream");
@@ -150,7 +151,7 @@ test("long ranges stay within their memory, and puts go on", async (t) => {
 
   await t.test("puts are answered while long ranges are read", async (t) => {
     for (const [what, during] of [
-      ["alone", () => delay(2000)],
+      ["alone", () => delay(isFull ? 2000 : 200)],
       ["during RangeStream", () => read(member, "stream")],
       ["during Range", () => read(member, "range")],
     ] as const) {
@@ -206,10 +207,4 @@ async function anonymousRise(member: Member, how: "stream" | "range") {
   const reading = read(member, how);
   const peak = await peakAnonymous(member.pid, reading);
   return { bytes: await reading, rise: peak - before.anonymous };
-}
-
-/** Everything that was written is in the store: two flush intervals, and an answer after them. */
-async function settle(client: TestClient): Promise<void> {
-  await delay(2000);
-  assert.ok((await client.call("Range", { key: "none" })).ok);
 }

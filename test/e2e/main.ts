@@ -1,9 +1,9 @@
 // The end-to-end tests: real processes, real clients, real files.
 //
-//   npm run test:e2e -- [--full] [--subject etcd] [--except PART]... [PART...]
+//   npm run test:e2e -- [--full] [--subject etcd] [--concurrency N] [--except PART]... [PART...]
 //
 // Every *.test.ts below this folder whose path contains one of the parts (all without any) and none of those
-// excepted, one after the other.
+// excepted. The files spend much of their time waiting for elections and timeouts, so two run at a time.
 // --full runs the long forms. --subject etcd runs the clients against a real etcd, which checks the tests.
 import { parseArgs } from "node:util";
 import { modeVariable } from "../../node/lib/testing/mode.ts";
@@ -15,9 +15,12 @@ const { values, positionals } = parseArgs({
   options: {
     full: { type: "boolean", default: false },
     subject: { type: "string", default: "etcdlike" },
+    concurrency: { type: "string", default: "2" },
     except: { type: "string", multiple: true, default: [] },
   },
 });
 if (values.full) process.env[modeVariable] = "full";
 process.env[subjectVariable] = values.subject;
-await runSuite(import.meta.dirname, positionals, values.except);
+// A test that forgets its credentials must not make the AWS SDK ask the metadata service of the host.
+process.env["AWS_EC2_METADATA_DISABLED"] = "true";
+await runSuite(import.meta.dirname, positionals, values.except, Number(values.concurrency));

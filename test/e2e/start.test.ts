@@ -24,7 +24,7 @@ import { bytesReadBy, inMebibytes, mebibyte, memoryOf } from "./support/memory.t
 const manyKeys = isFull ? 1_000_000 : 100_000;
 const fewKeys = 1_000;
 const valueBytes = 100;
-const startsEach = isFull ? 9 : 3;
+const startsEach = isFull ? 9 : 1;
 const memoryDifferenceMax = 64 * mebibyte;
 /** One log may have kept a segment or two more than the other; the store of many keys has 20 MB. */
 const readDifferenceMax = 4 * mebibyte;

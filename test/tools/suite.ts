@@ -1,18 +1,18 @@
-// Runs test files one after the other, each in a process of its own, and prints a line a test; those that
-// failed stand once more at the end.
+// Runs test files, each in a process of its own, and prints a line a test; those that failed stand once more at the end.
 import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { run } from "node:test";
 import { endProcess } from "../../node/lib/end-process.ts";
 
 /**
- * Every *.test.ts below `folder` whose path contains one of `parts` (all without any) and none of `except`. Ends the
- * process.
+ * Every *.test.ts below `folder` whose path contains one of `parts` (all without any) and none of `except`, and
+ * `concurrency` of them at a time. Ends the process.
  */
 export async function runSuite(
   folder: string,
   parts: readonly string[],
   except: readonly string[] = [],
+  concurrency = 1,
 ): Promise<never> {
   const files = globSync("**/*.test.ts", { cwd: folder })
     .filter((file) => parts.length === 0 || parts.some((part) => file.includes(part)))
@@ -25,19 +25,31 @@ export async function runSuite(
 
   let passed = 0;
   const failures: string[] = [];
-  for (const file of files) {
-    const [startedMs, cpuBeforeMs] = [performance.now(), childrenCpuMs()];
-    passed += await runFile(join(folder, file), failures);
-    const cpu = seconds(childrenCpuMs() - cpuBeforeMs);
-    console.log(`file ${file} (${seconds(performance.now() - startedMs)}, CPU ${cpu})`);
-  }
+  let countedCpuMs = childrenCpuMs();
+  const runRemaining = async (): Promise<void> => {
+    for (let file = files.shift(); file !== undefined; file = files.shift()) {
+      const startedMs = performance.now();
+      // Files that run beside each other are printed when they end, so that their lines do not mix.
+      const held: string[] = [];
+      const write = (text: string) => (concurrency > 1 ? held.push(text) : process.stdout.write(text));
+      const count = await runFile(join(folder, file), failures, write);
+      passed += count;
+      // The kernel adds the CPU time of a file when its process exits.
+      const cpuMs = childrenCpuMs() - countedCpuMs;
+      countedCpuMs += cpuMs;
+      console.log(
+        `${held.join("")}file ${file} (${seconds(performance.now() - startedMs)}, CPU ${seconds(cpuMs)})`,
+      );
+    }
+  };
+  await Promise.all(Array.from({ length: concurrency }, runRemaining));
   if (failures.length > 0) console.log(["failed:", ...failures].join("\n"));
   console.log(`${passed} passed, ${failures.length} failed`);
   endProcess(failures.length === 0 && passed > 0 ? 0 : 1);
 }
 
 /** Resolves to the number of tests that passed, and adds a report of each failed test to `failures`. */
-async function runFile(file: string, failures: string[]): Promise<number> {
+async function runFile(file: string, failures: string[], write: (text: string) => void): Promise<number> {
   let passed = 0;
   const events = run({
     files: [file],
@@ -52,15 +64,15 @@ async function runFile(file: string, failures: string[]): Promise<number> {
     if (type === "test:pass" && data.details.type !== "suite") {
       const isSkipped = data.skip !== undefined && data.skip !== false;
       if (!isSkipped) passed++;
-      console.log(`${isSkipped ? "skip" : "ok  "} ${data.name} (${seconds(data.details.duration_ms)})`);
+      write(`${isSkipped ? "skip" : "ok  "} ${data.name} (${seconds(data.details.duration_ms)})\n`);
     } else if (type === "test:fail" && data.details.error.failureType !== "subtestsFailed") {
       const text = `FAIL ${data.name} (${seconds(data.details.duration_ms)})\n${indented(describe(data.details.error))}`;
       failures.push(text);
-      console.log(text);
+      write(`${text}\n`);
     } else if (type === "test:diagnostic" && data.file !== undefined) {
-      console.log(`     ${data.message}`);
+      write(`     ${data.message}\n`);
     } else if (type === "test:stdout" || type === "test:stderr") {
-      process.stdout.write(data.message);
+      write(data.message);
     }
   }
   return passed;

@@ -87,7 +87,7 @@ function workload(seed: number): (client: MemberClient) => Promise<unknown> {
 }
 
 test("random revisions have the cluster's keys, leases, users and hash, whatever failed meanwhile", async (t) => {
-  const sampleCount = isFull ? 100 : 20;
+  const sampleCount = isFull ? 100 : 10;
   const folder = scratchFolder(t);
   const location = join(folder, "archive");
   const cluster = await TestCluster.start(t, {

@@ -5,6 +5,7 @@ import { globSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { eventually } from "../../../node/lib/testing/eventually.ts";
 import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
 import { debianTool } from "../../tools/debian.ts";
 import { etcdctl } from "../../tools/etcdctl.ts";
@@ -19,7 +20,6 @@ import {
   statusWhen,
   stopArchiver,
   succeeding,
-  until,
   untilArchived,
   valuesOf,
 } from "./support.ts";
@@ -201,13 +201,13 @@ test("the archiver reports and heals lost files, survives `auth enable`, and sto
   for (const pattern of ["bases/*.db", "bases/*.json", "ranges/000001.json", "segments", "*"]) {
     const damagedAt = await gauge("last_damage_timestamp_seconds");
     for (const path of globSync(`${location}/${pattern}`)) rmSync(path, { recursive: true });
-    await until(
-      async () => (await gauge("last_damage_timestamp_seconds")) > damagedAt,
+    await eventually(
       `the loss of ${pattern} is reported`,
+      async () => (await gauge("last_damage_timestamp_seconds")) > damagedAt,
     );
     const revision = await put(client, "a", pattern);
     await untilArchived([location], revision);
-    await until(async () => (await gauge("restorable")) === 1, "the archiver is healthy");
+    await eventually("the archiver is healthy", async () => (await gauge("restorable")) === 1);
     assert.equal((await verdictOf(location)).revision, revision, pattern);
   }
   const last = await put(client, "a", "last");

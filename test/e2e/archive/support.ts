@@ -3,15 +3,23 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import type { TestContext } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import { type MemberAccess, MemberClient } from "../../../node/client/member-client.ts";
+import { runArchiveCommand } from "../../../node/commands/archive-command.ts";
 import { textOf, utf8 } from "../../../node/lib/bytes.ts";
+import { silentLogger } from "../../../node/lib/log.ts";
+import { eventually } from "../../../node/lib/testing/eventually.ts";
 import { withSnapshot } from "../../../node/migrate/open-snapshot.ts";
 import { BoltReader } from "../../../node/storage/bbolt/reader.ts";
 import { codecs } from "../../../node/wire/codecs.ts";
 import type { PutRequest } from "../../../node/wire/rpc.ts";
 import { services } from "../../../node/wire/services.ts";
-import { type CommandOptions, type Running, runCommand, startCommand } from "../support/command.ts";
+import {
+  type CommandOptions,
+  type Finished,
+  type Running,
+  runCommand,
+  startCommand,
+} from "../support/command.ts";
 
 const timeoutMs = 300_000;
 
@@ -83,16 +91,26 @@ export async function statusWhen(
   isReached: (status: Status) => boolean,
   env: CommandOptions["env"] = {},
 ): Promise<Status> {
-  for (const deadline = performance.now() + 120_000; ; await sleep(200)) {
-    const { code, stdout, stderr } = await runCommand(["archive", "status", ...place, "-w", "json"], { env });
-    if (code === 0 && isReached(JSON.parse(stdout))) return JSON.parse(stdout);
-    assert.ok(performance.now() < deadline, `the archive stays at ${stdout}${stderr}`);
-  }
+  let last = "";
+  const ask = async () => {
+    const { code, stdout, stderr } = await runStatus([...place, "-w", "json"], env);
+    last = `${stdout}${stderr}`;
+    return code === 0 && isReached(JSON.parse(stdout)) && (JSON.parse(stdout) as Status);
+  };
+  return eventually("the archive has the status", ask).catch((cause: unknown) => {
+    throw new Error(`the archive stays at ${last}`, { cause });
+  });
 }
 
-export async function until(isReached: () => Promise<boolean>, what: string): Promise<void> {
-  for (const deadline = performance.now() + 120_000; !(await isReached()); await sleep(100))
-    assert.ok(performance.now() < deadline, `timed out waiting until ${what}`);
+/** Polling in this process is much cheaper. Other variables need another process, because the AWS SDK reads `process.env`. */
+async function runStatus(
+  args: readonly string[],
+  env: NonNullable<CommandOptions["env"]>,
+): Promise<Finished> {
+  if (Object.keys(env).length > 0) return runCommand(["archive", "status", ...args], { env });
+  const terminal = { log: silentLogger, environment: {}, write() {} };
+  const { exitCode, stdout, stderr } = await runArchiveCommand(["status", ...args], terminal);
+  return { code: exitCode, stdout, stderr };
 }
 
 export function untilArchived(

@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { rm } from "node:fs/promises";
 import { test } from "node:test";
 import { eventually } from "../../../node/lib/testing/eventually.ts";
+import { isFull } from "../../../node/lib/testing/mode.ts";
 import { etcdctl } from "../../tools/etcdctl.ts";
 import { expectAgreement, membersOf, TestCluster } from "../support/clusters.ts";
 import { keyValue, put, succeed } from "../support/kv.ts";
@@ -39,7 +40,7 @@ test("three members form a cluster, and each of them answers for all", { timeout
 
 test("a cluster goes on without its leader, and takes it back", { timeout }, async (t) => {
   const cluster = await TestCluster.start(t, { kinds: three });
-  for (let round = 0; round < 3; round++) {
+  for (let round = 0; round < (isFull ? 3 : 1); round++) {
     const leader = await cluster.leader();
     await put(leader.client, `before ${round}`, "1");
     await leader.kill();

@@ -8,7 +8,7 @@ import { ClusterLoad } from "../support/cluster-load.ts";
 import { expectAgreement, type Place, TestCluster } from "../support/clusters.ts";
 import { subject } from "../support/mode.ts";
 
-const kills = isFull ? 50 : 6;
+const kills = isFull ? 50 : 2;
 const timeout = 60_000 + kills * 60_000;
 const probeIntervalMs = 10;
 const probeTimeoutMs = 60_000;

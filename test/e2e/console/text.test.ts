@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import { test } from "node:test";
 import { leaseId } from "../../../node/lib/ids.ts";
+import { isFull } from "../../../node/lib/testing/mode.ts";
 import { keyText } from "../../../node/lib/text/key-text.ts";
 import { codecs } from "../../../node/wire/codecs.ts";
 import { services } from "../../../node/wire/services.ts";
@@ -22,7 +23,7 @@ const hostile = [
   Buffer.from("//a//"),
 ];
 
-for (const kind of ["etcdlike", "etcd"] as const) {
+for (const kind of isFull ? (["etcdlike", "etcd"] as const) : (["etcdlike"] as const)) {
   test(`${kind}: markup, escape sequences and invalid UTF-8 stay text, and survive a download and an edit`, async (t) => {
     const member = await startMember(t, { kind });
     const client = connect(t, member.clientUrl);

@@ -1,9 +1,10 @@
-// Every combination of WAL, .snap files, snap/db, CURRENT and store, from real members that run in this process.
+// Combinations of WAL, .snap files, snap/db, CURRENT and store, from real members that run in this process.
 
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
 import { SeededRandom } from "../../../node/lib/random.ts";
+import { isFull } from "../../../node/lib/testing/mode.ts";
 import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
 import {
   allCombinations,
@@ -16,12 +17,16 @@ import {
   withMember,
 } from "../../../node/member/testing/data-dirs.ts";
 
+/** The short form takes a sample. This is a prime, so every file still comes from every origin. */
+const stride = isFull ? 1 : 13;
+
 for (const hasSnapshots of [true, false]) {
   for (const other of ["otherHistory", "otherCluster"] as const) {
     const log = hasSnapshots ? "starts from a snapshot" : "has all entries";
     test(`any mix of files, also of ${other}, serves the right data or is rejected, when the WAL ${log}`, async (t) => {
       const sources = await makeSources(scratchFolder(t), hasSnapshots);
-      for (const combination of allCombinations(["present", "missing", "older", other], hasSnapshots)) {
+      const all = allCombinations(["present", "missing", "older", other], hasSnapshots);
+      for (const combination of all.filter((_, i) => i % stride === 0)) {
         await expectRightOrRejected(sources, combination);
       }
     });
@@ -59,7 +64,7 @@ test("a member's own store always fits its WAL, whatever the last requests were"
     (call) => call("maintenance/alarm", { action: "DEACTIVATE", alarm: "NOSPACE", memberID: 1 }),
     (call) => call("maintenance/alarm", { action: "DEACTIVATE", alarm: "NOSPACE", memberID: 1 }),
   ];
-  for (let starts = 0; starts < 100; starts++) {
+  for (let starts = 0; starts < (isFull ? 100 : 25); starts++) {
     await withMember(dataDir, {}, async (call) => {
       for (let i = 0; i < 3; i++) await requests[random.below(requests.length)]?.(call);
     });

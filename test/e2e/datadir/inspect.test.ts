@@ -9,6 +9,7 @@ import type { Inspection } from "../../../node/migrate/inspect.ts";
 import { etcdctl, tool } from "../../tools/etcdctl.ts";
 import { startMember } from "../../tools/member.ts";
 import { etcdlike } from "../support/command.ts";
+import { putEach } from "../support/kv.ts";
 import { sums, without } from "./support.ts";
 
 async function inspect(
@@ -24,7 +25,7 @@ async function filled(t: TestContext): Promise<string> {
   const dataDir = join(scratchFolder(t), "data");
   const flags = ["--snapshot-count", "20", "--snapshot-catchup-entries", "5"];
   const member = await startMember(t, { kind: "etcdlike", dataDir, flags });
-  for (let i = 0; i < 40; i++) await etcdctl(member, "put", `key${i}`, "value of a key");
+  await putEach(member, 40, (i) => ({ key: `key${i}`, value: "value of a key" }));
   await etcdctl(member, "compact", "10");
   await member.stop();
   return dataDir;

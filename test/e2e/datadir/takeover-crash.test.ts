@@ -5,6 +5,7 @@ import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
+import { isFull } from "../../../node/lib/testing/mode.ts";
 import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
 import { tool } from "../../tools/etcdctl.ts";
 import { startMember } from "../../tools/member.ts";
@@ -38,7 +39,7 @@ test("a member killed while it takes over a large store does it again, and the o
 
   const flags = ["--data-dir", dataDir, ...(await freeListenFlags())];
   let wasCut = 0;
-  for (const afterMs of [0, 30, 100, 200, 400, 800]) {
+  for (const afterMs of isFull ? [0, 30, 100, 200, 400, 800] : [0, 200]) {
     const running = startCommand(flags, { timeoutMs: timeout });
     await running.printed("taking over the store of a real etcd");
     await delay(afterMs);

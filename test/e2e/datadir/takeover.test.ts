@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { exitCodes } from "../../../node/lib/fatal.ts";
 import { eventually } from "../../../node/lib/testing/eventually.ts";
+import { isFull } from "../../../node/lib/testing/mode.ts";
 import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
 import { TestClient } from "../../conformance/client.ts";
 import { etcdctl, tool } from "../../tools/etcdctl.ts";
@@ -14,7 +15,7 @@ import { startMember } from "../../tools/member.ts";
 import { freePort } from "../../tools/ports.ts";
 import { hashKv } from "../snapshot/support.ts";
 import { etcdlike, logLines } from "../support/command.ts";
-import { succeed } from "../support/kv.ts";
+import { putEach, succeed } from "../support/kv.ts";
 import { clusterVersionIs, copyOf, fill, runOn, stateOf, sums, without } from "./support.ts";
 
 const lockFile = "member/lock";
@@ -25,6 +26,7 @@ for (const ending of ["stop", "kill"] as const) {
     ["3.6", "etcd", "3.6", "etcd"],
     ["3.7", "etcd-3.7", "3.7", "etcd-3.7"],
   ] as const) {
+    if (!isFull && (ending === "kill") !== (version === "3.6")) continue;
     test(`a member goes on where etcd ${version} was ended by ${ending}, as a real etcd ${next} would (O10, M1)`, async (t) => {
       const folder = scratchFolder(t);
       const dataDir = join(folder, "data");
@@ -75,6 +77,7 @@ for (const [version, name] of [
   ["3.5", "etcd-3.5"],
   ["3.6", "etcd"],
 ] as const) {
+  if (!isFull && version !== "3.5") continue;
   test(`a store of etcd ${version} that is far behind its log is caught up from it, as a real etcd 3.6 does (M1)`, async (t) => {
     const folder = scratchFolder(t);
     const dataDir = join(folder, "data");
@@ -85,8 +88,11 @@ for (const [version, name] of [
     await clusterVersionIs(before, `${version}.0`);
     const granted = await etcdctl(before, "lease", "grant", "3000");
     const lease = /lease ([0-9a-f]+) granted/.exec(granted)?.[1] ?? "";
-    for (let i = 0; i < 30; i++)
-      await etcdctl(before, "put", `key${i % 12}`, `value${i}`, `--lease=${lease}`);
+    await putEach(before, 30, (i) => ({
+      key: `key${i % 12}`,
+      value: `value${i}`,
+      lease: BigInt(`0x${lease}`),
+    }));
     await before.kill();
     const { log, store } = JSON.parse((await etcdlike("inspect", dataDir)).stdout);
     assert.ok(log.commit - (store.appliedIndex ?? 0) > 25, JSON.stringify({ log, store }));
@@ -269,7 +275,7 @@ test("when a real etcd ran again in between, what it acknowledged is there", asy
   const flags = ["--snapshot-count", "20", "--experimental-snapshot-catchup-entries", "5"];
   const between = await startMember(t, { kind: "etcd", dataDir, ports, flags });
   assert.equal(await etcdctl(between, "get", "--print-value-only", "b"), "ours\n");
-  for (let i = 0; i < 50; i++) await etcdctl(between, "put", "c", `etcd ${i}`);
+  await putEach(between, 50, (i) => ({ key: "c", value: `etcd ${i}` }));
   const hash = await hashKv(between);
   await between.stop();
 
@@ -293,7 +299,7 @@ test("a store behind the newest snapshot of its log is refused, and so is one th
   await etcd.stop();
   const stale = await readFile(db);
   const again = await startMember(t, { kind: "etcd", dataDir, ports, flags: ["--snapshot-count", "20"] });
-  for (let i = 0; i < 50; i++) await etcdctl(again, "put", "a", `${i}`);
+  await putEach(again, 50, (i) => ({ key: "a", value: `${i}` }));
   await again.stop();
 
   const newest = await readFile(db);
@@ -330,7 +336,7 @@ test("a snapshot that etcd received and did not put into place is what counts (W
   const db = join(dataDir, "member/snap/db");
   const stale = await readFile(db);
   const again = await startMember(t, { kind: "etcd", dataDir, ports, flags });
-  for (let i = 0; i < 50; i++) await etcdctl(again, "put", "a", `${i}`);
+  await putEach(again, 50, (i) => ({ key: "a", value: `${i}` }));
   await again.stop();
   const { snapshot } = JSON.parse((await etcdlike("inspect", dataDir)).stdout);
   // The store that came with the snapshot, under the name under which etcd receives it.

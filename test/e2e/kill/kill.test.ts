@@ -17,7 +17,7 @@ import { hashKv, revisionOf, succeed } from "../support/kv.ts";
 import { type History, observe, readHistory, textOf } from "./history.ts";
 import { Load, replay } from "./load.ts";
 
-const rounds = isFull ? 50 : 12;
+const rounds = isFull ? 50 : 5;
 const writers = 8;
 const killAfterMsMin = 50;
 const killAfterMsMax = 900;

@@ -1,7 +1,9 @@
 // Writers that remember what was acknowledged, what was refused by the end of the process, and at which revision.
+
 import { setTimeout as delay } from "node:timers/promises";
 import { must } from "../../../node/lib/assert.ts";
 import type { Random } from "../../../node/lib/random.ts";
+import { eventually } from "../../../node/lib/testing/eventually.ts";
 import type { TestClient } from "../../conformance/client.ts";
 import type { InputMessage, Message } from "../../conformance/messages.ts";
 import type { Change } from "./history.ts";
@@ -20,6 +22,7 @@ interface Operation {
 }
 
 const unavailable = 14;
+const writesBeforeKill = 20;
 const keysOfWriter = 40;
 
 export class Load {
@@ -47,6 +50,7 @@ export class Load {
   /** Runs until the member is gone. `killAfter` ends it. */
   async run(writers: number, killAfterMs: number, kill: () => Promise<void>): Promise<void> {
     const running = Array.from({ length: writers }, (_, writer) => this.#write(writer));
+    await eventually(() => this.acknowledged.length > writesBeforeKill || this.unanswered.length > 0);
     await delay(killAfterMs);
     const killed = kill();
     this.#isStopping = true;

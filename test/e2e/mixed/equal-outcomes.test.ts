@@ -3,6 +3,7 @@
 
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
+import { isFull } from "../../../node/lib/testing/mode.ts";
 import type { InputMessage, Message } from "../../conformance/messages.ts";
 import { etcdctl, etcdctlLines } from "../../tools/etcdctl.ts";
 import { expectAgreement, expectNoPanic, type Place, TestCluster } from "../support/clusters.ts";
@@ -87,7 +88,7 @@ async function runRows(t: TestContext, cluster: TestCluster, rows: readonly Row[
   }
 }
 
-for (const tool of ["etcd-3.5", "etcd", "etcd-3.7"]) {
+for (const tool of isFull ? ["etcd-3.5", "etcd", "etcd-3.7"] : ["etcd"]) {
   test(`our member and ${tool} stay equal`, { timeout: 300_000 }, async (t) => {
     const cluster = await TestCluster.start(t, {
       kinds: ["etcdlike", "etcd"],

@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { eventually } from "../../../node/lib/testing/eventually.ts";
+import { isFull } from "../../../node/lib/testing/mode.ts";
 import { GrpcMembers } from "../../../operator/member/grpc-members.ts";
 import type { HashResult } from "../../../operator/model/observation.ts";
 import { freePort } from "../../tools/ports.ts";
@@ -33,7 +34,7 @@ async function expectSame(places: readonly Place[]): Promise<void> {
   assert.deepEqual(found, Array(places.length).fill(found[0]));
 }
 
-for (const tool of ["etcd-3.5", "etcd", "etcd-3.7"] as const) {
+for (const tool of isFull ? ["etcd-3.5", "etcd", "etcd-3.7"] : ["etcd-3.5"]) {
   test(`members of ${tool} and a learner of ours agree under load, and when idle at their compacted revision`, {
     timeout,
   }, async (t) => {

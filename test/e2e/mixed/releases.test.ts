@@ -4,6 +4,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { eventually } from "../../../node/lib/testing/eventually.ts";
+import { isFull } from "../../../node/lib/testing/mode.ts";
 import type { InputMessage, Message } from "../../conformance/messages.ts";
 import { etcdctl } from "../../tools/etcdctl.ts";
 import { clusterVersionIs, exportInPlace } from "../datadir/support.ts";
@@ -18,6 +19,11 @@ const releases = [
   { version: "3.6", tool: "etcd" },
   { version: "3.7", tool: "etcd-3.7" },
 ] as const;
+
+/** The short form runs each test with one release. */
+function releasesOr(chosen: string) {
+  return releases.filter(({ version }) => isFull || version === chosen);
+}
 
 /** Our members accept every message of the real ones, and those find nothing wrong in ours. */
 async function expectSoundPeers(cluster: TestCluster): Promise<void> {
@@ -54,7 +60,7 @@ async function noDowngradeIsLeft(cluster: TestCluster): Promise<void> {
   await eventually("the downgrade is over", isOver, 60_000);
 }
 
-for (const { version, tool } of releases) {
+for (const { version, tool } of releasesOr("3.5")) {
   test(`three members of etcd ${version} are swapped for ours under load, and back by export`, {
     timeout,
   }, async (t) => {
@@ -83,7 +89,9 @@ for (const { version, tool } of releases) {
     await expectSoundPeers(cluster);
     assert.equal(await keyValue(cluster.place(0).client, "leased"), "1");
   });
+}
 
+for (const { version, tool } of releasesOr("3.7")) {
   test(`ours joins etcd ${version} by a snapshot, leads, and sends a snapshot to a new member of it`, {
     timeout,
   }, async (t) => {
@@ -108,7 +116,9 @@ for (const { version, tool } of releases) {
       await expectSoundPeers(cluster);
     }
   });
+}
 
+for (const { version, tool } of releasesOr("3.6")) {
   test(`users, tokens and leases work across etcd ${version} and ours, whichever leads`, {
     timeout,
   }, async (t) => {

@@ -1,11 +1,14 @@
 // A cluster of a released commit is upgraded member by member under load, and rolled back the same way.
+
 import { test } from "node:test";
+import { isFull } from "../../../node/lib/testing/mode.ts";
 import { releases } from "../../release/version.ts";
 import { releasedProgram } from "../../tools/released.ts";
 import { ClusterLoad } from "../support/cluster-load.ts";
 import { expectAgreement, TestCluster } from "../support/clusters.ts";
 
-for (const { commit } of releases) {
+// The oldest release differs most. snapshots.test.ts mixes this version with the newest one.
+for (const { commit } of isFull ? releases : releases.slice(0, 1)) {
   test(`three members of ${commit} are upgraded and rolled back, and keep every write`, {
     timeout: 600_000,
   }, async (t) => {

@@ -1,12 +1,14 @@
-// Released members have no native snapshot transfer, so they exchange bbolt files with this version, in both directions.
+// Released members exchange stores with this version in both directions: as bbolt files, and natively since 0.2.0.
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { isFull } from "../../../node/lib/testing/mode.ts";
 import { releases } from "../../release/version.ts";
 import { releasedProgram } from "../../tools/released.ts";
 import { expectAgreement, TestCluster } from "../support/clusters.ts";
 import { put } from "../support/kv.ts";
 
-for (const { commit } of releases) {
+for (const { commit } of isFull ? releases : releases.slice(-1)) {
   test(`a member of ${commit} and one of this version each catch up from the other's store`, {
     timeout: 600_000,
   }, async (t) => {

@@ -1,8 +1,10 @@
 // Writers on every member of a cluster, each key written once, so that what was acknowledged can be found again at
 // the revision it was acknowledged with, whoever led and whoever died meanwhile.
+
 import assert from "node:assert/strict";
 import { setTimeout as delay } from "node:timers/promises";
 import { eventually } from "../../../node/lib/testing/eventually.ts";
+import { isFull } from "../../../node/lib/testing/mode.ts";
 import type { Message } from "../../conformance/messages.ts";
 import type { Place, TestCluster } from "./clusters.ts";
 import { succeed } from "./kv.ts";
@@ -10,6 +12,8 @@ import { succeed } from "./kv.ts";
 const writersPerMember = 4;
 /** After a refusal: the member is gone, or has no leader. */
 const pauseMs = 50;
+/** Writers without a pause take the CPU from members that start. */
+const writePauseMs = isFull ? 0 : 40;
 const prefix = "load/";
 const prefixEnd = "load0";
 const pageKeys = 5_000;
@@ -75,6 +79,7 @@ export class ClusterLoad {
       const outcome = await place.client.call("Put", { key, value: key });
       if (outcome.ok) {
         this.#acknowledged.set(key, Number((outcome.response["header"] as Message)["revision"]));
+        await delay(writePauseMs);
         continue;
       }
       this.#unanswered.add(key);

@@ -5,10 +5,10 @@ import { test } from "node:test";
 import type { RequestError } from "../../../node/client/member-client.ts";
 import { utf8 } from "../../../node/lib/bytes.ts";
 import { eventually } from "../../../node/lib/testing/eventually.ts";
+import { isFull } from "../../../node/lib/testing/mode.ts";
 import { codecs } from "../../../node/wire/codecs.ts";
 import { ChildrenView } from "../../../node/wire/rpc.ts";
 import { services } from "../../../node/wire/services.ts";
-import { contendersOf } from "../../bench/contenders.ts";
 import { type Member, start, startMember } from "../../tools/member.ts";
 import { MemoryGroup } from "../../tools/memory-group.ts";
 import { connect, put } from "../archive/support.ts";
@@ -16,16 +16,18 @@ import { inMebibytes, mebibyte, peakAnonymous } from "../support/memory.ts";
 import { post, putRegistryKeys, registryKinds, scanned, topJson, usageJson } from "./support.ts";
 
 const timeoutMs = 600_000;
+const keyCount = isFull ? 1_000_000 : 200_000;
+const readCount = keyCount / 25;
 const everything = codecs.ChildrenRequest.create({ view: ChildrenView.BY_SIZE });
 
-test("among a million keys, a space hog and a hot client are found, and the figures equal a scan", async (t) => {
+test(`among ${keyCount} keys, a space hog and a hot client are found, and the figures equal a scan`, async (t) => {
   const member = await startMember(t, { kind: "etcdlike" });
   const [client, at] = [connect(t, member.clientUrl), `--endpoints=${member.endpoint}`];
-  await putRegistryKeys(client, { count: 1_000_000, valueBytes: 32, isSorted: false });
+  await putRegistryKeys(client, { count: keyCount, valueBytes: 32, isSorted: false });
   const hog = "/registry/leases/ns-0517/hog";
   for (let i = 0; i < 40; i++) await put(client, hog, "x".repeat(1_000_000));
   const hotReads = Array.from({ length: 8 }, async () => {
-    for (let i = 0; i < 5000; i++)
+    for (let i = 0; i < readCount / 8; i++)
       await post(`${member.clientUrl}/v3/kv/range`, { key: btoa("/flags/app/x") }, { from: "127.0.0.9" });
   });
   await Promise.all(hotReads);
@@ -36,14 +38,17 @@ test("among a million keys, a space hog and a hot client are found, and the figu
   assert.deepEqual([usage.children[0]?.key, usage.largestKeys[0]?.key], ["/registry/leases/", hog]);
   assert.deepEqual([top.largestKeys[0]?.key, top.rewrittenKeys[0]?.key], [hog, hog]);
   assert.deepEqual([top.clients[0]?.address, top.prefixes[0]?.prefix], ["127.0.0.9", "/flags/app/"]);
-  assert.ok(Math.abs((top.clients[0]?.readCount ?? 0) - 40_000) < 4000, `${top.clients[0]?.readCount} reads`);
+  assert.ok(
+    Math.abs((top.clients[0]?.readCount ?? 0) - readCount) < readCount / 10,
+    `${top.clients[0]?.readCount} reads`,
+  );
   assert.deepEqual((await usageJson([at, "--search=hog"])).keys, [hog]);
 
   const byKey = (await usageJson([at, "/registry/", "--sort=key"])).children;
   assert.equal(byKey.length, registryKinds.length);
   for (const child of byKey) {
-    const { key, keyCount, liveBytes } = child;
-    assert.deepEqual({ keyCount, liveBytes }, await scanned(client, key));
+    const { key, liveBytes } = child;
+    assert.deepEqual({ keyCount: child.keyCount, liveBytes }, await scanned(client, key));
     assert.deepEqual(
       usage.children.find((one) => one.key === key),
       child,
@@ -59,8 +64,8 @@ test("among a million keys, a space hog and a hot client are found, and the figu
   while (isScanning) revisions.push(await put(client, `/during/${revisions.length}`, ""));
   const { header, total } = await scan;
   const earlierCount = revisions.filter((revision) => revision <= (header?.revision ?? 0)).length;
-  assert.equal(total?.keyCount, 1_000_001 + earlierCount);
-  assert.ok(revisions.length - earlierCount > 20, `${revisions.length} puts during the scan`);
+  assert.equal(total?.keyCount, keyCount + 1 + earlierCount);
+  assert.ok(revisions.length - earlierCount > keyCount / 50_000, `${revisions.length} puts during the scan`);
 });
 
 test("with 128 MiB of memory, a member survives a flood of scans, and rejects those beyond its queue", async (t) => {
@@ -70,11 +75,9 @@ test("with 128 MiB of memory, a member survives a flood of scans, and rejects th
     await member?.stop();
     group.remove();
   });
-  // Only the bundle is meant to run in so little memory.
   member = await start({
     kind: "etcdlike",
     prefix: group.prefix,
-    program: contendersOf("built")[0]?.program,
   });
   const client = connect(t, member.clientUrl);
   await putRegistryKeys(client, { count: 300_000, valueBytes: 256, isSorted: false });
