@@ -1,5 +1,6 @@
 // The scenarios: what is done to a cluster under traffic. Each ends with the fault lifted and every member started,
 // and returns what shows that the fault had an effect, or throws because it had none.
+
 import {
   closeSync,
   openSync,
@@ -13,6 +14,7 @@ import {
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { eventually } from "../../node/lib/testing/eventually.ts";
+import { isFull } from "../../node/lib/testing/mode.ts";
 import type { Place } from "../e2e/support/clusters.ts";
 import type { Bed } from "./bed.ts";
 
@@ -24,7 +26,8 @@ export interface Scenario {
   readonly run: (bed: Bed) => Promise<string>;
 }
 
-const faultMs = 4_000;
+const faultMs = isFull ? 4_000 : 3_000;
+const repeatCount = isFull ? 3 : 2;
 const endTimeoutMs = 60_000;
 const refusedSnapshot = "failed to send database snapshot";
 /** Each waits longer than the one before. */
@@ -47,13 +50,13 @@ export const scenarios: readonly Scenario[] = [
     name: "kill a follower, time after time",
     run: async (bed) => {
       const { one } = await bed.roles();
-      for (let kill = 0; kill < 3; kill++) {
+      for (let kill = 0; kill < repeatCount; kill++) {
         await one.kill();
         await bed.refuses(one);
         await bed.goesOn();
         await one.start();
       }
-      return "its clients were refused 3 times";
+      return `its clients were refused ${repeatCount} times`;
     },
   },
   {
@@ -148,7 +151,7 @@ export const scenarios: readonly Scenario[] = [
     run: async (bed) => {
       const { leader, one } = await bed.roles();
       const before = await bed.termOf(one);
-      for (let cut = 0; cut < 3; cut++) {
+      for (let cut = 0; cut < repeatCount; cut++) {
         bed.linkOf(leader).setUp(false);
         await delay(1_200);
         bed.linkOf(leader).setUp(true);
@@ -268,6 +271,7 @@ export const scenarios: readonly Scenario[] = [
     name: "damage the log of a follower",
     run: async (bed) => {
       const { one } = await bed.roles();
+      await bed.goesOn();
       await one.kill();
       const folder = join(one.dataDir, "member", "wal");
       const file = join(

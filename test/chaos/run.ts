@@ -1,15 +1,17 @@
 // One scenario: traffic, the fault, traffic without it, and then the checks.
+
 import { setTimeout as delay } from "node:timers/promises";
 import { must } from "../../node/lib/assert.ts";
+import { isFull } from "../../node/lib/testing/mode.ts";
 import { readHistory } from "../e2e/kill/history.ts";
 import { expectAgreement } from "../e2e/support/clusters.ts";
 import { Bed } from "./bed.ts";
 import { checkTraffic } from "./checks.ts";
 import type { Scenario } from "./faults.ts";
 
-const windowMs = 2_000;
+const windowMs = isFull ? 2_000 : 500;
 /** A scenario without traffic would prove nothing; processes that just started may need a while. */
-const warmUpWindows = 10;
+const warmUpWindows = 20_000 / windowMs;
 
 export interface ScenarioOptions {
   readonly seed: number;

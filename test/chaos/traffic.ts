@@ -58,6 +58,8 @@ export class Traffic {
   readonly #callLanes: Promise<void>[] = [];
   readonly #watchLanes: Promise<void>[] = [];
   readonly #refusedCounts = new Map<Place, number>();
+  /** An idle watch would otherwise only notice `stop` when it is renewed. */
+  readonly #streams = new Set<{ cancel(): void }>();
   #isCalling = true;
   #isWatching = true;
 
@@ -100,6 +102,7 @@ export class Traffic {
   async stop(): Promise<void> {
     this.#isCalling = false;
     this.#isWatching = false;
+    for (const stream of this.#streams) stream.cancel();
     await Promise.all([...this.#callLanes, ...this.#watchLanes]);
   }
 
@@ -148,11 +151,13 @@ export class Traffic {
       const stream = client.watch();
       const startRevision = (events.at(-1)?.revision ?? 1) + 1;
       stream.send({ create_request: { ...everyKey, start_revision: startRevision } });
+      this.#streams.add(stream);
       let read = 0;
       await stream.until((received) => {
         for (; read < received.length; read++) collect(must(received[read], "it was received"), events);
         return !this.#isWatching;
       }, watchRenewMs);
+      this.#streams.delete(stream);
       stream.cancel();
       client.close();
       await delay(pauseMs);

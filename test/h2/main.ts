@@ -6,8 +6,10 @@
 // --merge-corpus makes it part of fuzz/corpus.txt, to be committed:
 //
 //   npm run test:h2 -- --fuzz-seconds 600 --merge-corpus fuzz
+
 import { parseArgs } from "node:util";
 import { endProcess } from "../../node/lib/end-process.ts";
+import { isFull } from "../../node/lib/testing/mode.ts";
 import { runClients } from "./clients.ts";
 import { runFuzz } from "./fuzz/run.ts";
 import { runH2spec } from "./h2spec.ts";
@@ -15,7 +17,7 @@ import { runH2spec } from "./h2spec.ts";
 const { values, positionals } = parseArgs({
   allowPositionals: true,
   options: {
-    "fuzz-seconds": { type: "string", default: "30" },
+    "fuzz-seconds": { type: "string", default: isFull ? "30" : "5" },
     "merge-corpus": { type: "boolean", default: false },
   },
 });

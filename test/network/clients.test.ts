@@ -1,8 +1,10 @@
 // Large values with the clients people have, near and far: every answer is whole, and no connection is lost.
+
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { must } from "../../node/lib/assert.ts";
+import { isFull } from "../../node/lib/testing/mode.ts";
 import { nodePath, Running } from "../e2e/support/command.ts";
 import { subject } from "../e2e/support/mode.ts";
 import type { Host } from "../tools/cluster.ts";
@@ -17,8 +19,7 @@ interface Line {
 }
 
 const wires: Readonly<Record<string, Wire>> = {
-  "0 ms": {},
-  "20 ms": { roundTripMs: 20 },
+  ...(isFull ? { "0 ms": {}, "20 ms": { roundTripMs: 20 } } : {}),
   "100 ms": { roundTripMs: 100 },
   "1 % loss": { roundTripMs: 2, lossPercent: 1 },
 };

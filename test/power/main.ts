@@ -1,7 +1,7 @@
 // `npm run test:power`: power cuts on a real member.
 //
 // A member runs under load with every write, sync, rename and truncate of its data directory recorded, and a
-// marker wherever a client had its answer. From the trace, a thousand disks are made as a power cut at a random
+// marker wherever a client had its answer. From the trace, a thousand disks (250 in the short form) are made as a power cut at a random
 // point could have left them. The member has to open each and serve exactly the history up to some revision at or
 // above the last one that was acknowledged. Three mutants have to be caught the same way.
 //
@@ -15,6 +15,7 @@ import { must } from "../../node/lib/assert.ts";
 import { equalBytes } from "../../node/lib/bytes.ts";
 import { endProcess } from "../../node/lib/end-process.ts";
 import { SeededRandom } from "../../node/lib/random.ts";
+import { isFull } from "../../node/lib/testing/mode.ts";
 import { Checker } from "./checker.ts";
 import { type CutMode, DiskModel, type Image } from "./disk-model.ts";
 import { type Mutant, mutants, type Recording, recordMember } from "./record.ts";
@@ -46,7 +47,7 @@ interface Tally {
 
 const { values } = parseArgs({
   options: {
-    states: { type: "string", default: "1000" },
+    states: { type: "string", default: isFull ? "1000" : "250" },
     writes: { type: "string", default: "1200" },
     seed: { type: "string", default: "1" },
     only: { type: "string" },
@@ -56,8 +57,18 @@ const states = Number(values.states);
 const writes = Number(values.writes);
 const seed = Number(values.seed);
 /** A mutant is caught by the first failure; a run without any this long counts as missed. */
-const mutantStates = Math.min(states, 400);
+const mutantStates = 400;
 const checkers = 2;
+
+// Every start has new threads, which would each strip and compile their modules.
+process.env["NODE_COMPILE_CACHE"] ??= join(
+  import.meta.dirname,
+  "..",
+  "..",
+  "node_modules",
+  ".cache",
+  "etcdlike",
+);
 
 let isGood = true;
 for (const variant of ["real", ...mutants] as const) {
