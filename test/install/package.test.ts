@@ -23,6 +23,8 @@ let packed: Packed;
 let packageFile: string;
 /** A project that has installed the package. */
 let project: string;
+/** The folder of the older Node. */
+let nodeFolder: string;
 
 before(async () => {
   const folder = await scratch("packed");
@@ -32,6 +34,7 @@ before(async () => {
   packageFile = join(folder, packed.filename);
   project = await emptyProject();
   await npm(project, "install", packageFile, "--omit=dev");
+  nodeFolder = await olderNode(olderVersion);
 });
 
 /** Flags of a member of its own on free ports, and where it is reached. */
@@ -84,7 +87,6 @@ test("npx runs a member, and a signal to npx ends it", async () => {
 });
 
 test("with an older Node the process that was started becomes the member", async () => {
-  const nodeFolder = await olderNode(olderVersion);
   const { client, flags } = await memberFlags(join(project, "data-older"));
   const command = join(project, "node_modules", ".bin", "etcdlike");
   const member = startAsUser([command, ...flags], { cwd: project, nodeFolder });
@@ -96,7 +98,7 @@ test("with an older Node the process that was started becomes the member", async
 
 test("with an older Node the kubectl plugin runs from the package, and loads its Kubernetes client", async () => {
   const command = join(project, "node_modules", ".bin", "kubectl-etcdlike");
-  const options = { cwd: project, nodeFolder: await olderNode(olderVersion) };
+  const options = { cwd: project, nodeFolder };
   const help = await startAsUser([command, "--help"], options).finished;
   assert.match(help.stdout, /^Usage:\n {2}kubectl etcdlike COMMAND/, help.stderr);
   await writeFile(join(project, "kubeconfig"), "contexts: [{ name: one, context: { cluster: one } }]\n");

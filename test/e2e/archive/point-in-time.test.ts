@@ -1,0 +1,67 @@
+// The shortest way through an archive: a member is archived, restored to a time, and etcd starts on the result.
+
+import assert from "node:assert/strict";
+import { globSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
+import { etcdctl, tool } from "../../tools/etcdctl.ts";
+import { startMember } from "../../tools/member.ts";
+import { connect, put, startArchiver, stopArchiver, succeeding, untilArchived } from "./support.ts";
+
+test("a restore to a second has exactly the writes up to it, also those made while no archiver ran", async (t) => {
+  const folder = scratchFolder(t);
+  const location = join(folder, "archive");
+  const member = await startMember(t, { kind: "etcdlike" });
+  const client = connect(t, member.clientUrl);
+  const args = [location, "--endpoints", member.clientUrl];
+  const first = startArchiver(t, args);
+  await untilArchived([location], 1);
+  const writes: { readonly revision: number; readonly sentMs: number; readonly acknowledgedMs: number }[] =
+    [];
+  const secondMs = Math.ceil(Date.now() / 1000) * 1000 + 1000;
+  const writeUntil = async (endMs: number) => {
+    while (Date.now() < endMs) {
+      const sentMs = Date.now();
+      writes.push({
+        revision: await put(client, "n", String(writes.length)),
+        sentMs,
+        acknowledgedMs: Date.now(),
+      });
+    }
+  };
+  await writeUntil(secondMs + 500);
+  first.child.kill("SIGKILL");
+  await writeUntil(secondMs + 1500);
+  const second = startArchiver(t, args);
+  await untilArchived([location], await put(client, "n", "last"));
+
+  for (const timeMs of [secondMs, secondMs + 1000]) {
+    const out = join(folder, `${timeMs}.db`);
+    await succeeding([
+      "archive",
+      "restore",
+      location,
+      "--to-time",
+      new Date(timeMs).toISOString(),
+      "--out",
+      out,
+    ]);
+    const { revision } = JSON.parse(await tool("etcdutl", "snapshot", "status", out, "-w", "json"));
+    assert.ok(revision >= (writes.findLast(({ acknowledgedMs }) => acknowledgedMs <= timeMs)?.revision ?? 1));
+    assert.ok(revision <= (writes.findLast(({ sentMs }) => sentMs <= timeMs)?.revision ?? 1));
+  }
+
+  const files = () => globSync(`${location}/**/*.*`).length;
+  const before = files();
+  await sleep(2_000);
+  assert.equal(files(), before, "an idle cluster adds no files");
+  await stopArchiver(second);
+
+  await succeeding(["archive", "restore", location, "--out", join(folder, "latest.db")]);
+  await tool("etcdutl", "snapshot", "restore", join(folder, "latest.db"), "--data-dir", join(folder, "etcd"));
+  const etcd = await startMember(t, { kind: "etcd", dataDir: join(folder, "etcd") });
+  assert.equal(await etcdctl(etcd, "get", "n", "--print-value-only"), "last\n");
+  assert.deepEqual(await connect(t, etcd.clientUrl).hashKv(0), await client.hashKv(0));
+});
