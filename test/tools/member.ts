@@ -2,7 +2,7 @@
 // temporary data directory. Both take the same flags, so everything above is written once.
 
 import { type ChildProcess, spawn } from "node:child_process";
-import { createWriteStream } from "node:fs";
+import { createWriteStream, existsSync } from "node:fs";
 import { mkdir, mkdtemp, readFile, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -136,8 +136,22 @@ export async function start(options: MemberOptions): Promise<Member> {
 /** Starts a member that is killed, and whose temporary files are removed, when the test ends. */
 export async function startMember(t: TestContext, options: MemberOptions): Promise<Member> {
   const member = await start(options);
-  t.after(() => member.kill().then(member.stop));
+  t.after(async () => {
+    await member.kill();
+    await showLogIfFailed(t, member);
+    await member.stop();
+  });
   return member;
+}
+
+/** Adds the end of the member's log to the report of a failed test. A member that was stopped has no log any more. */
+export async function showLogIfFailed(t: TestContext, { endpoint, logFile }: Member): Promise<void> {
+  // Node has this property, but its type declarations lack it.
+  const { passed } = t as TestContext & { readonly passed: boolean };
+  if (passed || !existsSync(logFile)) return;
+  t.diagnostic(
+    `the end of the log of ${endpoint}:\n${(await readFile(logFile, "utf8")).slice(-logTailBytes)}`,
+  );
 }
 
 /** Returns the program of a member, and the arguments that come before its flags. */

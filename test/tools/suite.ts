@@ -25,13 +25,14 @@ export async function runSuite(
 
   let passed = 0;
   const failures: string[] = [];
+  const laneCount = Math.min(concurrency, files.length);
   let countedCpuMs = childrenCpuMs();
   const runRemaining = async (): Promise<void> => {
     for (let file = files.shift(); file !== undefined; file = files.shift()) {
       const startedMs = performance.now();
       // Files that run beside each other are printed when they end, so that their lines do not mix.
       const held: string[] = [];
-      const write = (text: string) => (concurrency > 1 ? held.push(text) : process.stdout.write(text));
+      const write = (text: string) => (laneCount > 1 ? held.push(text) : process.stdout.write(text));
       const count = await runFile(join(folder, file), failures, write);
       passed += count;
       // The kernel adds the CPU time of a file when its process exits.
@@ -42,7 +43,7 @@ export async function runSuite(
       );
     }
   };
-  await Promise.all(Array.from({ length: concurrency }, runRemaining));
+  await Promise.all(Array.from({ length: laneCount }, runRemaining));
   if (failures.length > 0) console.log(["failed:", ...failures].join("\n"));
   console.log(`${passed} passed, ${failures.length} failed`);
   endProcess(failures.length === 0 && passed > 0 ? 0 : 1);

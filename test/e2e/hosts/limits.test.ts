@@ -18,24 +18,18 @@ import { exitCodes } from "../../../node/lib/fatal.ts";
 import { isFull } from "../../../node/lib/testing/mode.ts";
 import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
 import { Environment } from "../../../node/storage/lmdb/environment.ts";
-import { TestClient } from "../../conformance/client.ts";
 import { sourceProgram } from "../../tools/bundle.ts";
-import { type MemberOptions, start } from "../../tools/member.ts";
+import { type MemberOptions, start, startMember } from "../../tools/member.ts";
 import { MemoryGroup } from "../../tools/memory-group.ts";
 import { logLines, runCommand } from "../support/command.ts";
-import { keyValue, put, succeed } from "../support/kv.ts";
+import { clientOf, keyValue, put, succeed } from "../support/kv.ts";
 
 const mebibyte = 2 ** 20;
 const withAddressSpace = (mebibytes: number) => ["prlimit", `--as=${mebibytes * mebibyte}`, "--core=0"];
 
 async function serve(t: TestContext, options: Omit<MemberOptions, "kind">) {
-  const member = await start({ kind: "etcdlike", ...options });
-  const client = new TestClient(member.endpoint);
-  t.after(async () => {
-    client.close();
-    await member.stop();
-  });
-  return { member, client };
+  const member = await startMember(t, { kind: "etcdlike", ...options });
+  return { member, client: clientOf(t, member) };
 }
 
 // The sources need more address space than the bundle, because Node strips their types with WebAssembly.

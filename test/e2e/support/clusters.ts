@@ -12,7 +12,7 @@ import { TestClient } from "../../conformance/client.ts";
 import type { Message } from "../../conformance/messages.ts";
 import { Cluster, type ClusterMember, type ClusterOptions, type Host } from "../../tools/cluster.ts";
 import { etcdctl } from "../../tools/etcdctl.ts";
-import type { Member, MemberKind } from "../../tools/member.ts";
+import { type Member, type MemberKind, showLogIfFailed } from "../../tools/member.ts";
 import { hashKv, revisionOf, succeed } from "./kv.ts";
 
 const leaderTimeoutMs = 60_000;
@@ -137,7 +137,10 @@ export class TestCluster {
   /** Ends with the test. */
   static async start(t: TestContext, options: ClusterOptions): Promise<TestCluster> {
     const cluster = await TestCluster.open(options);
-    t.after(() => cluster.stop());
+    t.after(async () => {
+      for (const { process } of cluster.running) await showLogIfFailed(t, process);
+      await cluster.stop();
+    });
     return cluster;
   }
 
