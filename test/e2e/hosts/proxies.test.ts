@@ -22,6 +22,8 @@ for (const word of ["gateway", "grpc-proxy"]) {
     const endpoints = [0, 1, 2].map((i) => cluster.place(i).endpoint).join();
     const address = `127.0.0.1:${await freePort()}`;
     const flags = [`--endpoints=${endpoints}`, `--listen-addr=${address}`];
+    // grpc-proxy connects to this address for its health check, and exits if that fails for five seconds.
+    if (word === "grpc-proxy") flags.push(`--advertise-client-url=${address}`);
     const proxy = new Running([await toolPath("etcd"), word, "start", ...flags], {
       cwd: scratchFolder(t),
       timeoutMs,
