@@ -1,11 +1,12 @@
 // A key that a failed request leaves in a queue would get the lock or the leadership, and keep it until its lease expires.
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { eventually } from "../../node/lib/testing/eventually.ts";
 import { scratchFolder } from "../../node/lib/testing/scratch.ts";
 import { TestClient } from "../conformance/client.ts";
 import type { Message } from "../conformance/messages.ts";
-import { startMember } from "./snapshot/support.ts";
+import { startMember } from "../tools/member.ts";
 import { succeed } from "./support/kv.ts";
 
 const methods = ["Campaign", "Lock"];

@@ -4,8 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { TestClient } from "../conformance/client.ts";
 import { tool } from "../tools/etcdctl.ts";
-import type { Member } from "../tools/member.ts";
-import { startMember } from "../tools/member.ts";
+import { type Member, startMember } from "../tools/member.ts";
 import { put } from "./support/kv.ts";
 
 function get({ endpoint }: Member, ...options: readonly string[]): Promise<string> {

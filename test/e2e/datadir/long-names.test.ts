@@ -5,8 +5,7 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
 import { etcdctl, tool } from "../../tools/etcdctl.ts";
-import type { Member } from "../../tools/member.ts";
-import { startMember } from "../../tools/member.ts";
+import { type Member, startMember } from "../../tools/member.ts";
 import { etcdlike } from "../support/command.ts";
 import { clientOf, succeed } from "../support/kv.ts";
 

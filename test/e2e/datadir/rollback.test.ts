@@ -1,13 +1,14 @@
 // Going back to etcd without an export works only until the member's first Raft snapshot. The member's log says which.
+
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { eventually } from "../../../node/lib/testing/eventually.ts";
 import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
 import { staleStoreMessage } from "../../../node/migrate/stale-store.ts";
-import type { Member, MemberKind } from "../../tools/member.ts";
+import { etcdctl } from "../../tools/etcdctl.ts";
+import { type Member, type MemberKind, startMember } from "../../tools/member.ts";
 import { freePorts } from "../../tools/ports.ts";
-import { etcdctl, startMember } from "../snapshot/support.ts";
 import { logLines } from "../support/command.ts";
 
 function logged({ logFile }: Member, message: string) {

@@ -1,11 +1,12 @@
 // systemd kills a unit with Type=notify that does not report READY=1 within its start timeout.
+
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
 import { eventually } from "../../../node/lib/testing/eventually.ts";
 import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
 import { listenForDatagrams } from "../../../node/observe/testing/datagram-listener.ts";
-import { startMember } from "../snapshot/support.ts";
+import { startMember } from "../../tools/member.ts";
 
 test("a member reports to systemd that it is ready, and that it stops", async (t) => {
   const socket = join(scratchFolder(t), "notify");

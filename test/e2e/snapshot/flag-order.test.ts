@@ -1,9 +1,12 @@
 // The documentation of etcd and of Kubernetes puts etcdutl's flags before the command, and scripts copy that.
+
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
 import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
-import { etcdctl, etcdlike, startMember, tool } from "./support.ts";
+import { etcdctl, tool } from "../../tools/etcdctl.ts";
+import { startMember } from "../../tools/member.ts";
+import { etcdlike } from "../support/command.ts";
 
 test("with the output format before the command, snapshot status prints what etcdutl prints", async (t) => {
   const file = join(scratchFolder(t), "snapshot.db");

@@ -2,13 +2,11 @@
 
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
-import type { TestContext } from "node:test";
-import { test } from "node:test";
+import { type TestContext, test } from "node:test";
 import { eventually } from "../../../node/lib/testing/eventually.ts";
 import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
 import { Authority } from "../../../node/network/tls/testing/authority.ts";
-import type { MemberKind } from "../../tools/member.ts";
-import { startMember } from "../../tools/member.ts";
+import { type MemberKind, startMember } from "../../tools/member.ts";
 import { freePorts } from "../../tools/ports.ts";
 import { toolPath } from "../../tools/toolchain.ts";
 import { Running } from "../support/command.ts";
