@@ -2,7 +2,7 @@
 // own and changes independently.
 
 /** The etcd release whose behaviour a member has, by the version of its data (core/membership/cluster-version.ts). */
-export const compatibleVersions = { "3.6.0": "3.6.14", "3.7.0": "3.7.1" } as const;
+export const compatibleVersions = { "3.6.0": "3.6.17", "3.7.0": "3.7.4" } as const;
 
 /** The version of a cluster and of its stores' layout. */
 export type DataVersion = keyof typeof compatibleVersions;

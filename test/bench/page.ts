@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { cpus, totalmem } from "node:os";
 import { join } from "node:path";
 import { assert, must } from "../../node/lib/assert.ts";
-import { buildVersion, compatibleVersion } from "../../node/lib/version.ts";
+import { buildVersion, compatibleVersion, compatibleVersions } from "../../node/lib/version.ts";
 import { headline, measureLabels, type Row, sections } from "./page-rows.ts";
 import { median, type Table } from "./table.ts";
 
@@ -74,7 +74,9 @@ function resultsOf(table: Table, rows: readonly Row[]): string {
       return [i === 0 ? label : "", measureLabels[measure], etcd, ours, ratio, ...more];
     }),
   );
-  const more = hasSecondPeer ? ["etcd 3.7.1", "ratio to 3.7.1"] : [];
+  const more = hasSecondPeer
+    ? [`etcd ${compatibleVersions["3.7.0"]}`, `ratio to ${compatibleVersions["3.7.0"]}`]
+    : [];
   return markdownTable(["workload", "measure", "etcd", "etcdlike", "ratio", ...more], lines);
 }
 

@@ -23,7 +23,7 @@ test("--version prints etcd's four lines first, and exits 0", async () => {
   const { code, stdout } = await runCommand(["--version"]);
   assert.equal(code, 0);
   const lines = stdout.trimEnd().split("\n");
-  assert.equal(lines[0], "etcd Version: 3.6.14");
+  assert.equal(lines[0], "etcd Version: 3.6.17");
   assert.match(lines[1] ?? "", /^Git SHA: /);
   assert.match(lines[2] ?? "", /^Go Version: /);
   assert.match(lines[3] ?? "", /^Go OS\/Arch: linux\/(amd64|arm64)$/);

@@ -27,7 +27,7 @@ export const images = {
   member: `localhost/etcdlike:${buildVersion}`,
   operator: `localhost/etcdlike-operator:${buildVersion}`,
   /** etcd 3.7 as /bin/etcd, 3.5 to 3.7 as /bin/etcd-VERSION, etcdctl, and the application of `go/`. kubeadm reads the tag. */
-  etcd: "localhost/etcdlike-bed/etcd:3.7.1",
+  etcd: "localhost/etcdlike-bed/etcd:3.7.4",
   /** A member that tells another version of itself. */
   nextMember: `localhost/etcdlike:${nextPatchVersion}`,
 } as const;
@@ -98,6 +98,7 @@ export async function releasedImages({
       await run("git", "-C", root, "archive", "--output", join(building, "source"), commit);
       await run("tar", "-xf", join(building, "source"), "-C", building);
       await buildah("tag", nodeBase, "docker.io/library/node:24-bookworm-slim");
+      await buildah("tag", etcdBase, "gcr.io/etcd-development/etcd:v3.6.14");
       await mkdir(join(building, "archives"));
       for (const [target, current] of [
         ["node", images.member],

@@ -254,6 +254,6 @@ describe("migrations", { concurrency: true }, () => {
       "--grace-period=1",
     );
     await migration.expectNoRejoin();
-    assert.equal((await migration.subject.cluster()).status?.currentVersion, "3.7.1");
+    assert.equal((await migration.subject.cluster()).status?.currentVersion, "3.7.4");
   });
 });

@@ -13,6 +13,8 @@ export interface Question {
   readonly lines?: number;
   /** Asked over a WebSocket: what is said there, and the protocols that are offered. */
   readonly webSocket?: { readonly messages: readonly string[]; readonly protocols?: readonly string[] };
+  /** The messages are one valid request of an RPC that takes no stream. Over a WebSocket, etcd never responds to it. */
+  readonly isSingleRequest?: boolean;
 }
 
 /** The fields that a client may look at, in this order. */
@@ -36,6 +38,13 @@ const answerTimeoutMs = 10_000;
 /** Status, fields and body as lines of text, masked. */
 export function ask(clientUrl: string, question: Question): Promise<string> {
   return question.webSocket === undefined ? askPlainly(clientUrl, question) : converse(clientUrl, question);
+}
+
+/** Sends the messages of a WebSocket in a POST request, and returns the response as a WebSocket would carry it. */
+export async function askByPost(clientUrl: string, { webSocket, ...question }: Question): Promise<string> {
+  const { messages = [], protocols = [] } = webSocket ?? {};
+  const response = await askPlainly(clientUrl, { ...question, body: messages.join("\n") });
+  return `protocol ${protocols[0] ?? ""}\ntext ${/^\{.*/m.exec(response)?.[0]}`;
 }
 
 function askPlainly(clientUrl: string, question: Question): Promise<string> {

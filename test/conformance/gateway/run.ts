@@ -3,7 +3,7 @@
 
 import { SeededRandom } from "../../../node/lib/random.ts";
 import { type Member, type MemberKind, start } from "../../tools/member.ts";
-import { ask, type Question } from "./ask.ts";
+import { ask, askByPost, type Question } from "./ask.ts";
 import { mutated } from "./mutations.ts";
 import { script } from "./script.ts";
 
@@ -32,7 +32,8 @@ export async function runGateway(
 async function askAll(member: Member, questions: readonly Question[]): Promise<readonly string[]> {
   const answers: string[] = [];
   for (const question of questions) {
-    answers.push(await ask(member.clientUrl, question).catch((error: Error) => `error: ${error.message}`));
+    const send = member.kind === "etcd" && question.isSingleRequest === true ? askByPost : ask;
+    answers.push(await send(member.clientUrl, question).catch((error: Error) => `error: ${error.message}`));
   }
   return answers;
 }

@@ -372,6 +372,8 @@ const socket = (path: string, messages: readonly string[], more: Partial<Questio
   ...more,
 });
 
+const single = { isSingleRequest: true };
+
 const webSockets: readonly Question[] = [
   socket("/v3/watch", [`{"create_request":{"key":"dw=="}}`, `{"create_request":`, `{"key":"eA=="}}`], {
     lines: 2,
@@ -379,16 +381,17 @@ const webSockets: readonly Question[] = [
   socket("/v3beta/watch", [`{"create_request":{"key":"dw==","start_revision":9}}{"create_request":{}}`], {
     lines: 3,
   }),
-  socket("/v3/lease/grant", [`{"ID":81,"TTL":1000}`]),
+  socket("/v3/lease/grant", [`{"ID":81,"TTL":1000}`], single),
   socket("/v3/lease/keepalive", [`{"ID":81}`, `{"ID":82}`], { lines: 2 }),
-  socket("/v3/lease/revoke", [`{"ID":`, "81}"]),
-  socket("/v3/kv/range", [`{"key":"Zm9v"}`]),
+  socket("/v3/lease/revoke", [`{"ID":`, "81}"], single),
+  socket("/v3/kv/range", [`{"key":"Zm9v"}`], single),
   socket("/v3/kv/range", ["[]"]),
   socket("/v3/kv/range", ["x"]),
-  socket("/v3/kv/range?method=GET", [`{"key":"Zm9v"}`]),
-  socket("/v3/maintenance/snapshot", ["{}"], { lines: 1 }),
+  socket("/v3/kv/range?method=GET", [`{"key":"Zm9v"}`], single),
+  socket("/v3/maintenance/snapshot", ["{}"], { ...single, lines: 1 }),
   socket("/v3/bogus", []),
   socket("/v3/kv/range", [`{"key":"Zm9v"}`], {
+    ...single,
     webSocket: { messages: [`{"key":"Zm9v"}`], protocols: ["Bearer", "token"] },
   }),
   socket("/version", []),

@@ -45,24 +45,24 @@ test("a cluster rises to 3.7 when all members ask, stays there without the flag,
   const cluster = await TestCluster.start(t, { kinds: ["etcdlike", "etcdlike", "etcdlike"] });
   const [first, second, third] = [cluster.place(0), cluster.place(1), cluster.place(2)];
   await put(first.client, "a", "1");
-  await allReport(cluster, "3.6.14 with data of 3.6.0");
+  await allReport(cluster, "3.6.17 with data of 3.6.0");
   for (const place of [first, second]) await restart(place, askFor37);
   await cluster.moveLeader(first);
   await delay(twoDecisionsMs);
-  assert.equal(await versionsOf(first), "3.7.1 with data of 3.6.0");
-  assert.equal(await versionsOf(third), "3.6.14 with data of 3.6.0");
+  assert.equal(await versionsOf(first), "3.7.4 with data of 3.6.0");
+  assert.equal(await versionsOf(third), "3.6.17 with data of 3.6.0");
 
   await restart(third, askFor37);
-  await allReport(cluster, "3.7.1 with data of 3.7.0");
+  await allReport(cluster, "3.7.4 with data of 3.7.0");
   for (const place of [second, third]) await restart(place, []);
-  await allReport(cluster, "3.7.1 with data of 3.7.0");
+  await allReport(cluster, "3.7.4 with data of 3.7.0");
 
   await etcdctl(await cluster.leader(), "downgrade", "enable", "3.6");
   await clusterVersionIs(first.process, "3.6.0");
   await delay(twoDecisionsMs);
-  assert.equal(await versionsOf(first), "3.7.1 with data of 3.6.0, downgrading");
+  assert.equal(await versionsOf(first), "3.7.4 with data of 3.6.0, downgrading");
   await restart(first, []);
-  await allReport(cluster, "3.6.14 with data of 3.6.0");
+  await allReport(cluster, "3.6.17 with data of 3.6.0");
   const joined = await cluster.join("etcd", first, { isLearner: true });
   await cluster.promote(joined, first);
   await expectAgreement(cluster);
@@ -121,7 +121,7 @@ test("a snapshot of etcd 3.7 is restored at 3.7, and ours restores on both", { t
     assert.equal(await hashKv(member), hash);
   }
   const stream = await fetch(`http://127.0.0.1:${member.ports.peer}/raft/stream/message/1`);
-  assert.equal(stream.headers.get("x-server-version"), "3.7.1");
+  assert.equal(stream.headers.get("x-server-version"), "3.7.4");
   const dataDir = join(folder, "back");
   await tool("etcdutl-3.7", "snapshot", "restore", join(folder, "second.db"), "--data-dir", dataDir);
   assert.equal(await hashKv(await startMember(t, { kind: "etcd", tool: "etcd-3.7", dataDir })), hash);

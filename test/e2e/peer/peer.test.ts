@@ -177,7 +177,7 @@ test("a real etcd answers what we ask beside Raft", { timeout: 90_000 }, async (
   const { clusterId, membersJson } = await calls.members(url);
   assert.equal(clusterId, one.transport.settings.local.clusterId);
   assert.match(membersJson, new RegExp(`"id":${one.id},"peerURLs":`));
-  assert.equal((await calls.versions(url)).server, "3.6.14");
+  assert.equal((await calls.versions(url)).server, "3.6.17");
   assert.equal(await calls.isDowngradeEnabled(url), false);
   assert.deepEqual(await calls.promote(url, one.id, undefined), { ok: false, reason: "notLearner" });
   assert.deepEqual(await calls.promote(url, nodeId(1), undefined), { ok: false, reason: "notFound" });
