@@ -1,6 +1,6 @@
 // The differential test: our member and a real etcd answer the same questions, and everything is compared.
 //
-//   npm run test:etcd -- [--ci] [--seed N] [--seeds M] [--ops K] [--only PART] [--subject KIND] [--defect NAME]
+//   npm run test:conformance -- [--seed N] [--seeds M] [--ops K] [--only PART,...] [--subject KIND] [--defect NAME]
 //
 // Parts: histories (random, seeded), defects (each planted defect must be caught), cases (known traps, one by
 // one), etcdctl (its output, line by line), gateway (answers to JSON over HTTP), guards (who is let in under which
@@ -9,6 +9,7 @@
 // test.
 import { parseArgs } from "node:util";
 import { endProcess } from "../../node/lib/end-process.ts";
+import { isFull } from "../../node/lib/testing/mode.ts";
 import { type Member, type MemberKind, start } from "../tools/member.ts";
 import { runCases } from "./cases/run.ts";
 import { runClusters } from "./clusters/run.ts";
@@ -22,8 +23,6 @@ import { type HistoryDifference, runHistory } from "./history.ts";
 import { printMask } from "./mask.ts";
 import { VariantCounts } from "./variants.ts";
 
-const ciSeeds = 20;
-const localSeeds = 3;
 const defaultOps = 2_000;
 const defectOps = 600;
 /** A shorter run may miss a rare answer by chance; from here on a missing one is a fault of the test. */
@@ -44,9 +43,8 @@ const parts = [
 
 const { values: args } = parseArgs({
   options: {
-    ci: { type: "boolean", default: process.env["CI"] !== undefined },
     seed: { type: "string", default: "1" },
-    seeds: { type: "string" },
+    seeds: { type: "string", default: isFull ? "20" : "3" },
     ops: { type: "string", default: String(defaultOps) },
     only: { type: "string" },
     subject: { type: "string", default: "etcdlike" },
@@ -57,7 +55,7 @@ const { values: args } = parseArgs({
 
 const subjectKind = args.subject as MemberKind;
 const firstSeed = Number(args.seed);
-const seedCount = Number(args.seeds ?? (args.ci ? ciSeeds : localSeeds));
+const seedCount = Number(args.seeds);
 const ops = Number(args.ops);
 const counts = { passed: 0, failed: 0 };
 
@@ -111,7 +109,7 @@ function report(seed: number, difference: HistoryDifference): void {
   console.log(`  seed ${seed}, operation ${difference.opIndex}: ${difference.what}`);
   for (const line of difference.context) console.log(`    ${line}`);
   const repeat = `--only histories --seed ${seed} --seeds 1 --ops ${difference.opIndex + 1}`;
-  console.log(`  repeat with: npm run test:etcd -- ${repeat}`);
+  console.log(`  repeat with: npm run test:conformance -- ${repeat}`);
 }
 
 async function histories(): Promise<void> {
@@ -159,9 +157,13 @@ async function runPart(part: (typeof parts)[number]): Promise<void> {
   if (part === "clusters") await runClusters(subjectKind, result, args.group);
 }
 
+const wanted: readonly string[] = args.only?.split(",") ?? parts;
+const unknown = wanted.filter((name) => !parts.some((part) => part === name));
+if (unknown.length > 0) throw new Error(`--only takes ${parts.join(", ")}, not ${unknown.join(", ")}`);
 printMask();
 for (const part of parts) {
-  if (args.only !== undefined && args.only !== part) continue;
+  if (!wanted.includes(part)) continue;
+  const startedAt = performance.now();
   console.log(`# ${part}`);
   try {
     await runPart(part);
@@ -169,6 +171,7 @@ for (const part of parts) {
     result(false, `${part}: ended before its end`);
     console.log(error);
   }
+  console.log(`# ${part} took ${((performance.now() - startedAt) / 1000).toFixed(0)} s`);
 }
 console.log(`${counts.passed} passed, ${counts.failed} failed`);
 endProcess(counts.failed === 0 && counts.passed > 0 ? 0 : 1);

@@ -259,8 +259,8 @@ type Report = (ok: boolean, name: string) => void;
 export async function runCases(subjectKind: MemberKind, report: Report, only?: string): Promise<void> {
   for (const [group, cases] of Object.entries(groups)) {
     if (only !== undefined && group !== only) continue;
-    const expected = await runGroup("etcd", cases);
-    const got = await runGroup(subjectKind, cases);
+    // Many cases wait for an expiry or for silence, so both members run at once.
+    const [expected, got] = await Promise.all([runGroup("etcd", cases), runGroup(subjectKind, cases)]);
     for (const [i, one] of cases.entries()) {
       const name = `${group}: ${one.name}`;
       const [a, b] = [expected[i] as CaseResult, got[i] as CaseResult];

@@ -27,17 +27,19 @@ export interface ClusterGroup {
   readonly cases: readonly ClusterCase[];
 }
 
+/** The longest group comes first, so that the others run beside it. */
 const groups: readonly ClusterGroup[] = [
+  quorumCases,
   membershipCases,
   learnerCases,
   leaseCases,
   versionCases,
-  quorumCases,
   corruptionCases,
   periodicCorruptionCases,
   mixedCorruptionCases,
 ];
 
+const groupsAtOnce = 2;
 const memberCount = 3;
 const pollMs = 50;
 const patienceMs = 40_000;
@@ -242,20 +244,16 @@ export async function runClusters(
   result: (ok: boolean, name: string) => void,
   part = "",
 ): Promise<void> {
-  for (const group of groups) {
-    if (!group.name.includes(part)) continue;
-    const first = await compare(group, kind);
-    // A busy machine makes members of either kind elect again in the middle of a case, which changes its answers. What
-    // the kinds do differently shows every time, so a group that differs is run once more, and that run counts.
-    const isSame = first.every(({ difference }) => difference === undefined);
-    for (const one of first) {
-      if (one.difference !== undefined) console.log(`     run again: ${one.name}\n       ${one.difference}`);
+  const queue = groups.filter(({ name }) => name.includes(part)).values();
+  const work = async (): Promise<void> => {
+    for (const group of queue) {
+      for (const { name, difference } of await compare(group, kind)) {
+        result(difference === undefined, name);
+        if (difference !== undefined) console.log(`       ${difference}`);
+      }
     }
-    for (const { name, difference } of isSame ? first : await compare(group, kind)) {
-      result(difference === undefined, name);
-      if (difference !== undefined) console.log(`       ${difference}`);
-    }
-  }
+  };
+  await Promise.all(Array.from({ length: groupsAtOnce }, work));
 }
 
 interface Comparison {
