@@ -5,11 +5,14 @@
 // The part `compare` sends them to our member and to a real etcd 3.6, and compares the responses. The parts `etcd-3.5`,
 // `etcd` and `etcd-3.7` send them through a real member of that release, in a cluster with two of ours, which must
 // apply whatever it proposes. No member may exit, and all must start again with the same data.
+//
+// The full form sends every request with every caller and transport. The short form sends samples, see `shortForms`.
 import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import { parseArgs } from "node:util";
 import { endProcess } from "../../node/lib/end-process.ts";
 import { eventually } from "../../node/lib/testing/eventually.ts";
+import { isFull } from "../../node/lib/testing/mode.ts";
 import { Cluster, type ClusterOptions } from "../tools/cluster.ts";
 import { departures, endsEtcd35, rewrittenForEtcd, toleratedReplies } from "./departures.ts";
 import { type RunOptions, sendRequests, serverFlags } from "./run.ts";
@@ -19,11 +22,18 @@ const { values, positionals } = parseArgs({
   allowPositionals: true,
   options: { seed: { type: "string", default: "1" }, requests: { type: "string" }, only: { type: "string" } },
 });
-const options = {
-  seed: Number(values.seed),
-  requestsMax: Number(values.requests ?? Infinity),
-  only: values.only,
-};
+const options = { seed: Number(values.seed), only: values.only };
+
+/** The comparison still sends every request once. */
+const shortForms = {
+  compare: { requestsMax: 5, openRequestsMax: { gRPC: Infinity, JSON: 30 } },
+  mixed: { requestsMax: 1, openRequestsMax: { gRPC: 20 } },
+} as const;
+
+function sizeOf(form: keyof typeof shortForms): Pick<RunOptions, "requestsMax" | "openRequestsMax"> {
+  if (values.requests !== undefined) return { requestsMax: Number(values.requests) };
+  return isFull ? { requestsMax: Infinity } : shortForms[form];
+}
 
 const problemsShownMax = 60;
 
@@ -67,7 +77,8 @@ async function send(servers: Pick<RunOptions, "ours" | "etcd" | "isLeftOut">): P
     if (shown.size < problemsShownMax && !shown.has(kind)) console.log(text);
     shown.add(kind);
   };
-  const requestCount = await sendRequests({ ...options, ...servers, onProblem });
+  const size = sizeOf(servers.ours === undefined ? "mixed" : "compare");
+  const requestCount = await sendRequests({ ...options, ...size, ...servers, onProblem });
   assert.ok(problemCount === 0, `${problemCount} of ${requestCount} requests had problems`);
   return requestCount;
 }
@@ -100,7 +111,9 @@ const parts = positionals.length > 0 ? positionals : ["compare", "etcd-3.5", "et
 let failedCount = 0;
 for (const part of parts) {
   try {
-    console.log(`ok   ${part}: ${await (part === "compare" ? compare() : sendThrough(part))} requests`);
+    const startedAt = performance.now();
+    const count = await (part === "compare" ? compare() : sendThrough(part));
+    console.log(`ok   ${part}: ${count} requests (${((performance.now() - startedAt) / 1000).toFixed(0)} s)`);
   } catch (error) {
     failedCount++;
     console.log(`FAIL ${part}, seed ${options.seed}\n${(error as Error).message}`);

@@ -16,6 +16,8 @@ export interface RunOptions {
   readonly seed: number;
   /** How many requests each RPC gets at most, for each caller and transport. */
   readonly requestsMax: number;
+  /** Replaces `requestsMax` for a transport while authentication is off, when requests get past the permission checks. */
+  readonly openRequestsMax?: Partial<Record<Transport, number>>;
   /** Our member, if it gets the requests. */
   readonly ours?: Subject;
   /** A real etcd, if it gets the requests. */
@@ -36,7 +38,7 @@ const { cluster, election, maintenance, watch } = services;
  * responding.
  */
 export async function sendRequests(options: RunOptions): Promise<number> {
-  const { seed, requestsMax, ours, etcd, only, isLeftOut, onProblem } = options;
+  const { seed, requestsMax, openRequestsMax, ours, etcd, only, isLeftOut, onProblem } = options;
   const subjects = [ours, etcd].filter((one) => one !== undefined);
   const random = new SeededRandom(seed);
   const closing = createServer((socket) => socket.destroy()).listen(0, "127.0.0.1");
@@ -50,7 +52,7 @@ export async function sendRequests(options: RunOptions): Promise<number> {
       const recipes = recipesOf(method.requestType, port)
         .map((recipe) => ({ recipe, rank: random.below(2 ** 30) }))
         .sort((a, b) => a.rank - b.rank)
-        .slice(0, requestsMax);
+        .slice(0, (caller === "anybody" ? openRequestsMax?.[transport] : undefined) ?? requestsMax);
       for (const { recipe } of recipes) {
         if (requestCount++ % requestsPerReset === 0) {
           [revision = 0n] = await Promise.all(subjects.map((one) => one.reset()));
