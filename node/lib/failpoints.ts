@@ -45,6 +45,7 @@ export const failpointNames = [
   "raftBeforeSave",
   "raftBeforeSaveSnap",
   "raftBeforeWALSaveSnaphot",
+  "snapDBDirSyncError",
   "walAfterSync",
   "walBeforeSync",
 ] as const;

@@ -14,6 +14,7 @@ import type { AppliedState } from "../../core/replica/snapshot/snapshotter.ts";
 import { must } from "../../lib/assert.ts";
 import type { BackendReader, Bucket, StoreGeneration } from "../../lib/backend.ts";
 import { textOf, utf8 } from "../../lib/bytes.ts";
+import { failpoints } from "../../lib/failpoints.ts";
 import { FatalError } from "../../lib/fatal.ts";
 import type { Metrics } from "../../lib/metrics.ts";
 import { checkReceived } from "../../migrate/etcd-store.ts";
@@ -267,6 +268,8 @@ export class PeerSnapshots implements SnapshotPort {
     try {
       this.#checkDocument(message);
       if (this.#api?.replica.isInstalling === true) throw new Error("another snapshot is being installed");
+      const injected = failpoints.active?.reach("snapDBDirSyncError");
+      if (injected !== undefined) throw new Error(String(injected));
       return await engine.announceGeneration(folder, snapshotOf(message).metadata.index, hasPostponed);
     } catch (error) {
       engine.discardGeneration(folder);

@@ -235,7 +235,7 @@ class Transfer {
     const { clock, limits, logger } = this.#settings;
     this.#timer = clock.after(limits.snapshotPieceMs, () => {
       const reason = new Error(`the next piece did not arrive within ${limits.snapshotPieceMs} ms`);
-      logger.warn("refused a database snapshot", { error: reason.message });
+      logger.warn("failed to save incoming database snapshot", { error: reason.message });
       this.abort(reason);
     });
   }

@@ -215,7 +215,7 @@ export function refuseSnapshot(
   status: number,
   text: string,
 ): void {
-  logger.warn("refused a database snapshot", { error: text });
+  logger.warn("failed to save incoming database snapshot", { error: text });
   response.setHeader("Connection", "close");
   answerError(response, { status, text });
 }

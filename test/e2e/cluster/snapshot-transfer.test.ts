@@ -106,7 +106,7 @@ test("the transfer of a new leader replaces that of a leader that was killed", {
   await hasApplied(follower);
   const log = await follower.log();
   assert.equal(log.match(/receiving database snapshot/g)?.length, 2);
-  assert.doesNotMatch(log, /refused a database snapshot/);
+  assert.doesNotMatch(log, /failed to save incoming database snapshot/);
   await expectCaughtUp(cluster, follower);
 });
 
