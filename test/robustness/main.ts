@@ -2,13 +2,13 @@
 // and delays, held against linearizability and what watches promise.
 //
 //   npm run test:robustness -- [--runs N] [--failpoint NAME] [--minimal-qps N] [--request-timeout T]
-//     [--built] [--keep FOLDER] [PART...]
+//     [--keep FOLDER] [PART...]
 //
-// Runs every exploratory case whose name contains one of the parts (all without any). The suite draws a failpoint for
-// each run; --failpoint names one instead, as the suite writes them (raftBeforeSave=panic, Kill). On a busy
-// machine, --minimal-qps lowers the traffic that a run must reach, and --request-timeout raises the 200 ms after which
-// clients give up. The report of a failed run, with its history, stays in FOLDER. --built runs the bundle that images
-// hold in place of the sources.
+// Runs every exploratory case whose name contains one of the parts (all without any). The short form runs each case
+// once, with a failpoint of another kind. The full form runs each five times, and the suite draws the failpoints.
+// --failpoint names one instead, as the suite writes them (raftBeforeSave=panic, Kill). --minimal-qps is the traffic
+// that a run must reach, and --request-timeout the time after which clients give up. The report of a failed run, with
+// its history, stays in FOLDER.
 //
 // It takes root, for a network of its own, since the suite's ports are fixed. The cases on LazyFS are left out: they need
 // a file system in user space, and test/power cuts the power instead.
@@ -18,28 +18,31 @@ import { tmpdir } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { endProcess } from "../../node/lib/end-process.ts";
-import { contendersOf } from "../bench/contenders.ts";
+import { isFull } from "../../node/lib/testing/mode.ts";
 import { buildEtcdSuite, layOutPrograms, patientWithSilence } from "../tools/etcd-tests.ts";
 import { isOutside, runInside } from "../tools/network.ts";
 
-const traffics = [
-  "EtcdHighTraffic",
-  "EtcdTrafficDeleteLeases",
-  "KubernetesHighTraffic",
-  "KubernetesLowTraffic",
-] as const;
-const cases = ["ClusterOfSize1", "ClusterOfSize3"].flatMap((size) =>
-  traffics.map((name) => `${name}/${size}`),
-);
+/** The exploratory cases, and the failpoint of each in the short form. */
+const failpoints: Readonly<Record<string, string>> = {
+  "EtcdHighTraffic/ClusterOfSize1": "raftAfterSave=panic",
+  "EtcdTrafficDeleteLeases/ClusterOfSize1": "defragBeforeRename=panic",
+  "KubernetesHighTraffic/ClusterOfSize1": "compactAfterCommitScheduledCompact=panic",
+  "KubernetesLowTraffic/ClusterOfSize1": "beforeSendWatchResponse=sleep",
+  "EtcdHighTraffic/ClusterOfSize3": "Kill",
+  "EtcdTrafficDeleteLeases/ClusterOfSize3": "blackholePeerNetwork",
+  "KubernetesHighTraffic/ClusterOfSize3": "raftAfterApplySnap=panic",
+  "KubernetesLowTraffic/ClusterOfSize3": "MemberReplace",
+};
+const cases = Object.keys(failpoints);
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
   options: {
-    runs: { type: "string", default: "1" },
-    failpoint: { type: "string", default: "" },
-    "minimal-qps": { type: "string", default: "" },
-    "request-timeout": { type: "string", default: "" },
-    built: { type: "boolean", default: false },
+    runs: { type: "string", default: isFull ? "5" : "1" },
+    failpoint: { type: "string" },
+    // The suite's own 100 requests per second and 200 ms would make the result depend on the machine's speed.
+    "minimal-qps": { type: "string", default: "20" },
+    "request-timeout": { type: "string", default: "2s" },
     keep: { type: "string", default: join(tmpdir(), "etcdlike-robustness") },
   },
 });
@@ -59,7 +62,7 @@ const drawsMax = 20;
 const scratch = mkdtempSync(join(tmpdir(), "robustness-"));
 const bin = join(scratch, "bin");
 mkdirSync(bin);
-await layOutPrograms(bin, { program: values.built ? contendersOf("built")[0]?.program : undefined });
+await layOutPrograms(bin);
 
 let passed = 0;
 const failures: string[] = [];
@@ -123,7 +126,7 @@ function runSuiteOnce(name: string, folder: string): string {
         ...process.env,
         ...patientWithSilence,
         RESULTS_DIR: folder,
-        ROBUSTNESS_FAILPOINT: values.failpoint,
+        ROBUSTNESS_FAILPOINT: values.failpoint ?? (isFull ? "" : failpoints[name]),
         ROBUSTNESS_MINIMAL_QPS: values["minimal-qps"],
         ROBUSTNESS_REQUEST_TIMEOUT: values["request-timeout"],
       },

@@ -22,6 +22,7 @@ const graceMs = 10_000;
 /** Settings of the members in single tests. */
 const settings: Readonly<Record<string, NodeJS.ProcessEnv>> = {
   TestRecoverSnapshotBackend: patientWithSilence,
+  TestSnapDBDirSyncErrorRecovery: patientWithSilence,
 };
 
 /** One test asks which of the machine's addresses leads to 8.8.8.8. It gets an answer, and nothing gets out. */
@@ -31,11 +32,11 @@ const network = [
   "ip route add 8.8.8.8/32 dev lo src 192.0.2.1",
 ].join(" && ");
 
-/** What the test starts is in the process namespace whose first process it is, so nothing outlives it. */
+/** Nothing outlives the shell, which is the first process of a process namespace. It ends by printing the CPU time. */
 const alone = [
   ...diesWithParent,
   ...["unshare", "--net", "--pid", "--fork", "--kill-child", "--mount-proc"],
-  ...["sh", "-c", `${network} && exec "$0" "$@"`],
+  ...["sh", "-c", `${network} && "$0" "$@"; times`],
 ];
 
 export class EtcdTests {
@@ -56,14 +57,15 @@ export class EtcdTests {
     const program = await buildEtcdSuite(name, release);
     const scratch = mkdtempSync(join(tmpdir(), `suite-${name}-`));
     mkdirSync(join(scratch, "bin"));
-    await layOutPrograms(join(scratch, "bin"), { release });
+    await layOutPrograms(join(scratch, "bin"), release);
     return new EtcdTests(name, program, scratch);
   }
 
+  /** `skipped` selects the subtests that do not run, in the syntax of Go's `-test.skip`. */
   async run(
     test: string,
-    isKnownToFail: boolean,
-  ): Promise<{ readonly outcome: Outcome; readonly output: string }> {
+    { isKnownToFail, skipped }: { readonly isKnownToFail: boolean; readonly skipped: string },
+  ): Promise<{ readonly outcome: Outcome; readonly output: string; readonly cpuSeconds: number }> {
     const limitMs = isKnownToFail ? limitsMs.knownToFail : limitsMs.usual;
     const folder = mkdtempSync(join(this.scratch, "run-"));
     // Tests find files by relative paths, and some leave data in the working directory, which others would start with.
@@ -76,7 +78,7 @@ export class EtcdTests {
     const [command = "", ...args] = [
       ...alone,
       ...[this.#program, "-test.v", "-test.run", `^${test}$`, "-test.timeout", `${limitMs}ms`],
-      ...["-bin-dir", join(this.scratch, "bin")],
+      ...["-test.skip", skipped, "-bin-dir", join(this.scratch, "bin")],
     ];
     const child = spawn(command, args, {
       cwd,
@@ -89,8 +91,14 @@ export class EtcdTests {
     await once(child, "close");
     rmSync(folder, { recursive: true, force: true });
     const printed = (await output).join("");
-    return { outcome: outcomeOf(test, printed), output: printed };
+    return { outcome: outcomeOf(test, printed), output: printed, cpuSeconds: cpuSecondsOf(printed) };
   }
+}
+
+/** Adds up the user and system time of the shell's children, which is the second line of `times`. */
+function cpuSecondsOf(output: string): number {
+  const [, ...parts] = [...output.matchAll(/^(\d+)m([\d.]+)s (\d+)m([\d.]+)s$/gm)].at(-1) ?? [];
+  return parts.reduce((sum, part, i) => sum + Number(part) * (i % 2 === 0 ? 60 : 1), 0);
 }
 
 function outcomeOf(test: string, output: string): Outcome {

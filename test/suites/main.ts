@@ -2,29 +2,31 @@
 //
 //   npm run test:suites -- [common | e2e | short] [--release 3.6|3.7] [--runs N] [--jobs N] [--keep FOLDER] [PART...]
 //
-// Runs every test of one suite or both whose name contains one of the parts (all without any); `short` is the choice of
-// short.ts. A test that fails has to stand in the table of docs/compatibility.md, and one that stands there must fail.
-// What a test that failed unexpectedly has printed stays in FOLDER. `--jobs` says how many run at once.
+// Runs the tests of one suite or both whose name contains one of the parts. Without parts, selection.ts says which run.
+// A test that fails has to stand in the table of docs/compatibility.md, and one that stands there must fail. The output
+// of a test that failed unexpectedly stays in FOLDER. `--jobs` says how many run at once.
 //
 // It takes root: each test has a network and processes of its own, which end with it, since the suites' ports are fixed
 // and a test that fails leaves its members behind.
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { availableParallelism, tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { endProcess } from "../../node/lib/end-process.ts";
+import { isFull } from "../../node/lib/testing/mode.ts";
 import { debianTool } from "../tools/debian.ts";
 import { type SuiteRelease, suiteReleases } from "../tools/etcd-tests.ts";
 import { EtcdTests, type Outcome } from "./etcd-tests.ts";
 import { exceptionsOf } from "./exceptions.ts";
-import { isShort } from "./short.ts";
+import { isAboutAuth, isInShortForm, needsIdleMachine, skippedSubtests } from "./selection.ts";
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
   options: {
     release: { type: "string", default: "3.6" },
     runs: { type: "string", default: "1" },
-    jobs: { type: "string", default: "1" },
+    // Most tests spend more time on timeouts than on the CPU.
+    jobs: { type: "string", default: String(availableParallelism() + 1) },
     keep: { type: "string", default: join(tmpdir(), "etcdlike-suites") },
   },
 });
@@ -44,8 +46,12 @@ for (const name of choice === "common" || choice === "e2e" ? [choice] : (["commo
 }
 const wanted = suites.flatMap((suite) =>
   suite.names
-    .filter((name) => choice !== "short" || isShort(suite.name, name))
-    .filter((name) => parts.length === 0 || parts.some((part) => name.includes(part)))
+    .filter((name) => choice !== "short" || isAboutAuth(suite.name, name))
+    .filter((name) =>
+      parts.length > 0
+        ? parts.some((part) => name.includes(part))
+        : isFull || (isInShortForm(release, name) && !exceptions.has(name)),
+    )
     .map((name) => ({ suite, name })),
 );
 if (wanted.length === 0) {
@@ -57,15 +63,11 @@ type Counted = "ok" | "skipped" | "known";
 const counts: Record<Counted, number> = { ok: 0, skipped: 0, known: 0 };
 const runs = Array.from({ length: Number(values.runs) }, (_, index) => index + 1);
 type Test = (typeof wanted)[number] & { readonly run: number };
-const queue = runs.flatMap((run) => wanted.map((test) => ({ ...test, run }))).values();
-const failed: Test[] = [];
-await Promise.all(Array.from({ length: Number(values.jobs) }, work));
-// etcd's tests have fixed times in them, which a busy machine exceeds. What fails is run once more, alone, and that counts.
+const tests = runs.flatMap((run) => wanted.map((test) => ({ ...test, run })));
 const failures: string[] = [];
-for (const test of failed) {
-  const report = await runOne(test);
-  if (report !== undefined) failures.push(report);
-}
+const queue = tests.filter(({ name }) => !needsIdleMachine(name)).values();
+await Promise.all(Array.from({ length: Number(values.jobs) }, () => work(queue)));
+await work(tests.filter(({ name }) => needsIdleMachine(name)));
 for (const suite of suites) rmSync(suite.scratch, { recursive: true, force: true });
 if (failures.length > 0) console.log(["failed:", ...failures].join("\n"));
 console.log(
@@ -74,27 +76,29 @@ console.log(
 endProcess(failures.length === 0 && counts.ok > 0 ? 0 : 1);
 
 /** Runs one test after the other, as long as there are any. */
-async function work(): Promise<void> {
-  for (const test of queue) if ((await runOne(test)) !== undefined) failed.push(test);
+async function work(tests: Iterable<Test>): Promise<void> {
+  for (const test of tests) await runOne(test);
 }
 
-/** Returns what went wrong; undefined where the outcome is as it should be. */
-async function runOne({ suite, name, run }: Test): Promise<string | undefined> {
+async function runOne({ suite, name, run }: Test): Promise<void> {
   const startedAt = performance.now();
-  const { outcome, output } = await suite.run(name, exceptions.has(name));
-  const took = `${((performance.now() - startedAt) / 1000).toFixed(0)} s`;
+  const { outcome, output, cpuSeconds } = await suite.run(name, {
+    isKnownToFail: exceptions.has(name),
+    skipped: isFull || suite.name === "e2e" ? "" : skippedSubtests(name),
+  });
+  const took = `${((performance.now() - startedAt) / 1000).toFixed(0)} s, ${cpuSeconds.toFixed(1)} s of CPU`;
   const verdict = verdictOf(name, outcome);
   if (isCounted(verdict)) {
     counts[verdict]++;
     console.log(`${verdict.padEnd(7)} ${name} (${took})`);
-    return undefined;
+    return;
   }
   mkdirSync(keep, { recursive: true });
   const file = join(keep, `${name}-${run}.log`);
   writeFileSync(file, output);
   const lines = [`FAIL    ${name} (${took}): ${verdict}`, ...errorsOf(output), `see ${file}`];
   console.log(lines.join("\n     "));
-  return lines.join("\n     ");
+  failures.push(lines.join("\n     "));
 }
 
 function isCounted(verdict: string): verdict is Counted {

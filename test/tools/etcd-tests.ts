@@ -18,6 +18,7 @@ import { join } from "node:path";
 import { assert } from "../../node/lib/assert.ts";
 import { copyModule, downloadModule, go } from "./go-modules.ts";
 import { exclusively, toolCache } from "./lock.ts";
+import { commandOf } from "./member.ts";
 import { toolPath } from "./toolchain.ts";
 
 export type EtcdSuite = "common" | "e2e" | "robustness";
@@ -52,17 +53,6 @@ const additions = [
     }
   }
 }(ep.proxy)
-`,
-  },
-  // The test needs a paused member that has fallen behind. Ours still reads the entries that have waited in its sockets, so
-  // more are written once those connections are gone.
-  {
-    file: "e2e/reproduce_20271_test.go",
-    after: "require.NoError(t, proc.Restart(ctx))\n\t}\n",
-    added: `for i := 0; i < snapCount*4; i++ {
-  // The error is the only result of Put in 3.6, and the second in 3.7.
-  func(results ...any) { require.Nil(t, results[len(results)-1]) }(epc.Procs[0].Etcdctl().Put(ctx, "later", "x", config.PutOptions{}))
-}
 `,
   },
 ] as const;
@@ -146,12 +136,9 @@ function extendLimits(tests: string): void {
 
 /**
  * Fills a folder with the programs that the suites start: etcd's clients, and our member as `etcd`. The gateway and the
- * proxy, which are no members, are those of etcd. `program` is as in MemberOptions.
+ * proxy, which are no members, are those of etcd.
  */
-export async function layOutPrograms(
-  folder: string,
-  { program, release = "3.6" }: { readonly program?: string | undefined; readonly release?: SuiteRelease },
-): Promise<void> {
+export async function layOutPrograms(folder: string, release: SuiteRelease = "3.6"): Promise<void> {
   const pathOf = (tool: string) => toolPath(tool + suiteReleases[release].suffix);
   cpSync(await pathOf("etcdutl"), join(folder, "etcdutl"));
   // Where a test names no limit of its own, a request may take longer than the 5 s of etcdctl.
@@ -160,9 +147,8 @@ export async function layOutPrograms(
     `case "$*" in *--command-timeout*) exec "${await pathOf("etcdctl")}" "$@" ;; esac`,
     `exec "${await pathOf("etcdctl")}" ${limit} "$@"`,
   ]);
-  const checkout = join(import.meta.dirname, "..", "..");
   const version = release === "3.6" ? "" : `env ETCD_COMPATIBLE_VERSION=${release} `;
-  const member = `${version}"${join(checkout, "node_modules", ".bin", "node")}" "${program ?? join(checkout, "node", "bin.mjs")}"`;
+  const member = version + (await commandOf({ kind: "etcdlike" })).map((word) => `"${word}"`).join(" ");
   // The robustness suite asks for the version some twenty times before each case.
   writeFileSync(join(folder, "version"), execFileSync("sh", ["-c", `${member} --version`]));
   writeProgram(join(folder, "etcd"), [

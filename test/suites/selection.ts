@@ -1,0 +1,45 @@
+// Says which of etcd's tests run in the short form, and how. The full form runs every test with every subtest, and also
+// checks that the tests which are known to fail still do.
+import type { SuiteRelease } from "../tools/etcd-tests.ts";
+
+/** The tests that 3.7 added, and those whose expectations depend on the version. */
+const specificTo37 = new RegExp(
+  [
+    "^Test(AuthJWTOnly|AuthStatus|KVGetStream|VerifyHashKVAfter(CompactAnd|CompactOn|TwoCompacts).*|Status)$",
+    "^Test(CtlV3GetAuthStatus|CtlV3LeaseKeepAliveDisableFastKeepAlive|EtcdAdvertiseClientUnix|Reproduce19406)$",
+    "^Test(TxnRangeConsistency|ClusterVersion|CtlV3Version|CtlV3SnapshotVersion|NoMetricsMissing)$",
+  ].join("|"),
+);
+
+/** Each of these repeats another test with more members or more streams. */
+const repetitions = /^TestTLSClusterOf5UsingV3Discovery_3endpoints$|^TestCurlV3_MaxStreams.*(Medium|Large)$/;
+
+export function isInShortForm(release: SuiteRelease, test: string): boolean {
+  return release === "3.7" ? specificTo37.test(test) : !repetitions.test(test);
+}
+
+/**
+ * Many tests of `common` repeat on five clusters. The short form keeps one member without TLS and three members with
+ * peer TLS, and only TestKVPut runs on all five. Returns a pattern for Go's `-test.skip`, which matches level by level.
+ */
+export function skippedSubtests(test: string): string {
+  if (test === "TestKVPut") return "";
+  const clusters = "^(PeerAutoTLS|ClientTLS|ClientAutoTLS)$";
+  return [1, 2, 3, 4].map((depth) => `${"./".repeat(depth)}${clusters}`).join("|");
+}
+
+/** These tests have to finish a step before a timer of the members fires, so they run after the others, one at a time. */
+export function needsIdleMachine(test: string): boolean {
+  return /^TestWatchDelay/.test(test);
+}
+
+const aboutAuth = {
+  common: /^Test(Alarm|Auth(?!JWTExpire)|Endpoint|DefragOnline|Role(Add_Error|Delete)|RootRole)/,
+  // Left out are two tests that start etcdctl hundreds of times.
+  e2e: /V3Auth(?!CertCNWithWith|FromKeyPerm)|CVE_2021_28235/,
+};
+
+/** The argument `short` selects the fast half of `common`, which is mostly about authentication, and that part of `e2e`. */
+export function isAboutAuth(suite: keyof typeof aboutAuth, test: string): boolean {
+  return aboutAuth[suite].test(test);
+}
