@@ -6,7 +6,7 @@
 // root for a network namespace.
 import { execFileSync } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { availableParallelism, tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { buildKubernetesStorageTests } from "../tools/kubernetes-storage-tests.ts";
 import { commandOf } from "../tools/member.ts";
@@ -17,6 +17,10 @@ import { Report } from "./report.ts";
 /** After this time a test ends itself and prints where it was. Some start dozens of members, one after the other. */
 const limitMs = 600_000;
 const graceMs = 10_000;
+/** Most tests spend more time on timeouts than on the CPU. */
+const testsAtOnce = availableParallelism() + 1;
+/** A test chooses free ports before its member listens on them, so each test has a network of its own. */
+const alone = ["unshare", "--net", "sh", "-c", 'ip link set lo up && exec "$0" "$@"'];
 
 /**
  * This test fails when it runs alone, also with etcd: it has no server, and relies on an earlier test of its package to
@@ -34,20 +38,25 @@ writeFileSync(join(scratch, "etcd"), `#!/bin/sh\nexec ${server} "$@"\n`, { mode:
 const env = { PATH: `${scratch}:${process.env["PATH"]}`, TMPDIR: scratch };
 
 const report = new Report();
-for (const program of programs) {
-  const tests =
-    execFileSync(program, ["-test.list", "^Test"], { encoding: "utf8" }).match(/^Test\w+$/gm) ?? [];
-  for (const test of tests) {
-    const name = `${basename(program, ".test")}/${test}`;
-    if (isChosen(name)) await report.run(name, () => runTest(program, test));
-  }
-}
+const queue = programs
+  .flatMap((program) => {
+    const listed = execFileSync(program, ["-test.list", "^Test"], { encoding: "utf8" });
+    const tests = listed.match(/^Test\w+$/gm) ?? [];
+    return tests.map((test) => ({ program, test, name: `${basename(program, ".test")}/${test}` }));
+  })
+  .filter(({ name }) => isChosen(name))
+  .values();
+await Promise.all(
+  Array.from({ length: testsAtOnce }, async () => {
+    for (const { program, test, name } of queue) await report.run(name, () => runTest(program, test));
+  }),
+);
 rmSync(scratch, { recursive: true, force: true });
 report.end();
 
 async function runTest(program: string, test: string) {
   const pattern = `^(${predecessors[test] ?? test}|${test})$`;
-  const command = [program, "-test.v", "-test.run", pattern, "-test.timeout", `${limitMs}ms`];
+  const command = [...alone, program, "-test.v", "-test.run", pattern, "-test.timeout", `${limitMs}ms`];
   const { isSuccess, output } = await runProgram(command, { timeoutMs: limitMs + graceMs, env });
   if (isSuccess && output.includes(`--- PASS: ${test} `)) return { outcome: "passed", output } as const;
   if (isSuccess && output.includes(`--- SKIP: ${test} `)) return { outcome: "skipped", output } as const;
