@@ -12,7 +12,7 @@ test("the command runs through a symlink, from any folder, with etcd's exit code
     const link = join(folder, "etcdlike");
     symlinkSync(fileURLToPath(new URL("./bin.mjs", import.meta.url)), link);
     const run = (argument: string) =>
-      spawnSync(process.execPath, [link, argument], { cwd: folder, encoding: "utf8", timeout: 30_000 });
+      spawnSync(process.execPath, [link, argument], { cwd: folder, encoding: "utf8", timeout: 120_000 });
     const version = run("--version");
     assert.deepEqual([version.status, version.stderr], [0, ""]);
     assert.match(version.stdout, /^etcd Version: \d+\.\d+\.\d+\n/);

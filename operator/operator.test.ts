@@ -6,6 +6,8 @@ import type { AddressInfo } from "node:net";
 import { text } from "node:stream/consumers";
 import { test } from "node:test";
 import { KubeConfig } from "@kubernetes/client-node";
+import { eventually } from "../node/lib/testing/eventually.ts";
+import { freePort } from "../node/lib/testing/scratch.ts";
 import { observationOf } from "./clusters/decide/testing/situation.ts";
 import { MemoryApi } from "./clusters/testing/memory-api.ts";
 import { ApiError, type ApiRequest } from "./kube/client.ts";
@@ -54,14 +56,6 @@ function serverOf(api: MemoryApi) {
   });
 }
 
-async function until(what: string, isSo: () => boolean | Promise<boolean>): Promise<void> {
-  for (let i = 0; i < 1_000; i++) {
-    if (await isSo()) return;
-    await new Promise((resolve) => setTimeout(resolve, 20));
-  }
-  assert.fail(`not within 20 s: ${what}`);
-}
-
 async function portOf(server: ReturnType<typeof createServer>): Promise<number> {
   server.listen(0, "127.0.0.1");
   await once(server, "listening");
@@ -81,9 +75,7 @@ test("without CRDs of users and roles, and with a forbidden namespace, the opera
     { name: "test", server: `http://127.0.0.1:${await portOf(server)}`, skipTLSVerify: true },
     { name: "test" },
   );
-  const free = createServer();
-  const port = await portOf(free);
-  free.close();
+  const port = await freePort();
   const said: string[] = [];
   const note = (message: string) => void said.push(message);
   const log: Logger = { info: note, warn: note, error: note };
@@ -91,12 +83,12 @@ test("without CRDs of users and roles, and with a forbidden namespace, the opera
   const settings = settingsOf(["--namespaces=default,gone", `--listen=127.0.0.1:${port}`]);
   const running = runOperator(settings, config, log, stop.signal);
   try {
-    await until("it is ready", async () => {
+    await eventually("it is ready", async () => {
       const answer = await fetch(`http://127.0.0.1:${port}/readyz`).catch(() => undefined);
       return answer?.status === 200;
     });
-    await until("it makes the first object of the cluster", () => api.all("services").length > 0);
-    await until("it reports the namespace", () =>
+    await eventually("it makes the first object of the cluster", () => api.all("services").length > 0);
+    await eventually("it reports the namespace", () =>
       said.some((message) => message.includes("missing or forbidden")),
     );
     const metrics = await (await fetch(`http://127.0.0.1:${port}/metrics`)).text();

@@ -18,7 +18,7 @@ const options: SameUrlsOptions = {
   retryMs: 1,
 };
 
-const same = new SameUrls(silentLogger, options);
+const same = new SameUrls(silentLogger, { ...options, deadlineMs: 60_000 });
 
 test("URLs are the same in any order, as texts or as addresses", async () => {
   const cases: [string[], string[]][] = [

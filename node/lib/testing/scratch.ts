@@ -13,10 +13,15 @@ export function scratchFolder(t: TestContext): string {
   return folder;
 }
 
+/** A caller may not listen on its port yet, so the last ones are not returned again. */
+const recentPorts: number[] = [];
+
 /** Finds a loopback port that nobody listens on, below the range that outgoing connections get theirs from. */
 export async function freePort(): Promise<number> {
   for (let attempt = 0; attempt < 100; attempt++) {
     const port = 11_000 + Math.floor(Math.random() * 8_000);
+    if (recentPorts.includes(port)) continue;
+    if (recentPorts.push(port) > 200) recentPorts.shift();
     const isFree = await new Promise<boolean>((resolve) => {
       const server = createServer();
       server.on("error", () => resolve(false));

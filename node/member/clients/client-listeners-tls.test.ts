@@ -119,6 +119,7 @@ test("one address serves clear text and TLS, and asks for a certificate where it
 test("connections that never begin a handshake are let go, and others are served meanwhile", async (t) => {
   const bed = await makeBed(t);
   const port = await serve(t, bed, {}, { handshakeTimeoutMs: 1_000 });
+  t.mock.timers.enable({ apis: ["setTimeout"] });
   const silent = Array.from({ length: silentCount }, () => connect({ port, host: "127.0.0.1" }));
   const closed = silent.map(async (socket) => {
     socket.on("error", () => socket.destroy());
@@ -126,6 +127,8 @@ test("connections that never begin a handshake are let go, and others are served
     await once(socket, "close");
   });
   assert.equal(await ask(bed, port, await bed.ca.issue({ name: "client" })), "hello h2");
+  // The server has accepted the earlier connections by now.
+  t.mock.timers.tick(1_000);
   await Promise.all(closed);
   assert.equal(bed.warnings.length, silentCount);
 });

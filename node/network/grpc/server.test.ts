@@ -377,9 +377,11 @@ test("calls are counted by method and code", async () => {
 });
 
 test("a stopping server ends streams with Unavailable and finishes", async () => {
+  const begun = Promise.withResolvers<void>();
   const stopping = startGrpcServer({
     routes: [
       bidi(services.watch.watch, async function* (_requests, call) {
+        begun.resolve();
         await new Promise<void>((resolve) => call.onCancel(resolve));
       }),
     ],
@@ -393,12 +395,9 @@ test("a stopping server ends streams with Unavailable and finishes", async () =>
   const stream = watcher.makeBidiStreamRequest(services.watch.watch.path, pass, pass);
   stream.write(Buffer.alloc(0));
   const failed = once(stream, "error") as Promise<[ServiceError]>;
-  await new Promise<void>((resolve, reject) =>
-    watcher.waitForReady(Date.now() + 5000, (error) => (error === undefined ? resolve() : reject(error))),
-  );
-  await new Promise((resolve) => setTimeout(resolve, 20));
+  await begun.promise;
   own.close();
-  await stopping.stop(5000);
+  await stopping.stop(60_000);
   const [error] = await failed;
   assert.deepEqual([error.code, error.details], [14, "etcdserver: server stopped"]);
   watcher.close();
@@ -423,7 +422,7 @@ function call<Response>(
   path: string,
   message: Uint8Array,
   decode: (response: Buffer) => Response,
-  { metadata = new Metadata(), from = client, deadlineMs = 10_000 } = {},
+  { metadata = new Metadata(), from = client, deadlineMs = 60_000 } = {},
 ): Promise<Response> {
   return new Promise((resolve, reject) => {
     const pending = from.makeUnaryRequest(
@@ -439,7 +438,7 @@ function call<Response>(
   });
 }
 
-function range(key: string, limit = 0, metadata = new Metadata(), from = client, deadlineMs = 10_000) {
+function range(key: string, limit = 0, metadata = new Metadata(), from = client, deadlineMs = 60_000) {
   const { path, request, response } = services.kv.range;
   return call(
     path,

@@ -79,12 +79,13 @@ test("a body without an end is cut off on every path, whether it is read or not"
     ...["/members", "/members/promote/1", "/members/hashkv", "/leases", "/leases/internal"],
     ...["/downgrade/enabled", "/version", "/etcdlike/snapshot/1", "/nowhere", "/__proto__"],
   ];
-  for (const path of paths) {
+  const check = async (path: string): Promise<void> => {
     for (const method of path.endsWith("/message/2") ? ["POST"] : ["GET", "POST"]) {
       const answer = await pour(member, head(method, path, { "Transfer-Encoding": "chunked" }));
       assert.match(answer, /^(HTTP\/1\.1 [245]\d\d |$)/, path);
     }
-  }
+  };
+  await Promise.all(paths.map(check));
   assert.deepEqual([member.received, disk.beganCount], [[], 0]);
 });
 

@@ -28,6 +28,7 @@ import {
   store,
   two,
 } from "./testing/snapshots.ts";
+import { SteppedClock } from "./testing/stepped-clock.ts";
 
 const smallPieces = { snapshotPieceBytesMax: 128 * 1024 };
 
@@ -103,12 +104,17 @@ test("a transfer resumes after broken connections, lost answers and damaged byte
 
 test("both sides give up when the link stays broken, and the next transfer works", async (t) => {
   let isBroken = true;
+  const receiverClock = new SteppedClock();
   const pair = await startSnapshotPair(t, {
     limits: { ...smallPieces, snapshotResumeMs: 100, snapshotPieceMs: 1500 },
+    receiverClock,
     tap: (chunk) => !(isBroken && chunk.includes(`${pieceHeader}: 3\r`)),
   });
   assert.deepEqual(await send(pair), [two, false]);
-  await eventually(() => pair.got.abortedCount === 1);
+  await eventually(() => {
+    receiverClock.advance(1500);
+    return pair.got.abortedCount === 1;
+  });
   assert.deepEqual([pair.sent.closedCount, pair.receiver.received], [1, []]);
   isBroken = false;
   assert.deepEqual(await send(pair), [two, true, 80]);

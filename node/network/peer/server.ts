@@ -113,7 +113,7 @@ export class PeerServer {
   #endSoon(request: IncomingMessage): void {
     if (request.complete) return;
     const { readTimeoutMs } = this.#options.transport.settings.limits;
-    const timer = setTimeout(() => request.socket.destroy(), readTimeoutMs);
+    const timer = setTimeout(() => request.socket.destroy(), readTimeoutMs).unref();
     request.once("close", () => clearTimeout(timer));
   }
 

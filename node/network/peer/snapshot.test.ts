@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { connect } from "node:net";
 import { type TestContext, test } from "node:test";
+import { setImmediate as turn } from "node:timers/promises";
 import { concatBytes, utf8 } from "../../lib/bytes.ts";
 import { nodeId } from "../../lib/ids.ts";
 import { eventually } from "../../lib/testing/eventually.ts";
@@ -21,6 +22,7 @@ import {
   type Tap,
   two,
 } from "./testing/snapshots.ts";
+import { SteppedClock } from "./testing/stepped-clock.ts";
 
 /** The receiver behaves like etcd, which has no native protocol. */
 function startPair(t: TestContext, tap: Tap = () => true): Promise<Pair> {
@@ -94,7 +96,8 @@ test("a store that comes byte by byte is given up, before and within it, and a s
   timeout: 60_000,
 }, async (t) => {
   const got = new Snapshots();
-  const receiver = await startMember(t, 2, { snapshots: got, limits: { snapshotIdleMs: 1500 } });
+  const clock = new SteppedClock();
+  const receiver = await startMember(t, 2, { snapshots: got, clock, limits: { snapshotIdleMs: 1500 } });
   const frame = messageFrame(snapshotMessage);
   /** What was answered to a body that goes on like this, every 20 ms, until the end or as long as it may. */
   const send = async (
@@ -102,7 +105,7 @@ test("a store that comes byte by byte is given up, before and within it, and a s
     piece: Uint8Array,
     pieces = Number.POSITIVE_INFINITY,
   ): Promise<string> => {
-    const socket = connect(receiver.port, "127.0.0.1");
+    const socket = connect(receiver.port, "127.0.0.1").setNoDelay(true);
     let text = "";
     socket.on("error", () => {});
     socket.on("data", (chunk) => {
@@ -113,17 +116,21 @@ test("a store that comes byte by byte is given up, before and within it, and a s
     const lines = Object.entries(fields).map(([name, value]) => `${name}: ${value}\r\n`);
     socket.write(`POST /raft/snapshot HTTP/1.1\r\n${lines.join("")}\r\n`);
     socket.write(start);
-    let sent = 0;
-    const timer = setInterval(() => sent++ < pieces && socket.write(piece), 20);
-    await new Promise((resolve) => socket.once("close", resolve));
-    clearInterval(timer);
+    const closed = new Promise((resolve) => socket.once("close", resolve));
+    for (let sent = 0; sent < pieces && !socket.destroyed; sent++) {
+      await new Promise((resolve) => socket.write(piece, resolve));
+      // The receiver shares this event loop, and reads in its next turn.
+      await turn();
+      clock.advance(20);
+    }
+    await closed;
     return text;
   };
   await send(frame.subarray(0, 9), Uint8Array.of(1));
   assert.deepEqual(got.announced, []);
   await send(frame, Uint8Array.of(1));
   assert.deepEqual([got.announced.length, got.abortedCount, receiver.received], [1, 1, []]);
-  assert.match(await send(frame, new Uint8Array(40_000), 60), /^HTTP\/1\.1 204/);
+  assert.match(await send(frame, new Uint8Array(40_000), 150), /^HTTP\/1\.1 204/);
   assert.deepEqual([got.finished.length, receiver.received], [1, [snapshotMessage]]);
 });
 

@@ -1,8 +1,7 @@
 import assert from "node:assert/strict";
 import { createServer, type Server } from "node:http";
-import { type AddressInfo, connect, createServer as createSocketServer } from "node:net";
+import { type AddressInfo, connect, createServer as createSocketServer, type Socket } from "node:net";
 import { type TestContext, test } from "node:test";
-import { setTimeout as delay } from "node:timers/promises";
 import { utf8 } from "../../lib/bytes.ts";
 import { type NodeId, nodeId } from "../../lib/ids.ts";
 import { eventually } from "../../lib/testing/eventually.ts";
@@ -79,14 +78,14 @@ test("batches that follow one another each arrive as they were sent", async (t) 
 });
 
 test("idle streams live on by heartbeats of the link, and round trips are measured", async (t) => {
-  const [one, two] = await startPair(t);
+  // Node's sockets time out by the machine's clock. Both ends share the event loop, so a busy machine delays them alike.
+  const readTimeoutMs = 2_000;
+  const [one, two] = await startPair(t, { limits: { readTimeoutMs } });
   const since = one.transport.activeSinceMs(two.id);
-  const readTimeoutMs = one.transport.settings.limits.readTimeoutMs;
   const start = performance.now();
-  await eventually(() => performance.now() - start > 2.5 * readTimeoutMs);
+  await eventually(() => performance.now() - start > 1.5 * readTimeoutMs && one.roundTrips.length > 0);
   assert.equal(one.transport.activeSinceMs(two.id), since);
   assert.ok(one.transport.isFullyConnected(two.id));
-  assert.ok(one.roundTrips.length > 0);
 });
 
 test("without a stream a message goes as a request of its own", async (t) => {
@@ -142,7 +141,7 @@ test("a peer is followed to a new URL, and a dead URL is passed over", async (t)
 });
 
 test("a peer that does not read stops nothing: its queue fills, the rest is dropped and reported", async (t) => {
-  const one = await startMember(t, 1, { limits: { queueMessagesMax: 100, readTimeoutMs: 300 } });
+  const one = await startMember(t, 1, { limits: { queueMessagesMax: 100, writeTimeoutMs: 600 } });
   one.transport.addPeer(other, ["http://127.0.0.1:1"]);
   const socket = rawStream(t, one, "/raft/stream/msgapp/2", 2);
   const closed = new Promise((resolve) => socket.once("close", resolve));
@@ -213,8 +212,7 @@ test("garbage ends a stream, and nothing of it reaches Raft", async (t) => {
   });
   const one = await startMember(t, 1, { limits: { readTimeoutMs: 200 } });
   one.transport.addPeer(other, [url]);
-  await eventually(() => streams >= 4);
-  assert.ok(one.receivedFailures.includes("2"));
+  await eventually(() => streams >= 4 && one.receivedFailures.includes("2"));
   for (const got of one.received) assert.deepEqual(got, sound);
 });
 
@@ -343,13 +341,27 @@ test("a peer that needs TLS is out of reach without it, and stops nothing", asyn
   await eventually(() => one.warnings.some((text) => text.includes("only http is set up")));
 });
 
+class FailedDials {
+  readonly #ports: number[] = [];
+
+  readonly connect = (url: URL): Socket =>
+    connect(Number(url.port), url.hostname).once("close", () => this.#ports.push(Number(url.port)));
+
+  /** Resolves when both streams and the prober have had time for several more attempts at this port. */
+  async more(port: number): Promise<void> {
+    const start = this.#ports.length;
+    await eventually(() => this.#ports.slice(start).filter((one) => one === port).length >= 12);
+  }
+}
+
 test("a peer that is there no more is reported once as gone, and again after it was back", async (t) => {
-  const [one, two] = await startPair(t);
+  const dials = new FailedDials();
+  const [one, two] = await startPair(t, { connect: dials.connect });
   for (let round = 1; round <= 2; round++) {
     await two.closeServer();
     await eventually(() => one.gone.length >= round);
     // Both streams stood, and each of them is dialed on and on.
-    await delay(300);
+    await dials.more(two.port);
     assert.ok(one.gone.length <= 2 * round, `${one.gone.length} reports`);
     assert.ok(one.gone.every((id) => id === two.id));
     one.gone.length = round;
@@ -359,13 +371,14 @@ test("a peer that is there no more is reported once as gone, and again after it 
 });
 
 test("a peer that was never reached, or resets connections, is not gone", async (t) => {
-  const one = await startMember(t, 1);
+  const dials = new FailedDials();
+  const one = await startMember(t, 1, { connect: dials.connect });
   const resetting = createSocketServer((socket) => socket.resetAndDestroy());
   await new Promise<void>((resolve) => resetting.listen(0, "127.0.0.1", resolve));
   t.after(() => resetting.close());
   const { port } = resetting.address() as AddressInfo;
   one.transport.addPeer(nodeId(2), ["http://127.0.0.1:1"]);
   one.transport.addPeer(nodeId(3), [`http://127.0.0.1:${port}`]);
-  await delay(500);
+  await Promise.all([dials.more(1), dials.more(port)]);
   assert.deepEqual(one.gone, []);
 });

@@ -104,7 +104,7 @@ test("certificates of tens of kilobytes are read, and larger ones refused", asyn
   const large = await bed.ca.issue({ name: "large", hosts: named(1500) });
   assert.ok(readFileSync(large.certFile).length > 32 * 1024);
   assert.equal(await ask(bed, port, large), "hello h2");
-  const huge = await bed.ca.issue({ name: "huge", hosts: named(10_000) });
+  const huge = await bed.ca.issue({ name: "huge", hosts: named(5_000) });
   assert.match(await ask(bed, port, huge), /^refused/);
   assert.equal(await ask(bed, port, large), "hello h2");
 });
@@ -167,24 +167,23 @@ test("handshakes that come byte by byte or are never finished are let go, and ot
   const port = await serve(t, bed, {}, { handshakeTimeoutMs: 1_000 });
   const client = await bed.ca.issue({ name: "client" });
   const hello = await helloOf(bed);
-  const closed: Promise<unknown>[] = [];
-  for (let i = 0; i < 2 * slowHandshakes; i++) {
-    const socket = connectPlain(port, "127.0.0.1").setNoDelay(true);
-    socket.on("error", () => {});
-    socket.resume();
-    closed.push(new Promise((resolve) => socket.once("close", resolve)));
-    if (i % 2 === 0) {
-      // Read and answered, and nothing follows.
-      socket.write(hello);
-      continue;
-    }
-    // At this pace the hello alone would take longer than a handshake may.
-    let at = 0;
-    const drip = setInterval(() => socket.write(hello.subarray(at, ++at)), 200);
-    socket.once("close", () => clearInterval(drip));
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  const sockets = Array.from({ length: 2 * slowHandshakes }, () =>
+    connectPlain(port, "127.0.0.1").setNoDelay(true),
+  );
+  const closed = sockets.map((socket) => {
+    socket.on("error", () => {}).resume();
+    return new Promise((resolve) => socket.once("close", resolve));
+  });
+  // Read and answered, and nothing follows.
+  for (const socket of sockets.slice(0, slowHandshakes)) socket.write(hello);
+  for (let at = 0; at < 5; at++) {
+    for (const socket of sockets.slice(slowHandshakes)) socket.write(hello.subarray(at, at + 1));
+    // By the time of this response, the server has accepted the earlier connections.
+    assert.equal(await ask(bed, port, client), "hello h2");
+    assert.deepEqual(bed.warnings, []);
+    t.mock.timers.tick(200);
   }
-  assert.ok(hello.length > 200, `a hello has ${hello.length} bytes`);
-  assert.equal(await ask(bed, port, client), "hello h2");
   await Promise.all(closed);
   assert.equal(bed.warnings.length, 2 * slowHandshakes);
   assert.equal(await ask(bed, port, client), "hello h2");

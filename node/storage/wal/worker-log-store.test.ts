@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
 import type { FatalError } from "../../lib/fatal.ts";
+import { eventually } from "../../lib/testing/eventually.ts";
 import { type Disk, nodeDisk } from "../disk.ts";
 import { createLog, openLog } from "./open-log.ts";
 import { faultyDisk } from "./testing/faulty-disk.ts";
@@ -85,7 +86,7 @@ for (const isAlone of [false, true]) {
     const { memberDir, store } = start(t, { metrics, isAlone: () => isAlone });
     await synced(store, 1);
     store.append({ hardState: hardState(1), entries: [] });
-    for (let wait = 0; writes < 2 && wait < 2000; wait++) await delay(5);
+    await eventually(() => writes >= 2);
     assert.equal(writes, 2);
     assert.equal(openLog({ disk: nodeDisk, memberDir }).contents.hardState.commit, 1);
     store.append({ hardState: undefined, entries: [entry(2), entry(3)] });
@@ -100,7 +101,7 @@ test("appends without a completion never wait in a full ring", async (t) => {
   for (let index = 1; index <= 200; index++) {
     store.append({ hardState: undefined, entries: [entry(index, 100)] });
   }
-  while (store.isFull) await delay(5);
+  await eventually(() => !store.isFull);
   await synced(store, 201);
   assert.equal(openLog({ disk: nodeDisk, memberDir }).contents.entries.length, 201);
   await closed(store);
@@ -177,6 +178,8 @@ for (const [code, reason] of [
 }
 
 test("what this thread writes and what the worker writes make one log", async (t) => {
+  // With the machine's clock, one write that is preempted would count as a hung disk.
+  t.mock.method(performance, "now", () => 0);
   const written = { here: 0, byWorker: 0 };
   let isHere = false;
   const disk: Disk = {
@@ -198,8 +201,8 @@ test("what this thread writes and what the worker writes make one log", async (t
     await synced(store, ++index, index % 50 === 0 ? 200_000 : 1_000);
     store.append({ hardState: hardState(index), entries: [] });
   }
-  assert.ok(written.here >= 100 && written.byWorker >= 6, JSON.stringify(written));
   await closed(store);
+  assert.ok(written.here >= 100 && written.byWorker >= 6, JSON.stringify(written));
   const { contents, position } = openLog({ disk: nodeDisk, memberDir });
   assert.equal(contents.hardState.commit, index);
   assert.deepEqual(
@@ -212,13 +215,14 @@ test("what this thread writes and what the worker writes make one log", async (t
 test("a member with peers leaves all to the worker, and so does a single one for a while after a disk that hung", async (t) => {
   let isAlone = false;
   let here = 0;
+  let nowMs = 0;
+  t.mock.method(performance, "now", () => nowMs);
   const disk: Disk = {
     ...nodeDisk,
     pwrite(file, bytes, position) {
       here++;
       nodeDisk.pwrite(file, bytes, position);
-      const hangsUntil = performance.now() + 30;
-      while (performance.now() < hangsUntil);
+      nowMs += 30;
     },
   };
   const { store } = start(t, { disk, syncs: false, isAlone: () => isAlone });
@@ -235,8 +239,8 @@ test("a member with peers leaves all to the worker, and so does a single one for
   // This thread writes only when it finds the worker asleep.
   for (let round = 0; here === 0 && round < 100; round++) await appendSome();
   await appendSome();
-  assert.equal(here, 1);
   await closed(store);
+  assert.equal(here, 1);
 });
 
 test("a queue beyond its bound ends the member instead of growing", async (t) => {

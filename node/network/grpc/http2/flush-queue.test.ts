@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { setTimeout as delay } from "node:timers/promises";
+import { setImmediate as turn } from "node:timers/promises";
 import { type Flushable, FlushQueue } from "./flush-queue.ts";
 
 /** A connection that notes how many bytes each of its writes took. */
@@ -41,10 +41,10 @@ test("a connection writes once a turn, and early when much waits and another one
   a.send(50);
   assert.deepEqual(c.writes, [1050]);
   a.send(50);
-  await delay(0);
+  await turn();
   assert.deepEqual([a.writes, b.writes, c.writes], [[1000, 100], [50], [1050]]);
   a.send(10);
-  await delay(0);
+  await turn();
   assert.deepEqual(a.writes, [1000, 100, 10]);
 });
 
@@ -56,6 +56,6 @@ test("what promises of the same turn send leaves in the same write", async () =>
       await Promise.resolve();
     }
   });
-  await delay(5);
+  await turn();
   assert.deepEqual(connection.writes, [50]);
 });

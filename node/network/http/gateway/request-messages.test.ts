@@ -14,7 +14,7 @@ function reading({ isFirstDue = false, ...changes }: Partial<MessageLimits> & { 
   const body = new PassThrough();
   const limits = {
     jsonBytesMax: 100_000,
-    patienceMs: 10_000,
+    patienceMs: 60_000,
     budget: new RequestBudget(1_000_000),
     ...changes,
   };

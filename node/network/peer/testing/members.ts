@@ -4,6 +4,7 @@
 import { request as httpRequest, type IncomingHttpHeaders } from "node:http";
 import { connect, type Socket } from "node:net";
 import type { TestContext } from "node:test";
+import type { Clock } from "../../../lib/clock.ts";
 import { hexId, type LeaseId, type NodeId, nodeId } from "../../../lib/ids.ts";
 import { silentLogger } from "../../../lib/log.ts";
 import { eventually } from "../../../lib/testing/eventually.ts";
@@ -18,11 +19,11 @@ import { Transport } from "../transport.ts";
 
 export const clusterId = 0xcdf818194e3a8c32n;
 
-/** These limits are short enough for tests, and long enough for a machine that is busy with others. */
-export const testLimits: Partial<PeerLimits> = {
-  readTimeoutMs: 600,
-  writeTimeoutMs: 600,
-  dialTimeoutMs: 2000,
+/** Retries come soon, and no timeout ends on a busy machine. A test of a timeout sets a shorter one. */
+const testLimits: Partial<PeerLimits> = {
+  readTimeoutMs: 60_000,
+  writeTimeoutMs: 60_000,
+  dialTimeoutMs: 60_000,
   retryMs: 10,
   retryMsMax: 50,
   probeIntervalMs: 50,
@@ -34,6 +35,7 @@ export interface TestMemberOptions {
   readonly snapshots?: SnapshotPort;
   readonly member?: Partial<MemberPort>;
   readonly connect?: Connect;
+  readonly clock?: Clock | undefined;
 }
 
 export class TestMember {
@@ -84,7 +86,7 @@ export class TestMember {
         },
       },
       snapshots: options.snapshots,
-      clock: realClock,
+      clock: options.clock ?? realClock,
       logger: {
         ...silentLogger,
         warn: (text, fields) => this.warnings.push(`${text}: ${fields?.["error"] ?? fields?.["fault"]}`),

@@ -4,6 +4,7 @@ import { createHash } from "node:crypto";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import type { TestContext } from "node:test";
 import { concatBytes, utf8 } from "../../../lib/bytes.ts";
+import type { Clock } from "../../../lib/clock.ts";
 import { nodeId } from "../../../lib/ids.ts";
 import type { Message } from "../../../wire/raft.ts";
 import type { IncomingSnapshot, OutgoingSnapshot, SnapshotFormat, SnapshotPort } from "../port.ts";
@@ -105,14 +106,20 @@ export interface Pair {
 /** Sees every chunk on the way between the members, and may change it. When it returns false, the connection breaks. */
 export type Tap = (chunk: Buffer, direction: "toReceiver" | "toSender") => boolean;
 
+interface PairOptions {
+  readonly tap?: Tap;
+  readonly limits?: Partial<PeerLimits>;
+  readonly receiverClock?: Clock;
+}
+
 export async function startSnapshotPair(
   t: TestContext,
-  { tap = () => true, limits = {} }: { readonly tap?: Tap; readonly limits?: Partial<PeerLimits> } = {},
+  { tap = () => true, limits = {}, receiverClock }: PairOptions = {},
 ): Promise<Pair> {
   const sent = new Snapshots();
   const got = new Snapshots();
   const sender = await startMember(t, 1, { snapshots: sent, limits });
-  const receiver = await startMember(t, 2, { snapshots: got, limits });
+  const receiver = await startMember(t, 2, { snapshots: got, limits, clock: receiverClock });
   const forward = (from: Socket, to: Socket, direction: Parameters<Tap>[1]): void => {
     from.on("data", (chunk) => (tap(chunk, direction) ? to.write(chunk) : from.destroy()));
     from.on("error", () => {});
