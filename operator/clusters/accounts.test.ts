@@ -5,11 +5,9 @@ import { isDeepStrictEqual } from "node:util";
 import { ApiError } from "../kube/client.ts";
 import { must } from "../lib/assert.ts";
 import type { Role, User } from "../model/objects.ts";
+import { crashPoints } from "./testing/crash-points.ts";
 import type { StoredObject } from "./testing/memory-api.ts";
 import { Run, type RunOptions } from "./testing/run.ts";
-
-/** Every change instead of some; `npm run test:operator` sets it. */
-const stride = process.env["ETCDLIKE_CRASH_SAFETY"] === "full" ? 1 : 7;
 
 const base64 = (text: string) => Buffer.from(text).toString("base64");
 const group = "/apis/etcdlike.io/v1alpha1/namespaces/default";
@@ -222,9 +220,7 @@ test("the login of authentication that was enabled by hand counts until spec has
     return [before, run.changes] as const;
   };
   const [before, after] = await play();
-  for (let change = before; change < after; change++) {
-    for (const isDone of [false, true]) await play({ change, isDone });
-  }
+  for (const point of crashPoints({ start: before, end: after, stride: 3 })) await play(point);
 });
 
 test("a named Secret is waited for, before the new cluster serves anybody", async () => {
@@ -386,7 +382,5 @@ test("an operator that crashes at any change leaves nobody locked out, and arriv
     return run.changes;
   };
   const changes = await play();
-  for (let change = 0; change < changes; change += stride) {
-    for (const isDone of [false, true]) await play({ change, isDone });
-  }
+  for (const point of crashPoints({ end: changes, stride: 7 })) await play(point);
 });

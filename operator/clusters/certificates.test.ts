@@ -2,6 +2,7 @@
 // another at any moment, or when a certificate in use has ended.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { isFull } from "../../node/lib/testing/mode.ts";
 import { createPki } from "../pki/issuer.ts";
 import { Run } from "./testing/run.ts";
 
@@ -20,7 +21,7 @@ async function isSteady(run: Run): Promise<void> {
 }
 
 test("a new certificate authority takes over while everybody goes on trusting everybody", async () => {
-  for (let seed = 0; seed < 2; seed++) {
+  for (let seed = 0; seed < (isFull ? 2 : 1); seed++) {
     let changes = 0;
     const run = new Run({
       spec: { tls: mutual },

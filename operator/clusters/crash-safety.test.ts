@@ -1,16 +1,17 @@
-// Observe, decide and act in a small world, with the operator stopped at every single change, done or not, and
-// started again. The world throws at the call that forms a second cluster, loses the quorum, changes members
+// Observe, decide and act in a small world, with the operator stopped before and after changes, and
+// started again. The full form stops it at every single change in a run of its own. The world throws at the call that forms a second cluster, loses the quorum, changes members
 // without a record, or deletes a copy that matters; every run has to arrive.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { isFull } from "../../node/lib/testing/mode.ts";
 import type { Defrag, Member } from "../model/objects.ts";
+import { crashPoints } from "./testing/crash-points.ts";
 import { migrationScenarios } from "./testing/migration-scenarios.ts";
 import { Run, type RunOptions, snapshotFile } from "./testing/run.ts";
 
-/** Every change instead of some; `npm run test:operator` sets it. */
-const isFull = process.env["ETCDLIKE_CRASH_SAFETY"] === "full";
-const stride = isFull ? 1 : 4;
+/** A run with repeated crashes has one at every fifth change. A new operator needs a few changes to make progress. */
+const crashInterval = 5;
 
 interface Scenario {
   readonly name: string;
@@ -194,9 +195,12 @@ const scenarios: readonly Scenario[] = [
     from: bootstrapChanges,
     play: async (run) => {
       await ready(run, 3);
+      const uids = () => run.world.api.all("pods").map(({ metadata }) => metadata.uid);
+      const before = uids();
       run.set({ options: { snapshotCount: 5_000 } });
       await run.until(() => run.cluster().status?.updatedReplicas === 3 && run.isReady());
       await ready(run, 3);
+      assert.ok(uids().every((uid) => !before.includes(uid)));
     },
   },
   {
@@ -395,15 +399,27 @@ async function play(scenario: Scenario, options: Partial<RunOptions> = {}): Prom
 }
 
 for (const scenario of scenarios) {
+  test(`${scenario.name}: repeated crashes, before and after changes, are survived`, async () => {
+    // The first changes of a scenario are those of the bootstrap, which has a scenario of its own.
+    for (const offset of isFull ? [0, 1, 2, 3, 4] : [0, 2]) {
+      let change = 0;
+      let count = 0;
+      const crash = () => {
+        if (change++ < scenario.from || change % crashInterval !== offset) return "no";
+        return count++ % 2 === 0 ? "after" : "before";
+      };
+      const { crashes } = await play(scenario, { crash });
+      assert.ok(crashes > 1, `${crashes} crashes`);
+    }
+  });
+
+  if (!isFull) continue;
   test(`${scenario.name}: a crash at any change, before or after it, is survived`, async () => {
     const whole = await play(scenario);
     assert.ok(whole.changes > scenario.from);
-    // What comes before the scenario's own part is covered by the first of them.
-    for (let change = scenario.from; change < whole.changes; change += stride) {
-      for (const isDone of isFull ? [false, true] : [change % 2 === 0]) {
-        const run = await play(scenario, { crashAt: { change, isDone } });
-        assert.equal(run.crashes, 1, `crash at ${change} of ${whole.changes}`);
-      }
+    for (const crashAt of crashPoints({ start: scenario.from, end: whole.changes, stride: 1 })) {
+      const run = await play(scenario, { crashAt });
+      assert.equal(run.crashes, 1, `crash at ${crashAt.change} of ${whole.changes}`);
     }
   });
 }
@@ -435,7 +451,7 @@ function now(run: Run): string {
 }
 
 test("random faults, crashes and copies that lag behind: nothing forbidden happens, and it arrives", async () => {
-  for (let seed = 1; seed <= (isFull ? 100 : 15); seed++) {
+  for (let seed = 1; seed <= (isFull ? 100 : 3); seed++) {
     const random = randomOf(seed);
     const run = new Run({
       spec: {},

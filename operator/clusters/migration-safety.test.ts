@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { gzipSync } from "node:zlib";
+import { isFull } from "../../node/lib/testing/mode.ts";
 import { aborted, completed, deleteCluster } from "./testing/migration-scenarios.ts";
 import { Run } from "./testing/run.ts";
 import { addressOfOld, OldCluster } from "./testing/source.ts";
@@ -189,7 +190,7 @@ test("a Service whose selector an upgrade of the source's release has reset lead
 });
 
 test("deleting the cluster at any moment before the confirmation leaves the source as it was", async () => {
-  for (let changes = 0, isOver = false; !isOver; changes += 5) {
+  for (let changes = 0, isOver = false; !isOver; changes += isFull ? 5 : 17) {
     const run: Run = new Run({
       spec: {},
       crash: () => {

@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { generateKeyPairSync, sign } from "node:crypto";
 import { test } from "node:test";
+import { isFull } from "../../node/lib/testing/mode.ts";
 import { readJwt } from "./jwt.ts";
 import { aborted, completed } from "./testing/migration-scenarios.ts";
 import { Run } from "./testing/run.ts";
@@ -91,12 +92,16 @@ test("a failed check of the peers is repeated, and a snapshot that is not sound 
 
 for (const [count, replicas, votersAtPause] of [
   [1, 1, 0],
-  [1, 3, 0],
   [2, 3, 1],
-  [3, 3, 2],
-  [3, 5, 2],
   [4, 3, 3],
-  [5, 5, 4],
+  ...(isFull
+    ? ([
+        [1, 3, 0],
+        [3, 3, 2],
+        [3, 5, 2],
+        [5, 5, 4],
+      ] as const)
+    : []),
 ] as const) {
   test(`from ${count} members to ${replicas}: ${votersAtPause} new members vote until the user confirms`, async () => {
     const [run, old] = begin(count, { replicas });
@@ -117,7 +122,7 @@ for (const [count, replicas, votersAtPause] of [
 }
 
 test("an abort at any moment before the first removal leaves the source as it was", async () => {
-  for (let changes = 0, isOver = false; !isOver; changes += 2) {
+  for (let changes = 0, isOver = false; !isOver; changes += isFull ? 2 : 11) {
     // The goal changes in the middle of a reconcile, as it does when a user edits the object.
     const run: Run = new Run({
       spec: {},

@@ -2,10 +2,10 @@
 // record of what was under way is lost with the status, and the members have to arrive all the same.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { isFull } from "../../node/lib/testing/mode.ts";
 import { Run } from "./testing/run.ts";
 
-/** Every change instead of some; `npm run test:operator` sets it. */
-const stride = process.env["ETCDLIKE_CRASH_SAFETY"] === "full" ? 1 : 5;
+const stride = isFull ? 1 : 11;
 
 interface Scenario {
   readonly name: string;

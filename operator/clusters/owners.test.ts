@@ -2,6 +2,7 @@
 // password with them.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { crashPoints } from "./testing/crash-points.ts";
 import type { StoredObject } from "./testing/memory-api.ts";
 import { Run } from "./testing/run.ts";
 import { Violation } from "./testing/violation.ts";
@@ -113,9 +114,7 @@ test("an operator that crashes while it brings in another policy parts no volume
     return [before, run.changes] as const;
   };
   const [before, after] = await play();
-  for (let change = before; change < after; change++) {
-    for (const isDone of [false, true]) await play({ change, isDone });
-  }
+  for (const point of crashPoints({ start: before, end: after, stride: 3 })) await play(point);
 });
 
 test("copies that users made of the cluster's objects stay theirs", async () => {

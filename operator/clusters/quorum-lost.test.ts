@@ -2,6 +2,7 @@
 // neither members nor volumes, however long it lasts.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { isFull } from "../../node/lib/testing/mode.ts";
 import { Run } from "./testing/run.ts";
 
 test("a lost quorum is told within 30 s, and nothing is taken away", async () => {
@@ -20,7 +21,7 @@ test("a lost quorum is told within 30 s, and nothing is taken away", async () =>
   assert.equal(available()?.status, "False");
   assert.ok(run.world.nowMs - lostAtMs <= 30_000);
   const calls = run.world.history.length;
-  await run.passFor(3_600);
+  await run.passFor(isFull ? 3_600 : 600);
   assert.equal(run.world.history.length, calls, "no member was asked to change anything");
   assert.deepEqual(
     {

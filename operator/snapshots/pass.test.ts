@@ -3,11 +3,10 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { annotations } from "../api/group.ts";
 import { observationOf } from "../clusters/decide/testing/situation.ts";
+import { crashPoints } from "../clusters/testing/crash-points.ts";
 import { ApiError } from "../kube/client.ts";
 import { SnapshotWorld, type SnapshotWorldOptions } from "./testing/world.ts";
 
-/** Every change both done and not; `npm run test:operator` sets it. */
-const isFull = process.env["ETCDLIKE_CRASH_SAFETY"] === "full";
 const { cluster } = observationOf({});
 const s3 = {
   ...{ bucket: "backups", region: "us-east-1", forcePathStyle: true, credentialsSecretRef: { name: "keys" } },
@@ -150,21 +149,19 @@ test("a snapshot whose namespace is being deleted goes without its file, which i
   assert.match(world.told.at(-1) ?? "", /^default SnapshotLeftBehind: .* s3:\/\/backups\/c\/one-uid-/);
 });
 
-for (const [name, play] of [
-  ["a snapshot is taken, found damaged when asked again, and deleted", oneSnapshot],
-  ["a schedule takes snapshots by the clock and keeps the last", aSchedule],
+for (const [name, play, stride] of [
+  ["a snapshot is taken, found damaged when asked again, and deleted", oneSnapshot, 1],
+  ["a schedule takes snapshots by the clock and keeps the last", aSchedule, 5],
 ] as const) {
   test(`${name}, whatever change the operator stops at`, async () => {
     const whole = await play({});
     assert.ok(whole.changes > 7);
-    for (let change = 0; change < whole.changes; change++) {
-      for (const isDone of isFull ? [false, true] : [change % 2 === 0]) {
-        try {
-          const { crashes } = await play({ crashAt: { change, isDone } });
-          assert.equal(crashes, 1);
-        } catch (cause) {
-          throw new Error(`stopped at change ${change}, ${isDone ? "done" : "not done"}`, { cause });
-        }
+    for (const { change, isDone } of crashPoints({ end: whole.changes, stride })) {
+      try {
+        const { crashes } = await play({ crashAt: { change, isDone } });
+        assert.equal(crashes, 1);
+      } catch (cause) {
+        throw new Error(`stopped at change ${change}, ${isDone ? "done" : "not done"}`, { cause });
       }
     }
   });

@@ -25,6 +25,11 @@ export class MemoryApi implements KubeClient {
   #revision = 0;
   #uids = 0;
 
+  /** Differs after every write and every deletion. */
+  get version(): string {
+    return `${this.#revision}/${this.objects.size}`;
+  }
+
   all(plural: string): StoredObject[] {
     const [prefix, found] = [`${plural}/`, [] as StoredObject[]];
     for (const [key, object] of this.objects) if (key.startsWith(prefix)) found.push(object);

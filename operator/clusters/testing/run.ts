@@ -1,5 +1,6 @@
 // Passes over one cluster in a World, with a crash at a chosen change.
 
+import { isFull } from "../../../node/lib/testing/mode.ts";
 import type { Condition } from "../../api/conditions.ts";
 import { labels } from "../../api/group.ts";
 import { kinds } from "../../kube/objects.ts";
@@ -13,6 +14,7 @@ import { type PassPorts, pass } from "../pass.ts";
 import { SecretReader } from "../secret-reader.ts";
 import { type Secret, textOf } from "../secrets.ts";
 import type { ClusterState, Pod, VolumeClaim } from "../state.ts";
+import type { CrashPoint } from "./crash-points.ts";
 import type { StoredObject } from "./memory-api.ts";
 import { rememberingPki } from "./remembering-pki.ts";
 import { Violation } from "./violation.ts";
@@ -26,7 +28,7 @@ export interface RunOptions {
   readonly spec: object;
   readonly allowsPodTemplates?: boolean;
   /** At which change the operator crashes, and whether the change is done. */
-  readonly crashAt?: { readonly change: number; readonly isDone: boolean };
+  readonly crashAt?: CrashPoint;
   /** Asked at every change instead: "before" and "after" crash there. */
   readonly crash?: () => "before" | "after" | "no";
   /** The copies show what was this many changes ago. */
@@ -60,6 +62,8 @@ export const snapshotFile = { pvc: { claimName: "backups", path: "a.db" } };
 
 const pki = rememberingPki();
 const toldMax = 100;
+/** In the short form, a world that has not changed for this long is reconciled only at this interval. */
+const resyncSeconds = 5;
 
 export class Run {
   readonly world = new World();
@@ -78,8 +82,8 @@ export class Run {
   accountsObstacle: string | undefined;
   fetchPage: PassPorts["fetchPage"] = async () => undefined;
   readonly #options: RunOptions;
-  readonly #memory = new Memory();
-  readonly #secrets = new SecretReader(this.world.api, { nowMs: () => this.world.nowMs });
+  #memory = new Memory();
+  #secrets = this.#newSecretReader();
   readonly #history: ClusterState[] = [];
   #passwords = 0;
 
@@ -233,8 +237,9 @@ export class Run {
 
   /** Passes until nothing wants another at once, then a second of the world; until `done` or the limit. */
   async until(done: () => boolean, ticksMax = 600): Promise<void> {
+    const reconcile = this.#reconciler();
     for (let tick = 0; tick < ticksMax; tick++) {
-      await this.passes();
+      await reconcile();
       if (done()) return;
       this.world.tick();
     }
@@ -242,12 +247,25 @@ export class Run {
     throw new Error(`not reached within ${ticksMax} s; status ${JSON.stringify(status, null, 1)}`);
   }
 
-  /** A pass each second. */
+  /** Runs the operator and the world for so many seconds. */
   async passFor(seconds: number): Promise<void> {
+    const reconcile = this.#reconciler();
     for (let second = 0; second < seconds; second++) {
-      await this.passes();
+      await reconcile();
       this.world.tick();
     }
+  }
+
+  /** Returns a function to call once a second, which reconciles if that is due. */
+  #reconciler(): () => Promise<void> {
+    const version = () => `${this.world.api.version}/${this.changes}`;
+    let seen = "";
+    let idleSeconds = 0;
+    return async () => {
+      const isIdle = version() === seen && ++idleSeconds > resyncSeconds;
+      if (isFull || !isIdle || idleSeconds % resyncSeconds === 0) await this.passes();
+      if (version() !== seen) [seen, idleSeconds] = [version(), 0];
+    };
   }
 
   /** Says whether further passes at the same time leave the cluster's object as it is. */
@@ -268,11 +286,17 @@ export class Run {
         if (error instanceof Crash) {
           this.crashes++;
           this.holder++;
+          this.#memory = new Memory();
+          this.#secrets = this.#newSecretReader();
         } else if (!(error instanceof Error) || error.name === "AssertionFailure") throw error;
         else return;
       }
     }
     throw new Error("a hundred passes in one second");
+  }
+
+  #newSecretReader(): SecretReader {
+    return new SecretReader(this.world.api, { nowMs: () => this.world.nowMs });
   }
 
   #ports(): PassPorts {
