@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
+import { isFull } from "../../node/lib/testing/mode.ts";
 import { mutants } from "./mutants.ts";
 import { Broken } from "./promises.ts";
 import { eventsDefault, killMutant, runSeeds, seedsDefault } from "./runs.ts";
@@ -19,8 +20,11 @@ function seedsThatFailed(): { readonly seed: number; readonly events: number }[]
     });
 }
 
-test("200 seeds break no promise, and in them every fault happens and every checker is asked", () => {
-  const { lines, isGood } = runSeeds({ first: 1, seeds: seedsDefault, events: eventsDefault });
+const seeds = isFull ? seedsDefault : 20;
+
+// From 200 seeds on, a run also fails unless every fault has happened and every checker was asked.
+test(`${seeds} seeds break no promise`, () => {
+  const { lines, isGood } = runSeeds({ first: 1, seeds, events: eventsDefault });
   assert.ok(isGood, lines.join("\n"));
 });
 
@@ -32,20 +36,21 @@ test("the seeds that once failed do so no more", () => {
 });
 
 test("a seed has its events and at least three crashes", () => {
-  for (let seed = 1; seed <= 20; seed++) {
+  for (let seed = 1; seed <= (isFull ? 20 : 3); seed++) {
     const { events, crashes } = runSeed({ seed, events: eventsDefault });
     assert.ok(events >= 2_000 && crashes >= 3, `seed ${seed}: ${events} events, ${crashes} crashes`);
   }
 });
 
 test("a seed repeats itself to the last byte, and no two are alike", () => {
+  const count = isFull ? 10 : 2;
   const traces = new Set<string>();
-  for (let seed = 1; seed <= 10; seed++) {
+  for (let seed = 1; seed <= count; seed++) {
     const { trace } = runSeed({ seed, events: eventsDefault });
     assert.equal(runSeed({ seed, events: eventsDefault }).trace, trace);
     traces.add(trace);
   }
-  assert.equal(traces.size, 10);
+  assert.equal(traces.size, count);
 });
 
 test("switching any fault changes the trace", () => {

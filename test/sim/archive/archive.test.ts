@@ -1,9 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { isFull } from "../../../node/lib/testing/mode.ts";
 import { runSeeds } from "./runs.ts";
 
-test("the archive keeps its five rules for 100 seeds, which reach restores, rejections and deletions", async () => {
-  const { failures, counts } = await runSeeds({ first: 1, seeds: 100 });
+test("the archive keeps its five rules for a slice of seeds, which reach restores, rejections and deletions", async () => {
+  const { failures, counts } = await runSeeds(isFull ? { first: 1, seeds: 100 } : { first: 26, seeds: 20 });
   assert.deepEqual(failures, []);
   for (const what of [
     "restored: time",

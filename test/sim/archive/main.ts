@@ -4,11 +4,12 @@
 //   npm run test:sim -- --archive --mutants
 // Exits with 1 when a rule was broken or a mutant survived.
 
+import { availableParallelism } from "node:os";
 import { parseArgs } from "node:util";
 import { mutants } from "./mutants.ts";
 import { runSeeds, type Task } from "./runs.ts";
 
-const pieceSeeds = 1_000;
+const pieceSeeds = 500;
 const mutantSeedsMax = 2_000;
 
 const { values } = parseArgs({
@@ -16,7 +17,7 @@ const { values } = parseArgs({
     archive: { type: "boolean" },
     seed: { type: "string", default: "1" },
     seeds: { type: "string" },
-    workers: { type: "string", default: "2" },
+    workers: { type: "string", default: String(availableParallelism()) },
     trace: { type: "boolean", default: false },
     mutants: { type: "boolean", default: false },
   },

@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
+import { isFull } from "../../../node/lib/testing/mode.ts";
+import { rules } from "./rules.ts";
 import { clusterEventsDefault, neverHappened, runClusters } from "./runs.ts";
 import { runCluster } from "./simulation.ts";
 
@@ -13,9 +15,19 @@ function seedsThatFailed(): { readonly seed: number; readonly events: number }[]
   }));
 }
 
-test("200 seeds of whole clusters break no rule, and in them everything happens that can", () => {
-  const { counts, failures } = runClusters({ first: 1, seeds: 200, events: clusterEventsDefault });
-  assert.deepEqual([...failures, ...neverHappened(counts)], []);
+// `npm run test:sim` runs many more, and checks that every fault happens in them.
+test("a slice of seeds of whole clusters breaks no rule, and asks every rule", () => {
+  const { counts, failures } = runClusters({
+    first: 1,
+    seeds: isFull ? 200 : 10,
+    events: clusterEventsDefault,
+  });
+  assert.deepEqual(failures, []);
+  assert.deepEqual(
+    rules.filter((rule) => !counts.asked.get(rule)),
+    [],
+  );
+  if (isFull) assert.deepEqual(neverHappened(counts), []);
 });
 
 test("the seeds of clusters that once failed do so no more", () => {
@@ -25,7 +37,7 @@ test("the seeds of clusters that once failed do so no more", () => {
 });
 
 test("a seed of a cluster repeats itself to the last event", () => {
-  for (const seed of [1, 2, 3, 24]) {
+  for (const seed of isFull ? [1, 2, 3, 24] : [1, 24]) {
     const traceOf = (): string => {
       const lines: string[] = [];
       runCluster({ seed, events: clusterEventsDefault, print: (line) => lines.push(line) });

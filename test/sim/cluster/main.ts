@@ -6,6 +6,7 @@
 // Exits 1 when a rule was broken, a mutant survived, or something that has to happen never did.
 
 import { randomInt } from "node:crypto";
+import { availableParallelism } from "node:os";
 import { parseArgs } from "node:util";
 import { clusterMutants } from "./mutants.ts";
 import { runTasks } from "./pool.ts";
@@ -24,7 +25,7 @@ import {
 const seedsDefault = 2_000;
 const mutantSeedsMax = 1_000;
 /** Seeds that one task holds. */
-const pieceSeeds = 50;
+const pieceSeeds = 20;
 /** Fresh seeds start above those that run by default. From 2^28 on, seeds repeat the runs of lower ones. */
 const freshSeedMin = 1_000_000;
 const freshSeedMax = 250_000_000;
@@ -35,7 +36,7 @@ const { values } = parseArgs({
     fresh: { type: "boolean", default: false },
     seeds: { type: "string" },
     events: { type: "string", default: String(clusterEventsDefault) },
-    workers: { type: "string", default: "2" },
+    workers: { type: "string", default: String(availableParallelism()) },
     trace: { type: "boolean", default: false },
     mutants: { type: "boolean", default: false },
     mutant: { type: "string" },

@@ -26,6 +26,8 @@ export interface ClusterMutant {
   readonly name: string;
   /** One of these is what must be noticed; "invariant" is an assertion of the member itself. */
   readonly breaks: readonly (RuleName | "invariant")[];
+  /** Seeds that are known to find a rare defect. They are tried first, which only saves time. */
+  readonly seeds?: readonly number[];
   /** Fresh for each run. */
   readonly make: () => MemberDefect;
   /** Changes code that all members share; answers how to undo it. */
@@ -115,11 +117,13 @@ export const clusterMutants: readonly ClusterMutant[] = [
   },
   {
     name: "takes a failed sync for a good one",
+    seeds: [11, 17, 73],
     breaks: losses,
     make: () => ({ makeDisk: () => new ForgivingDisk() }),
   },
   {
     name: "writes the applied index in a flush of its own",
+    seeds: [4, 30, 31],
     breaks: ["equalHashes", "stateMachineSafety", "watch", "linearizability", "snapshots", "invariant"],
     make: () => ({ wrapEngine: (engine) => new TwoFlushEngine(engine) }),
   },
@@ -142,6 +146,7 @@ export const clusterMutants: readonly ClusterMutant[] = [
   },
   {
     name: "votes for a log that is behind its own",
+    seeds: [8, 10, 16],
     breaks: losses,
     make: () => ({}),
     install: replacing(RaftLog.prototype, "isUpToDate", () => () => true),
@@ -182,6 +187,7 @@ export const clusterMutants: readonly ClusterMutant[] = [
   },
   {
     name: "renews leases after it was deposed",
+    seeds: [8, 10, 16],
     breaks: ["leaseExpiry", "renewedLeases"],
     make: patched(({ lessor }) => {
       lessor.demote = () => {};
@@ -212,6 +218,7 @@ export const clusterMutants: readonly ClusterMutant[] = [
   },
   {
     name: "begins leases anew for as long as it leads",
+    seeds: [16, 32, 48],
     breaks: ["liveness"],
     make: patched(({ lessor }) => {
       const expired = lessor.expired.bind(lessor);
@@ -264,6 +271,7 @@ export const clusterMutants: readonly ClusterMutant[] = [
   },
   {
     name: "keeps its leases as they were when a snapshot came",
+    seeds: [2, 6, 16],
     breaks: ["equalHashes", "stateMachineSafety", "invariant"],
     make: patched(({ lessor }) => {
       lessor.restored = () => {};
@@ -271,6 +279,7 @@ export const clusterMutants: readonly ClusterMutant[] = [
   },
   {
     name: "keeps its members as they were when a snapshot came",
+    seeds: [2, 6, 18],
     breaks: ["membershipAgreement", "equalHashes", "invariant"],
     make: patched(({ members }) => {
       members.restored = () => {};
@@ -278,6 +287,7 @@ export const clusterMutants: readonly ClusterMutant[] = [
   },
   {
     name: "does not store that a learner was promoted",
+    seeds: [27, 35, 49],
     breaks: ["membershipAgreement"],
     make: patched(({ members }) => {
       members.promote = () => {};
@@ -323,6 +333,7 @@ export const clusterMutants: readonly ClusterMutant[] = [
   },
   {
     name: "forgets its vote when it restarts",
+    seeds: [77, 157, 188],
     breaks: losses,
     make: () => ({
       recall: (contents) => ({ ...contents, hardState: { ...contents.hardState, vote: noNode } }),
@@ -330,16 +341,19 @@ export const clusterMutants: readonly ClusterMutant[] = [
   },
   {
     name: "removes the tombstone at the compacted revision",
+    seeds: [7, 14, 15],
     breaks: ["watch", "equalHashes", "snapshots", "stateMachineSafety", "invariant"],
     make: () => ({ wrapEngine: (engine) => new EagerCompactionEngine(engine) }),
   },
   {
     name: "gives all its questions for an index to read at one id",
+    seeds: [66, 147, 220],
     breaks: ["linearizability"],
     make: reusingReadIds,
   },
   {
     name: "takes an answer to an earlier heartbeat for one to a read's own",
+    seeds: [78, 134, 159],
     breaks: ["linearizability"],
     make: () => ({}),
     install: replacing(
@@ -353,12 +367,14 @@ export const clusterMutants: readonly ClusterMutant[] = [
   },
   {
     name: "answers reads before an entry of its own term is committed",
+    seeds: [26, 50, 95],
     breaks: ["linearizability"],
     make: () => ({}),
     install: replacing(Raft.prototype, "hasCommittedInTerm", () => () => true),
   },
   {
     name: "does not look at the checksums of its store",
+    seeds: [3, 9, 94],
     breaks: [
       "membershipAgreement",
       "linearizability",
@@ -373,6 +389,7 @@ export const clusterMutants: readonly ClusterMutant[] = [
   },
   {
     name: "goes on to remove what is compacted while a snapshot is read",
+    seeds: [6, 16, 18],
     breaks: ["snapshots", "equalHashes"],
     make: patched(({ store }) => {
       store.holdRemovals = () => () => {};

@@ -101,7 +101,8 @@ export function killClusterMutant(
   { seeds, events }: { readonly seeds: number; readonly events: number },
 ): Extract<Answer, { kind: "mutant" }> {
   const killers: number[] = [];
-  for (let seed = 1; seed <= seeds; seed++) {
+  const known = mutant.seeds?.filter((seed) => seed <= seeds) ?? [];
+  for (const seed of new Set([...known, ...Array.from({ length: seeds }, (_, i) => i + 1)])) {
     const undo = mutant.install?.();
     try {
       runCluster({ seed, events, defect: mutant.make() });
