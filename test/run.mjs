@@ -1,7 +1,10 @@
 // Runs every unit and simulation test that needs npm packages only. Arguments narrow it to matching paths.
-import { spawnSync } from "node:child_process";
+// With ETCDLIKE_TEST_MODE=full, it runs the full forms of the tests.
 // As a whole: an older Node does not export globSync, and would exit before the check below.
 import fs from "node:fs";
+import { availableParallelism } from "node:os";
+import { run } from "node:test";
+import { spec } from "node:test/reporters";
 import { fileURLToPath } from "node:url";
 
 const root = fileURLToPath(new URL("..", import.meta.url));
@@ -15,6 +18,10 @@ if (difference < 0) {
   process.exit(1);
 }
 
+/** These files take longest. They start first, so that no core is left with one of them at the end. */
+const slow =
+  /^(operator\/clusters\/[^/]*|test\/(sim|requests)\/.*|node\/commands\/archive-command.*|node\/storage\/lmdb\/(engine|build-generation).*)$/;
+
 const wanted = process.argv.slice(2);
 const files = fs
   .globSync(
@@ -27,15 +34,19 @@ const files = fs
     { cwd: root },
   )
   .filter((file) => wanted.length === 0 || wanted.some((part) => file.includes(part)))
-  .sort();
+  .sort()
+  .sort((a, b) => Number(slow.test(b)) - Number(slow.test(a)));
 if (files.length === 0) {
   console.error(`no test file matches ${wanted.join(" ")}`);
   process.exit(1);
 }
-const run = spawnSync(process.execPath, ["--test", "--test-concurrency=2", ...files], {
-  cwd: root,
-  stdio: "inherit",
-  // Each test file is a process, and each store has a thread. Without the cache, all of them strip and compile their modules.
-  env: { NODE_COMPILE_CACHE: `${root}node_modules/.cache/etcdlike`, ...process.env },
-});
-process.exit(run.status ?? 1);
+// Each test file is a process, and each store has a thread. Without the cache, all of them strip and compile their modules.
+process.env.NODE_COMPILE_CACHE ??= `${root}node_modules/.cache/etcdlike`;
+process.chdir(root);
+// One more file than cores, because some tests wait for the disk or for a timer.
+run({ files, concurrency: availableParallelism() + 1 })
+  .on("test:fail", () => {
+    process.exitCode = 1;
+  })
+  .compose(spec)
+  .pipe(process.stdout);

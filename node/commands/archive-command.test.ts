@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { decodeSegment, encodeSegment, names, type SegmentHeader } from "../backup/archive/format.ts";
 import { silentLogger } from "../lib/log.ts";
+import { isFull } from "../lib/testing/mode.ts";
 import { scratchFolder } from "../lib/testing/scratch.ts";
 import { runArchiveCommand } from "./archive-command.ts";
 
@@ -130,15 +131,15 @@ const faults: readonly (readonly [string, (segment: Path, location: string) => v
   ],
 ];
 
-for (const [name, damage, message] of faults) {
+for (const [index, [name, damage, message]] of faults.entries()) {
   test(`${name} is rejected by name, and nothing is written`, async (t) => {
     const { folder, location } = copy(t);
     damage((sequence) => join(location, names.segment(1, sequence)), location);
-    for (const command of [
-      ["verify"],
+    const restores = [
       ["restore", "--data-dir", join(folder, "data")],
       ["restore", "--out", join(folder, "s.db")],
-    ]) {
+    ];
+    for (const command of [["verify"], ...restores.filter((_, i) => isFull || i === index % 2)]) {
       const { exitCode, stderr } = await archive(...command, location);
       assert.equal(exitCode, 1);
       assert.match(stderr, message);

@@ -4,6 +4,7 @@ import { globSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { test } from "node:test";
 import { SeededRandom } from "../../lib/random.ts";
+import { isFull } from "../../lib/testing/mode.ts";
 import { scratchFolder } from "../../lib/testing/scratch.ts";
 import type { TimeMark } from "../../wire/rpc.ts";
 import { FileStore } from "../file-store.ts";
@@ -89,7 +90,7 @@ async function pruneWith(archive: Archive, windowMs: number): Promise<number> {
 
 test("after a retention run every time in the window finds its entry and its files, and older ranges are gone", async (t) => {
   let deletedCount = 0;
-  for (let seed = 0; seed < 12; seed++) {
+  for (let seed = 0; seed < (isFull ? 12 : 3); seed++) {
     const folder = scratchFolder(t);
     const random = new SeededRandom(seed);
     const ranges = writeArchive(folder, random);
@@ -129,7 +130,7 @@ test("after a retention run every time in the window finds its entry and its fil
       }
     }
   }
-  assert.ok(deletedCount > 50);
+  assert.ok(deletedCount > (isFull ? 50 : 0));
 });
 
 test("nothing is deleted while the current range has no base snapshot", async (t) => {

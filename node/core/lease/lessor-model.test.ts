@@ -5,6 +5,7 @@ import { test } from "node:test";
 import { compareBytes, textOf, utf8 } from "../../lib/bytes.ts";
 import { type LeaseId, leaseId } from "../../lib/ids.ts";
 import { SeededRandom } from "../../lib/random.ts";
+import { isFull } from "../../lib/testing/mode.ts";
 import { MemoryEngine } from "../../storage/testing/memory-engine.ts";
 import { Overlay } from "../mvcc/overlay/overlay.ts";
 import { recordKey } from "../mvcc/revision.ts";
@@ -156,7 +157,7 @@ function run(seed: number): void {
 }
 
 test("a lessor does what a plain model does, through leader changes and restarts", () => {
-  for (let seed = 1; seed <= 60; seed++) {
+  for (let seed = 1; seed <= (isFull ? 60 : 12); seed++) {
     try {
       run(seed);
     } catch (cause) {

@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { equalBytes } from "../../lib/bytes.ts";
 import { leaseId, noLease } from "../../lib/ids.ts";
 import { SeededRandom } from "../../lib/random.ts";
+import { isFull } from "../../lib/testing/mode.ts";
 import { MemoryEngine } from "../../storage/testing/memory-engine.ts";
 import type { WatchEvent } from "../watch/watch-event.ts";
 import { chunkBytesMax } from "./index/index-key.ts";
@@ -421,7 +422,7 @@ const actions: readonly ((rig: Rig) => void)[] = [
 
 test("random histories with restarts answer as an array of versions does", () => {
   const seen: Record<string, number> = {};
-  for (let seed = 1; seed <= 6; seed++) {
+  for (let seed = 1; seed <= (isFull ? 6 : 2); seed++) {
     const rig = new Rig(seed);
     for (let i = 0; i < 500; i++) {
       const action = actions[rig.random.below(actions.length)] as (rig: Rig) => void;

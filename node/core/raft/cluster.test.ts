@@ -8,6 +8,7 @@ import { must } from "../../lib/assert.ts";
 import { emptyBytes, textOf, utf8 } from "../../lib/bytes.ts";
 import { type NodeId, nodeId } from "../../lib/ids.ts";
 import { SeededRandom } from "../../lib/random.ts";
+import { isFull } from "../../lib/testing/mode.ts";
 import type { ConfState, Entry, HardState, Message, Snapshot } from "../../wire/raft.ts";
 import { confChangeOf } from "./conf-change.ts";
 import { emptyConfState } from "./conf-state.ts";
@@ -387,7 +388,7 @@ for (const options of variants) {
     .filter(([, isOn]) => isOn)
     .map(([name]) => name);
   test(`a random cluster keeps Raft's promises and recovers (${names.join(", ") || "plain"})`, () => {
-    const total = totalOf(15, options);
+    const total = totalOf(isFull ? 15 : 6, options);
     // A run in which something never happened would prove nothing about it.
     for (const [what, count] of Object.entries(total)) assert.ok(count > 0, `no ${what}`);
   });

@@ -9,6 +9,7 @@ import { must, never } from "../../lib/assert.ts";
 import { emptyBytes, utf8 } from "../../lib/bytes.ts";
 import { type NodeId, nodeId, noNode } from "../../lib/ids.ts";
 import { SeededRandom } from "../../lib/random.ts";
+import { isFull } from "../../lib/testing/mode.ts";
 import { MemoryEngine, type MemoryImage } from "../../storage/testing/memory-engine.ts";
 import type { ConfState, Entry } from "../../wire/raft.ts";
 import { raftCodecs } from "../../wire/raft-codec.ts";
@@ -21,7 +22,7 @@ import { Replica } from "./replica.ts";
 import { quietOptions } from "./testing/options.ts";
 import { TurnClock } from "./testing/turn-clock.ts";
 
-const seedCount = 60;
+const seedCount = isFull ? 60 : 15;
 const changesPerSeed = 40;
 const learnersMax = 2;
 const self = nodeId(1n);

@@ -5,6 +5,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { emptyBytes, textOf, utf8 } from "../../lib/bytes.ts";
 import { SeededRandom } from "../../lib/random.ts";
+import { isFull } from "../../lib/testing/mode.ts";
 import { codecs } from "../../wire/codecs.ts";
 import { type Change, createRequest, PlainHistory, watchBed } from "./testing/watch-testing.ts";
 import { eventsSize, type WatchResponse } from "./watch-response.ts";
@@ -371,7 +372,8 @@ test("the nine guarantees of watch hold over random histories, and a watch is co
     restores: 0,
     unheld: 0,
   };
-  for (let seed = 1; seed <= 150; seed++) run(seed, coverage);
+  const seeds = isFull ? 150 : 30;
+  for (let seed = 1; seed <= seeds; seed++) run(seed, coverage);
   for (const [name, count] of Object.entries(coverage))
-    assert.ok(count > 100, `${name} happened ${count} times`);
+    assert.ok(count > (2 * seeds) / 3, `${name} happened ${count} times`);
 });

@@ -11,6 +11,7 @@ import type { RaftState } from "../../core/raft/ready.ts";
 import { emptyBytes, utf8 } from "../../lib/bytes.ts";
 import { nodeId, noNode } from "../../lib/ids.ts";
 import { SeededRandom } from "../../lib/random.ts";
+import { isFull } from "../../lib/testing/mode.ts";
 import { counterMax, faultOf } from "../../network/peer/message-check.ts";
 import { message } from "../../network/peer/testing/messages.ts";
 import { type Entry, type Message, type MessageType, messageTypes } from "../../wire/raft.ts";
@@ -19,7 +20,7 @@ const self = nodeId(1);
 const voters = [self, nodeId(2), nodeId(3)];
 /** A peer, the other one, somebody who is no member, and nobody. */
 const senders = [nodeId(2), nodeId(2), nodeId(2), nodeId(3), nodeId(9), noNode];
-const seeds = 500;
+const seeds = isFull ? 500 : 120;
 const messagesPerSeed = 300;
 
 /** A member with an instant disk. */

@@ -5,6 +5,7 @@ import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
+import { isFull } from "../../lib/testing/mode.ts";
 import { services } from "../../wire/services.ts";
 import { ErrorCode, Flag, FrameType, Setting } from "./http2/protocol.ts";
 import {
@@ -431,7 +432,7 @@ test("header blocks of streams that are gone (CVE-2026-56846) are not kept", asy
     return process.memoryUsage().heapUsed;
   };
   await hostile(async (client) => {
-    const [rounds, streams, valueBytes] = [20, 500, 3000];
+    const [rounds, streams, valueBytes] = [isFull ? 20 : 10, 500, 3000];
     let before = 0;
     client.frame(FrameType.windowUpdate, 0, 0, uint32(0x7000_0000));
     for (let round = 0; round < rounds; round++) {
@@ -451,11 +452,11 @@ test("header blocks of streams that are gone (CVE-2026-56846) are not kept", asy
   });
 });
 
-test("a hundred thousand streams in waves are served, and leave nothing", async () => {
+test("many thousands of streams in waves are served, and leave nothing", async () => {
   await hostile(async (client) => {
     const perWave = 1000;
     client.frame(FrameType.windowUpdate, 0, 0, uint32(0x7000_0000));
-    for (let wave = 0; wave < 100; wave++) {
+    for (let wave = 0; wave < (isFull ? 100 : 12); wave++) {
       const parts: Buffer[] = [];
       for (let i = 0; i < perWave; i++) {
         const id = 2 * (wave * perWave + i) + 1;

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { concatBytes, utf8 } from "../../lib/bytes.ts";
 import { SeededRandom } from "../../lib/random.ts";
+import { isFull } from "../../lib/testing/mode.ts";
 import { BoltError, decodeMeta, encodeMetaPage, fnv1a64, metaBytes, pageHeaderBytes } from "./format.ts";
 import { PageCounter } from "./page-counter.ts";
 import { BoltReader, type ByteSource } from "./reader.ts";
@@ -169,7 +170,8 @@ test("bytes flipped anywhere end in a BoltError or change what is read, and neve
     ["b", numbered(400, (i) => (i === 100 ? 9000 : 30))],
   ]);
   let refused = 0;
-  for (let round = 0; round < 3000; round++) {
+  const rounds = isFull ? 3000 : 600;
+  for (let round = 0; round < rounds; round++) {
     const bytes = sound.slice();
     const flips = 1 + random.below(3);
     for (let i = 0; i < flips; i++) {
@@ -185,7 +187,7 @@ test("bytes flipped anywhere end in a BoltError or change what is read, and neve
       refused++;
     }
   }
-  assert.ok(refused > 500, `refused ${refused}`);
+  assert.ok(refused > rounds / 6, `refused ${refused}`);
 });
 
 test("the pages of a file are counted from the sizes of its records alone", () => {

@@ -3,6 +3,7 @@ import { readdirSync } from "node:fs";
 import { test } from "node:test";
 import type { Engine } from "../../lib/backend.ts";
 import { textOf, utf8 } from "../../lib/bytes.ts";
+import { isFull } from "../../lib/testing/mode.ts";
 import { flushed, put } from "../testing/engine-contract.ts";
 import { buildGeneration, withGeneration } from "./build-generation.ts";
 import { nodeStoreDisk, StoreFolder } from "./store-folder.ts";
@@ -38,7 +39,9 @@ async function finish(memberPath: string): Promise<void> {
 for (const before of [undefined, "before"])
   test(`a crash at any step leaves ${before === undefined ? "no store" : "the store before"} or the built one`, async () => {
     const seen = new Set<string | undefined>();
-    for (let changesMax = 0; ; changesMax++) {
+    // In the short form, the two tests share the steps between them.
+    const [first, stride] = isFull ? [0, 1] : [before === undefined ? 0 : 1, 2];
+    for (let changesMax = first; ; changesMax += stride) {
       const memberPath = newMemberPath();
       if (before !== undefined) await buildGeneration(memberPath, filling(before));
       let isWhole = false;

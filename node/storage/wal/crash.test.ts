@@ -4,6 +4,7 @@ import { PowerCut, SimDisk } from "../../../test/sim/disk.ts";
 import { must } from "../../lib/assert.ts";
 import { equalBytes } from "../../lib/bytes.ts";
 import { SeededRandom } from "../../lib/random.ts";
+import { isFull } from "../../lib/testing/mode.ts";
 import type { Entry } from "../../wire/raft.ts";
 import { createLog, type LogOptions, logExists, openLog, saveSnapshot, walOptions } from "./open-log.ts";
 import { entry, hardState, logOptions, metadata, snapshotAt } from "./testing/log.ts";
@@ -100,7 +101,7 @@ test("W3, W4, W5: power cut at every call of appends, cuts, snapshots and releas
   const random = new SeededRandom(17);
   for (let call = 0; ; call++) {
     let wasCut = false;
-    for (let round = 0; round < 4; round++) {
+    for (let round = 0; round < (isFull ? 4 : 1); round++) {
       const disk = new SimDisk();
       const options = logOptions(disk, 3000);
       const model: Model = { appended: new Map(), syncedIndex: 0, syncedCommit: 0, snapshotIndex: 0 };
@@ -125,7 +126,7 @@ test("W3, W4, W5: power cut at every call of appends, cuts, snapshots and releas
 });
 
 test("random appends, overwrites, syncs, snapshots, kills and power cuts lose nothing that was synced", () => {
-  for (let seed = 1; seed <= 60; seed++) {
+  for (let seed = 1; seed <= (isFull ? 60 : 15); seed++) {
     const random = new SeededRandom(seed);
     const disk = new SimDisk();
     const options = logOptions(disk, 2048 + random.below(8000));

@@ -4,6 +4,7 @@ import type { SimDisk } from "../../../test/sim/disk.ts";
 import { must } from "../../lib/assert.ts";
 import { FatalError } from "../../lib/fatal.ts";
 import { SeededRandom } from "../../lib/random.ts";
+import { isFull } from "../../lib/testing/mode.ts";
 import type { Entry } from "../../wire/raft.ts";
 import { frameEnd } from "./frame.ts";
 import { type LogOptions, openLog } from "./open-log.ts";
@@ -11,6 +12,8 @@ import { appendSynced, entry, lastSegment, logOptions, newLog, reopened } from "
 import { lastNonZero } from "./torn.ts";
 
 const sectorBytes = 512;
+/** Odd, so that the short form meets every position within the 8 bytes to which frames are aligned. */
+const stepBytes = isFull ? 1 : 11;
 
 interface Tail {
   readonly disk: SimDisk;
@@ -40,6 +43,11 @@ function logWithTail(tail: readonly Entry[]): Tail {
   const bytes = must(disk.files().get(path), "the segment is there");
   const record = must(frameEnd(bytes, start), "the batch starts with a mark");
   return { disk, options, path, bytes, start, end: lastNonZero(bytes, 0), record, synced };
+}
+
+/** Skips no byte of the sync mark, of the frame's header or of the record's end. */
+function nextOffset({ record, end }: Tail, offset: number): number {
+  return offset + (offset < record + 24 || offset >= end - 2 * stepBytes ? 1 : stepBytes);
 }
 
 /** Opening repairs: everything synced is there, the rest is gone, and the log can be written to. */
@@ -73,7 +81,7 @@ function expectRefused(log: Tail, path: string, damaged: Uint8Array, offsetMax: 
 
 test("W1: a last record cut off at any byte is dropped, and nothing before it", () => {
   const log = logWithTail([entry(6, 1200)]);
-  for (let cut = log.start; cut < log.end; cut++) {
+  for (let cut = log.start; cut < log.end; cut = nextOffset(log, cut)) {
     expectRepaired(log, log.bytes.slice(0, cut), `file cut at ${cut}`);
     expectRepaired(log, log.bytes.slice().fill(0, cut), `zeros from ${cut}`);
   }
@@ -81,7 +89,7 @@ test("W1: a last record cut off at any byte is dropped, and nothing before it", 
 
 test("W1: a last record that lost a sector anywhere is dropped", () => {
   const log = logWithTail([entry(6, 1200)]);
-  for (let offset = log.start; offset < log.end; offset++) {
+  for (let offset = log.start; offset < log.end; offset = nextOffset(log, offset)) {
     const sector = Math.floor(offset / sectorBytes) * sectorBytes;
     const aligned = log.bytes.slice().fill(0, Math.max(log.start, sector), sector + sectorBytes);
     expectRepaired(log, aligned, `sector of ${offset}`);
@@ -92,7 +100,7 @@ test("W1: a last record that lost a sector anywhere is dropped", () => {
 test("W1: a last record with random bytes from any offset on is dropped", () => {
   const random = new SeededRandom(11);
   const log = logWithTail([entry(6, 1200)]);
-  for (let offset = log.record; offset < log.end; offset++) {
+  for (let offset = log.record; offset < log.end; offset = nextOffset(log, offset)) {
     const damaged = log.bytes.slice();
     for (let i = offset; i < log.end; i++) damaged[i] = random.below(256);
     expectRepaired(log, damaged, `garbage from ${offset}`);
@@ -162,7 +170,7 @@ test("every single flipped bit of a committed record is refused", () => {
   const random = new SeededRandom(5);
   const { log, segments } = committedLog();
   for (const [path, { bytes, end }] of segments) {
-    for (let offset = 0; offset < end; offset++) {
+    for (let offset = 0; offset < end; offset += stepBytes) {
       const damaged = bytes.with(offset, (bytes[offset] as number) ^ (1 << random.below(8)));
       log.disk.plant(path, damaged);
       // A changed head of a segment may be told as the end of the one before.

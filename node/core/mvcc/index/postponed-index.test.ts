@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { utf8 } from "../../../lib/bytes.ts";
 import { sortKeyOf } from "../../../lib/collections/sort-key.ts";
 import { SeededRandom } from "../../../lib/random.ts";
+import { isFull } from "../../../lib/testing/mode.ts";
 import { MemoryEngine } from "../../../storage/testing/memory-engine.ts";
 import { Overlay } from "../overlay/overlay.ts";
 
@@ -24,7 +25,8 @@ function recordsOf(model: ReadonlyMap<string, string>): string[] {
 test("postponed changes are read like others, survive crashes, and end in their places", () => {
   let postponedTimes = 0;
   let settledTimes = 0;
-  for (let seed = 1; seed <= 12; seed++) {
+  const seeds = isFull ? 12 : 3;
+  for (let seed = 1; seed <= seeds; seed++) {
     const random = new SeededRandom(seed);
     let finishing: (() => void)[] = [];
     const open = (image?: ReturnType<MemoryEngine["image"]>) => {
@@ -98,8 +100,8 @@ test("postponed changes are read like others, survive crashes, and end in their 
     assert.deepEqual(indexOf(engine), recordsOf(model), `seed ${seed}: all changes are in their places`);
     assert.equal(engine.cursor("index_chunks", { start: utf8("") }).next(), false, "no batch is left");
   }
-  assert.ok(postponedTimes > 20, `changes were postponed ${postponedTimes} times`);
-  assert.ok(settledTimes > 10, `all changes were in their places ${settledTimes} times`);
+  assert.ok(postponedTimes > (5 * seeds) / 3, `changes were postponed ${postponedTimes} times`);
+  assert.ok(settledTimes > (5 * seeds) / 6, `all changes were in their places ${settledTimes} times`);
 });
 
 test("changes that share pages are written to their places at once", () => {

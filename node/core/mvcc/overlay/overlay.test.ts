@@ -11,6 +11,7 @@ import { utf8 } from "../../../lib/bytes.ts";
 import { packArena } from "../../../lib/collections/arena.ts";
 import { sortKeyOf } from "../../../lib/collections/sort-key.ts";
 import { SeededRandom } from "../../../lib/random.ts";
+import { isFull } from "../../../lib/testing/mode.ts";
 import { MemoryEngine } from "../../../storage/testing/memory-engine.ts";
 import { Layer } from "./layer.ts";
 import { Overlay } from "./overlay.ts";
@@ -40,7 +41,7 @@ function randomKey(random: SeededRandom): Uint8Array {
 }
 
 test("with flushes and completions at random points, reads are those of a plain map", () => {
-  for (let seed = 1; seed <= 30; seed++) {
+  for (let seed = 1; seed <= (isFull ? 30 : 6); seed++) {
     const random = new SeededRandom(seed);
     const { overlay, finishing } = open();
     const model = new Map<string, Uint8Array>();
@@ -82,7 +83,7 @@ test("with flushes and completions at random points, reads are those of a plain 
 });
 
 test("a frozen reader shows small buckets as they were, whatever is written and flushed meanwhile", () => {
-  for (let seed = 1; seed <= 30; seed++) {
+  for (let seed = 1; seed <= (isFull ? 30 : 6); seed++) {
     const random = new SeededRandom(seed);
     const { overlay, finishing } = open();
     const write = (step: number): void => {
@@ -107,7 +108,7 @@ test("a frozen reader shows small buckets as they were, whatever is written and 
 });
 
 test("with keys that mostly ascend, as revisions do, reads are those of a plain map too", () => {
-  for (let seed = 1; seed <= 30; seed++) {
+  for (let seed = 1; seed <= (isFull ? 30 : 6); seed++) {
     const random = new SeededRandom(seed);
     const { overlay, finishing } = open();
     const model = new Map<string, Uint8Array>();
@@ -148,7 +149,7 @@ test("with keys that mostly ascend, as revisions do, reads are those of a plain 
 });
 
 test("a layer packs itself into the bytes of its operations", () => {
-  for (let seed = 1; seed <= 40; seed++) {
+  for (let seed = 1; seed <= (isFull ? 40 : 8); seed++) {
     const random = new SeededRandom(seed);
     const layer = new Layer();
     const scatteredInTen = random.below(4);

@@ -4,6 +4,7 @@ import { AssertionFailure } from "../../../lib/assert.ts";
 import { concatBytes, emptyBytes, utf8 } from "../../../lib/bytes.ts";
 import { bytesOfSortKey, sortKeyOf } from "../../../lib/collections/sort-key.ts";
 import { SeededRandom } from "../../../lib/random.ts";
+import { isFull } from "../../../lib/testing/mode.ts";
 import { type PackedCursor, PackedMap } from "./packed-map.ts";
 
 type Pair = readonly [key: string, value: string | null];
@@ -31,7 +32,7 @@ function randomKey(random: SeededRandom, paddingBytes: number): Uint8Array {
 
 test("a packed map behaves as a plain map that is sorted on every read", () => {
   let mostPages = 0;
-  for (let seed = 1; seed <= 12; seed++) {
+  for (let seed = 1; seed <= (isFull ? 12 : 4); seed++) {
     const random = new SeededRandom(seed);
     const nextKey = () => randomKey(random, [0, 70, 400, 4_020][seed % 4] as number);
     const map = new PackedMap();

@@ -4,6 +4,7 @@ import { compareBytes, concatBytes, emptyBytes, prefixEnd, utf8 } from "../../..
 import { bytesOfSortKey, sortKeyOf } from "../../../lib/collections/sort-key.ts";
 import { noLease } from "../../../lib/ids.ts";
 import { SeededRandom } from "../../../lib/random.ts";
+import { isFull } from "../../../lib/testing/mode.ts";
 import { MemoryEngine } from "../../../storage/testing/memory-engine.ts";
 import { KeyRanges } from "../../auth/key-ranges.ts";
 import { chunkBytesMax } from "../index/index-key.ts";
@@ -18,8 +19,7 @@ import type { KeySpan, Parent, Scan, ScanOptions } from "./scan.ts";
 import { searchKeys } from "./search.ts";
 
 const slash = 0x2f;
-/** `USAGE_SEEDS=500 node --test node/core/mvcc/usage/scan.test.ts` runs the long form. */
-const seedCount = Number(process.env["USAGE_SEEDS"] ?? 3);
+const seedCount = isFull ? 500 : 3;
 
 class Rig {
   readonly random: SeededRandom;

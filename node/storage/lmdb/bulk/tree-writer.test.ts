@@ -3,6 +3,7 @@ import { dirname } from "node:path";
 import { test } from "node:test";
 import { emptyBytes } from "../../../lib/bytes.ts";
 import { SeededRandom } from "../../../lib/random.ts";
+import { isFull } from "../../../lib/testing/mode.ts";
 import { defragmented, flushed, put, recordsOf, remove } from "../../testing/engine-contract.ts";
 import type { LmdbEngine } from "../engine.ts";
 import { Environment, keyBytesMax } from "../environment.ts";
@@ -28,7 +29,11 @@ async function checkedPages(engine: LmdbEngine, model: ReadonlyMap<string, strin
 
 // The longest keys make a further level for every few records, so that each level ends with any number of children.
 const shapes = [
-  ...[1, 3, 7, 9, 16, 33].map((count) => ({ count, keyBytes: [keyBytesMax], valueBytes: [0, 5_000] })),
+  ...(isFull ? [1, 3, 7, 9, 16, 33] : [1, 7, 33]).map((count) => ({
+    count,
+    keyBytes: [keyBytesMax],
+    valueBytes: [0, 5_000],
+  })),
   { count: 300, keyBytes: [9, 2_001, keyBytesMax], valueBytes: [0, 33, 4_058, 4_059, 8_162, 8_163, 300_000] },
   { count: 5_000, keyBytes: [8, 9, 200], valueBytes: [1, 300, 1_000] },
 ];

@@ -14,6 +14,7 @@ import {
 import { emptyBytes, utf8 } from "../../../lib/bytes.ts";
 import { FatalError } from "../../../lib/fatal.ts";
 import { type Random, SeededRandom } from "../../../lib/random.ts";
+import { isFull } from "../../../lib/testing/mode.ts";
 import { nodeDisk } from "../../disk.ts";
 import { defragmented, flushed, put, recordsOf, remove } from "../../testing/engine-contract.ts";
 import { checksumOf } from "../envelope.ts";
@@ -132,7 +133,7 @@ for (const [levels, shape] of [
     const model = new Map<string, string>();
     let deepest = 0;
     assertReadsAs(engine, model, shape);
-    for (let round = 0; round < 12; round++) {
+    for (let round = 0; round < 12 && (isFull || round < 4 || deepest < levels); round++) {
       await flushed(engine, randomBatch(random, shape, model));
       const pair = new Pair(memberPath);
       assertReadsAs(engine, model, shape);
@@ -173,7 +174,7 @@ test("a view stays what it was, however many flushes change the store while it i
   const pair = new Pair(memberPath);
   let flushes = 0;
   let comparisons = 0;
-  for (let view = 0; view < 4; view++) {
+  for (let view = 0; view < (isFull ? 4 : 1); view++) {
     // No flush is under way: this is where an engine renews.
     pair.renew();
     const expected = recordsOf(pair.package, "key", { start: emptyBytes });
@@ -234,7 +235,8 @@ test("bytes changed in the structure of any page are damage, or name places insi
   const whole = readAll(path);
   const { newest } = readDataFile(nodeDisk, path);
   let faults = 0;
-  for (let i = 0; i < 500; i++) {
+  const rounds = isFull ? 500 : 125;
+  for (let i = 0; i < rounds; i++) {
     const damaged = Buffer.from(pristine);
     const page = 2 + random.below(newest.lastPage - 1);
     // Headers, places of nodes, and the heads of nodes.
@@ -252,7 +254,7 @@ test("bytes changed in the structure of any page are damage, or name places insi
       faults++;
     }
   }
-  assert.ok(faults > 100, `${faults} faults`);
+  assert.ok(faults > rounds / 5, `${faults} faults`);
   writeFileSync(path, pristine);
   assert.equal(readAll(path), whole);
   rmSync(path);
