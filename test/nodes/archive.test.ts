@@ -1,16 +1,16 @@
 // Point-in-time recovery on three real nodes with a real S3 server, members that demand certificates and an encrypted archive:
 // a numbered writer, killed leaders, and then the loss of all volumes.
 import assert from "node:assert/strict";
-import { after, test } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
+import { after, before, test } from "node:test";
 import { newIdentity } from "../../node/lib/age.ts";
-import { eventually } from "../../node/lib/testing/eventually.ts";
+import { isFull } from "../../node/lib/testing/mode.ts";
 import { type Minio, startMinio } from "../tools/minio.ts";
 import { gatewayOf } from "./addresses.ts";
 import { archiverPod } from "./archiver.ts";
 import {
   access,
   condition,
+  endpoints,
   etcdctl,
   firstCluster,
   get,
@@ -19,18 +19,17 @@ import {
   kubectl,
   make,
   memberNames,
-  minutes,
   patchSpec,
   pods,
   resource,
-  startLoad,
   status,
   untilReady,
-  useBed,
   wipeDisks,
 } from "./first-cluster.ts";
 import { installOperator } from "./install.ts";
-import type { ClientLoad } from "./load.ts";
+import { ClientLoad } from "./load.ts";
+import { namespace } from "./namespaces.ts";
+import { poll } from "./poll.ts";
 
 /** The member that feeds the archive may be a follower, which applies a write a moment after its acknowledgement. */
 const replicationMsMax = 500;
@@ -40,11 +39,11 @@ let load: ClientLoad;
 let chosenMs = 0;
 const { identity, recipient } = await newIdentity();
 
-useBed(async () => {
+before(async () => {
   await installOperator();
   minio = await startMinio(gatewayOf("ipv4"));
 });
-after(() => minio?.stop());
+after(() => Promise.all([load?.stop(), minio?.stop()]));
 
 const destination = () => ({
   s3: {
@@ -61,13 +60,13 @@ const packing = {
 const secret = (name: string, stringData: object) => ({
   apiVersion: "v1",
   kind: "Secret",
-  metadata: { name, namespace: "apps" },
+  metadata: { name, namespace: namespace },
   stringData,
 });
 const restore = (name: string, source: object) =>
   make(resource("EtcdLikeRestore", name, { clusterRef: { name: "first" }, consent: "first", ...source }));
 const waitFor = (what: string, type: string) =>
-  kubectl("wait", `--for=condition=${type}`, what, "-n", "apps", "--timeout=8m");
+  kubectl("wait", `--for=condition=${type}`, what, "-n", namespace, "--timeout=8m");
 
 async function untilArchive(
   cluster: string,
@@ -75,10 +74,8 @@ async function untilArchive(
   isReached: (value: string) => boolean,
 ): Promise<void> {
   try {
-    await eventually(
-      `${path} of ${cluster}`,
-      async () => isReached(await get(`elc/${cluster}`, `.status.archive.${path}`)),
-      4 * minutes,
+    await poll(`${path} of ${cluster}`, async () =>
+      isReached(await get(`elc/${cluster}`, `.status.archive.${path}`)),
     );
   } catch (cause) {
     throw new Error(await get(`elc/${cluster}`, ".status.archive"), { cause });
@@ -114,33 +111,29 @@ test("turning the archive on restarts no member, and the status says what can be
 });
 
 test("a rehearsal under writes finds the cluster's hash", async (t) => {
-  load = await startLoad(access);
+  load = await ClientLoad.start(endpoints, access);
   await untilArchive("first", "rehearsal.message", (message) => /revision \d\d+ was restored/.test(message));
   t.diagnostic(await status("archive.rehearsal.message"));
   await patchSpec({ backup: { continuous: { rehearsal: null } } });
 });
 
 test("after killed leaders and the loss of all volumes, the latest state comes back", async (t) => {
-  for (let i = 0; i < 3; i++) {
+  for (let i = 0; i < (isFull ? 3 : 2); i++) {
     const name = await status("leader");
     const leader = (await pods()).find(({ metadata }) => metadata.name === name);
     assert.ok(leader);
     await killProcess(leader);
     await untilReady(t, "a killed leader", performance.now(), () => hasRestarted(leader));
     if (i === 1) chosenMs = Math.ceil(Date.now() / 1000) * 1000 + 2000;
-    await sleep(5_000);
   }
+  await untilArchive("first", "lastRecoverableTime", (time) => Date.parse(time) > chosenMs);
   assert.equal(await status("archive.lastGapAt"), "");
   const [archiver, members, names] = [await archiverPod(), await pods(), await memberNames()];
   const promisedMs = Date.parse(await status("archive.archivedUntil"));
   // The archiver dies in the same moment, so the entries in its memory are lost too.
   await Promise.all([archiver, ...members].map(killProcess).concat(wipeDisks(names)));
   await load.stop();
-  await eventually(
-    "the quorum is lost",
-    async () => (await condition("Available", "reason")) === "QuorumLost",
-    3 * minutes,
-  );
+  await poll("the quorum is lost", async () => (await condition("Available", "reason")) === "QuorumLost");
 
   const sinceMs = performance.now();
   await restore("latest", { archive: destination() });
@@ -159,11 +152,7 @@ test("after killed leaders and the loss of all volumes, the latest state comes b
 test("a time outside the archive stops no member, and a chosen second has the writes up to it", async (t) => {
   const members = (await pods()).map(({ metadata }) => metadata.uid);
   await restore("too-early", { toTime: "2020-01-01T00:00:00Z" });
-  await eventually(
-    "it fails",
-    async () => (await get("elr/too-early", ".status.phase")) === "Failed",
-    3 * minutes,
-  );
+  await poll("it fails", async () => (await get("elr/too-early", ".status.phase")) === "Failed");
   assert.match(await get("elr/too-early", ".status.conditions"), /does not hold the time 2020/);
   assert.deepEqual(
     (await pods()).map(({ metadata }) => metadata.uid),
@@ -206,7 +195,7 @@ test("an encrypted snapshot is verified without the private key", async () => {
 test("a new cluster with authentication begins from the bucket alone, and is archived itself", async () => {
   const revision = Number(await get("elr/second", ".status.revision"));
   const wanted = await restoredCount();
-  await kubectl("delete", "elc", "first", "-n", "apps");
+  await kubectl("delete", "elc", "first", "-n", namespace);
   const restoreFrom = {
     archive: { ...destination(), cluster: "first" },
     toRevision: revision,
@@ -223,26 +212,25 @@ test("a new cluster with authentication begins from the bucket alone, and is arc
     }),
   );
   await waitFor("elc/second", "Ready");
-  assert.match(await get("elc/second", ".status.restoredFrom"), /apps\.first\.archive/);
+  assert.match(await get("elc/second", ".status.restoredFrom"), /archive\.first\.archive/);
   const user = `--user=root:${Buffer.from(await get("secret/second-root-login", ".data.password"), "base64")}`;
   assert.equal(await restoredCount(user), wanted);
   const { header } = JSON.parse(await etcdctl([user, "put", "a", "b", "-w", "json"], { cluster: "second" }));
   await untilArchive("second", "lastRecoverableRevision", (last) => Number(last) >= header.revision);
-  await kubectl("patch", "elc", "second", "-n", "apps", "--type=merge", "-p", '{"spec":{"backup":null}}');
+  await kubectl("patch", "elc", "second", "-n", namespace, "--type=merge", "-p", '{"spec":{"backup":null}}');
   const workloads = () =>
     kubectl(
       "get",
       "deployments,jobs",
       "-n",
-      "apps",
+      namespace,
       "-l",
       "etcdlike.io/snapshot in (first.archive,second.archive)",
       "-o",
       "name",
     );
-  await eventually(
+  await poll(
     "no archiver is left",
     async () => (await workloads()) === "" && (await get("elc/second", ".status.archive")) === "",
-    2 * minutes,
   );
 });

@@ -1,7 +1,7 @@
 // The archiver's Deployment on three real nodes with a real S3 server: replaced Pods, renewed Secrets, lost files, and
 // locations that belong to another cluster.
 import assert from "node:assert/strict";
-import { after, test } from "node:test";
+import { after, before, test } from "node:test";
 import { HeadObjectCommand } from "@aws-sdk/client-s3";
 import { newIdentity } from "../../node/lib/age.ts";
 import { startArchiver, untilArchived } from "../e2e/archive/support.ts";
@@ -9,20 +9,20 @@ import { start } from "../tools/member.ts";
 import { type Minio, minioKmsKeyId, startMinio } from "../tools/minio.ts";
 import { gatewayOf } from "./addresses.ts";
 import { archiverPod, archiverPods, watchArchivers } from "./archiver.ts";
-import { loseNode } from "./bed.ts";
-import { deleteCluster, kubectl, nodeOf, useBed } from "./first-cluster.ts";
+import { deleteCluster } from "./first-cluster.ts";
 import { installOperator } from "./install.ts";
+import { namespace } from "./namespaces.ts";
 import { assertFails, installPlugin, plugin } from "./plugin-user.ts";
 import { Subject } from "./subject.ts";
 
-const [first, twin] = [new Subject("apps", "first"), new Subject("apps", "twin")];
+const [first, twin] = [new Subject(namespace, "first"), new Subject(namespace, "twin")];
 const { identity, recipient } = await newIdentity();
-const folder = "apps.first.archive/";
+const folder = `${namespace}.first.archive/`;
 
 let minio: Minio;
 let s3: object;
 
-useBed(async () => {
+before(async () => {
   await Promise.all([installOperator(), installPlugin()]);
   minio = await startMinio(gatewayOf("ipv4"));
   s3 = await first.useBucket(minio);
@@ -110,7 +110,7 @@ test("a cluster that is declared again gets consent, and a live cluster keeps it
   const owner = await start({ kind: "etcdlike" });
   t.after(() => owner.stop());
   const place = [
-    `s3://${minio.bucket}/apps.twin.archive`,
+    `s3://${minio.bucket}/${namespace}.twin.archive`,
     `--s3-endpoint=${minio.endpoint}`,
     "--s3-path-style",
   ];
@@ -122,7 +122,7 @@ test("a cluster that is declared again gets consent, and a live cluster keeps it
   await untilHealth(first, /^False LocationInUse: .* is taken over after/);
   await untilHealth(twin, /^False LocationInUse: another cluster writes/);
   await untilHealth(first, /^True/);
-  assert.match(await eventsOf("ArchiveAdopted"), /apps\.first\.archive/);
+  assert.match(await eventsOf("ArchiveAdopted"), /archiver\.first\.archive/);
   assert.match(await twin.condition("ArchiveReady"), /^False LocationInUse: another cluster writes/);
   assert.doesNotMatch(await twin.kubectl("get", "deployment/twin-archiver", "-o", "json"), /ADOPT/);
   await twin.kubectl("delete", "elc/twin");
@@ -142,27 +142,4 @@ test("the timeline of the deleted cluster is restored by its number, and the emp
     const timelines = new Set((await archiveOf(first))?.ranges?.map(({ timeline }) => timeline));
     return [...timelines].join() === "1,3";
   });
-});
-
-test("an archiver on a lost node is replaced", async () => {
-  const operatorNode = await kubectl(
-    "get",
-    "pods",
-    "-n",
-    "system",
-    "-o",
-    "jsonpath={.items[0].spec.nodeName}",
-  );
-  for (const node of [operatorNode, (await first.pods())[0]?.spec.nodeName ?? ""])
-    await kubectl("cordon", node);
-  await first.kubectl("delete", "pod", (await archiverPod()).metadata.name);
-  await putAndArchive("e");
-  const lost = await archiverPod();
-  await kubectl("uncordon", operatorNode);
-  await loseNode(nodeOf(lost));
-  await putAndArchive("f");
-  assert.deepEqual(
-    (await archiverPods()).map(({ spec }) => spec.nodeName),
-    [operatorNode],
-  );
 });

@@ -1,22 +1,20 @@
 // The archiver's Pods of the cluster named first.
+
 import assert from "node:assert/strict";
 import type { TestContext } from "node:test";
 import { Running } from "../e2e/support/command.ts";
 import { kubernetesTool } from "../tools/kubectl-helm.ts";
+import { list } from "./api.ts";
 import { adminKubeconfig } from "./bed.ts";
-import { kubectl, minutes, type Pod } from "./first-cluster.ts";
+import type { Pod } from "./first-cluster.ts";
+import { namespace } from "./namespaces.ts";
+import { minutes } from "./poll.ts";
 
-const getPods = [
-  "get",
-  "pods",
-  "-n",
-  "apps",
-  "-l",
-  "etcdlike.io/snapshot=first.archive,etcdlike.io/task!=rehearse",
-];
+const selector = "etcdlike.io/snapshot=first.archive,etcdlike.io/task!=rehearse";
+const getPods = ["get", "pods", "-n", namespace, "-l", selector];
 
-export async function archiverPods(): Promise<readonly Pod[]> {
-  return JSON.parse(await kubectl(...getPods, "-o", "json")).items;
+export function archiverPods(): Promise<readonly Pod[]> {
+  return list(namespace, "pods", selector);
 }
 
 export async function archiverPod(): Promise<Pod> {

@@ -3,6 +3,7 @@
 // its state is in one folder, and a file there lists every process, so that another process can take it down.
 import { generateKeyPairSync, randomBytes } from "node:crypto";
 import { access, mkdir, readdir, readFile, rm, writeFile } from "node:fs/promises";
+import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { freePort } from "../../node/lib/testing/scratch.ts";
@@ -12,7 +13,8 @@ import { debianTool } from "../tools/debian.ts";
 import { kubernetesTool } from "../tools/kubectl-helm.ts";
 import { toolPath } from "../tools/toolchain.ts";
 import { type Addressing, type Family, families, inUrl } from "./addresses.ts";
-import { buildImages, images } from "./images.ts";
+import { buildImages } from "./images.ts";
+import { cniConfig, containerdConfig, kubeletConfig } from "./node-config.ts";
 import { attempt, run } from "./shell.ts";
 
 export const bedFolder = "/var/tmp/etcdlike-bed";
@@ -52,7 +54,10 @@ export async function bedUp(addressing: Addressing = "ipv4"): Promise<void> {
     const used = families(addressing);
     await makeNetwork(used);
     await startControl(used);
-    for (const node of nodes) await startNode(node, archives, used);
+    // Only one test needs the next version's image, and it imports it.
+    const common = archives.filter((archive) => !isNextMember(archive));
+    const started = await Promise.allSettled(nodes.map((node) => startNode(node, common, used)));
+    for (const one of started) if (one.status === "rejected") throw one.reason;
     await untilNodesReady();
   } catch (error) {
     await bedDown();
@@ -67,6 +72,8 @@ export async function prepareBed(): Promise<readonly string[]> {
   for (const tool of ["etcd", "kube-apiserver", "kubelet", "coredns"]) await toolPath(tool);
   return buildImages();
 }
+
+export const isNextMember = (archive: string) => archive.endsWith("/next-node.tar");
 
 // ---- Network ----
 
@@ -150,7 +157,7 @@ async function startControl(used: Families): Promise<void> {
   await writeFile(join(bedFolder, "tokens.csv"), `${lines.join("\n")}\n`, { mode: 0o600 });
 
   const apiServer = await background("kube-apiserver", await toolPath("kube-apiserver"), [
-    ...[`--etcd-servers=${etcdUrl}`, "--bind-address=::", `--advertise-address=${gateway}`],
+    ...[`--etcd-servers=${etcdUrl}`, `--bind-address=${gateway}`, `--advertise-address=${gateway}`],
     ...[`--secure-port=${apiPort}`, `--cert-dir=${join(bedFolder, "certs")}`],
     ...[`--token-auth-file=${join(bedFolder, "tokens.csv")}`, "--authorization-mode=Node,RBAC"],
     ...["--allow-privileged=true", "--kubelet-preferred-address-types=InternalIP"],
@@ -182,7 +189,7 @@ async function startControl(used: Families): Promise<void> {
       "--secure-port=0",
     ],
     ...[`--service-account-private-key-file=${join(bedFolder, "sa.key")}`, `--root-ca-file=${certificate}`],
-    ...["--enable-hostpath-provisioner=true", "--node-monitor-grace-period=16s"],
+    ...["--enable-hostpath-provisioner=true", "--node-monitor-grace-period=30s"],
   ]);
   // The provisioner makes folders that only root may enter, and fsGroup does not reach host paths.
   const handOver = `while sleep 0.3; do chown ${memberUser}:${memberUser} ${volumesFolder}/*/ 2>/dev/null; done`;
@@ -227,24 +234,18 @@ async function startNode(node: BedNode, archives: readonly string[], used: Famil
   for (const controller of await readdir(cgroupRoot)) {
     const folder = join(cgroupRoot, controller, node.name);
     await mkdir(folder, { recursive: true });
+    // The weight that the Pods of a real node have against its other processes.
+    if (controller === "cpu")
+      await writeFile(join(folder, "cpu.shares"), String(1024 * availableParallelism()));
     if (controller !== "cpuset") continue;
     for (const file of ["cpuset.cpus", "cpuset.mems"]) {
       await writeFile(join(folder, file), await readFile(join(cgroupRoot, controller, file)));
     }
   }
   await writeFile(join(node.folder, "kubelet.json"), JSON.stringify(kubeletConfig(node, socket, used[0])));
-  await background(
-    `${node.name}-kubelet`,
-    ...inside(node, await toolPath("kubelet"), [
-      `--config=${join(node.folder, "kubelet.json")}`,
-      `--kubeconfig=${join(bedFolder, `${node.name}.kubeconfig`)}`,
-      `--root-dir=${join(node.folder, "kubelet")}`,
-      `--cert-dir=${join(node.folder, "certs")}`,
-      `--hostname-override=${node.name}`,
-      `--node-ip=${used.map((family) => family.nodeAddress(node.index)).join()}`,
-      `--node-labels=topology.kubernetes.io/zone=zone-${node.index}`,
-    ]),
-  );
+  const addresses = used.map((family) => family.nodeAddress(node.index));
+  await writeFile(join(node.folder, "addresses"), addresses.join());
+  await startKubelet(node);
   await writeFile(
     join(node.folder, "proxy.json"),
     JSON.stringify({
@@ -265,73 +266,23 @@ async function startNode(node: BedNode, archives: readonly string[], used: Famil
   );
 }
 
-function containerdConfig(node: BedNode, socket: string): string {
-  return `version = 2
-root = "${join(node.folder, "containerd")}"
-state = "${join(node.folder, "containerd-state")}"
-disabled_plugins = ["io.containerd.snapshotter.v1.aufs", "io.containerd.snapshotter.v1.btrfs", "io.containerd.snapshotter.v1.devmapper", "io.containerd.snapshotter.v1.zfs"]
-[grpc]
-  address = "${socket}"
-[plugins."io.containerd.internal.v1.opt"]
-  path = "${join(node.folder, "opt")}"
-[plugins."io.containerd.grpc.v1.cri"]
-  sandbox_image = "${images.pause}"
-  restrict_oom_score_adj = true
-  stream_server_address = "127.0.0.1"
-  stream_server_port = "0"
-  [plugins."io.containerd.grpc.v1.cri".cni]
-    bin_dir = "/usr/lib/cni"
-    conf_dir = "${join(node.folder, "cni")}"
-`;
-}
+const zoneLabelOf = ({ index }: BedNode) => `topology.kubernetes.io/zone=zone-${index}`;
 
-function cniConfig(node: BedNode, used: Families): object {
-  return {
-    cniVersion: "0.4.0",
-    name: "bed",
-    plugins: [
-      {
-        type: "bridge",
-        bridge: "cni0",
-        isGateway: true,
-        ipMasq: false,
-        hairpinMode: true,
-        ipam: {
-          type: "host-local",
-          dataDir: join(node.folder, "ipam"),
-          ranges: used.map((family) => [{ subnet: family.nodePods(node.index) }]),
-          routes: used.map(({ everywhere }) => ({ dst: everywhere })),
-        },
-      },
-    ],
-  };
-}
-
-function kubeletConfig(node: BedNode, socket: string, first: Family): object {
-  return {
-    apiVersion: "kubelet.config.k8s.io/v1beta1",
-    kind: "KubeletConfiguration",
-    containerRuntimeEndpoint: `unix://${socket}`,
-    staticPodPath: join(node.folder, "manifests"),
-    podLogsDir: join(node.folder, "pod-logs"),
-    address: first.nodeAddress(node.index),
-    authentication: { anonymous: { enabled: true }, webhook: { enabled: false } },
-    authorization: { mode: "AlwaysAllow" },
-    cgroupDriver: "cgroupfs",
-    cgroupRoot: `/${node.name}`,
-    failSwapOn: false,
-    failCgroupV1: false,
-    enforceNodeAllocatable: [],
-    imageGCHighThresholdPercent: 100,
-    imageGCLowThresholdPercent: 99,
-    evictionHard: { "nodefs.available": "1%", "imagefs.available": "1%", "memory.available": "100Mi" },
-    clusterDNS: [first.gateway],
-    clusterDomain: "cluster.local",
-    resolvConf: "",
-    nodeStatusUpdateFrequency: "4s",
-    nodeLeaseDurationSeconds: 16,
-    volumePluginDir: join(node.folder, "volume-plugins"),
-  };
+async function startKubelet(node: BedNode): Promise<void> {
+  await background(
+    `${node.name}-kubelet`,
+    ...inside(node, await toolPath("kubelet"), [
+      `--config=${join(node.folder, "kubelet.json")}`,
+      `--kubeconfig=${join(bedFolder, `${node.name}.kubeconfig`)}`,
+      `--root-dir=${join(node.folder, "kubelet")}`,
+      `--cert-dir=${join(node.folder, "certs")}`,
+      `--hostname-override=${node.name}`,
+      `--node-ip=${await readFile(join(node.folder, "addresses"), "utf8")}`,
+      `--node-labels=${zoneLabelOf(node)}`,
+      // Each kubelet would collect the statistics of all cgroups of this machine every 10 s.
+      "--housekeeping-interval=5m",
+    ]),
+  );
 }
 
 async function untilNodesReady(): Promise<void> {
@@ -359,6 +310,18 @@ export function ctrFlags(node: BedNode): readonly string[] {
 export async function loseNode(node: BedNode): Promise<void> {
   await run("ip", "link", "set", `${node.name}h`, "down");
   await end(`${node.name}-kubelet.pid`);
+  await rm(join(bedFolder, `${node.name}-kubelet.pid`));
+}
+
+/** Brings the node back if it was lost, uncordons it, and labels it with its zone. */
+export async function restoreNode(node: BedNode): Promise<void> {
+  if (!(await exists(join(bedFolder, `${node.name}-kubelet.pid`)))) {
+    await run("ip", "link", "set", `${node.name}h`, "up");
+    await startKubelet(node);
+    await kubectl("wait", "--for=condition=Ready", `node/${node.name}`, `--timeout=${readyTimeoutMs}ms`);
+  }
+  await kubectl("uncordon", node.name);
+  await kubectl("label", "node", node.name, "--overwrite", zoneLabelOf(node));
 }
 
 /** The control plane's own etcd. */
@@ -371,23 +334,12 @@ export function bedEtcdUrl(): Promise<string> {
 /** Takes down whatever there is of it; may be called again. */
 export async function bedDown(): Promise<void> {
   if (await exists(bedFolder)) {
-    await attempt(
-      await kubernetesTool("kubectl"),
-      "--kubeconfig",
-      adminKubeconfig,
-      "delete",
-      "elc",
-      "--all",
-      "-A",
-      "--wait=false",
-      "--request-timeout=10s",
-    );
     const pids = (await readdir(bedFolder)).filter((name) => name.endsWith(".pid"));
     const of = (part: string) => pids.filter((name) => name.includes(part));
     // Kubelets first, so that nothing is started again; containerd after its containers.
-    for (const name of pids.filter((one) => !one.includes("containerd"))) await end(name);
-    for (const node of nodes) await endContainers(node);
-    for (const name of of("containerd")) await end(name);
+    await Promise.all(pids.filter((one) => !one.includes("containerd")).map(end));
+    await Promise.all(nodes.map(endContainers));
+    await Promise.all(of("containerd").map(end));
   }
   await endShims();
   for (const node of nodes) {

@@ -1,18 +1,18 @@
 // The cluster chart with its defaults, under an application that knows only the names of Bitnami's chart.
 import assert from "node:assert/strict";
-import { test } from "node:test";
+import { before, test } from "node:test";
 import { EtcdChart, rootPassword } from "./etcd-chart.ts";
-import { useBed } from "./first-cluster.ts";
 import { clusterChart, importEtcdImage, installOperator } from "./install.ts";
+import { namespace } from "./namespaces.ts";
 import { Subject } from "./subject.ts";
 
-useBed(async () => {
+before(async () => {
   await importEtcdImage();
   await installOperator();
 });
 
 test("an application logs in at the Service and at each host name, also during an upgrade", async () => {
-  const subject = new Subject("apps", "shop-etcd");
+  const subject = new Subject(namespace, "shop-etcd");
   const chart = new EtcdChart(subject, { version: "3.6", tls: "None", isLogCompacted: false });
   const values = "--set=replicaCount=3,persistence.size=1Gi";
   await chart.helm("install", clusterChart, values, `--set=auth.rbac.rootPassword=${rootPassword}`);

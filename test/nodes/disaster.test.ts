@@ -1,27 +1,28 @@
 // Follows disaster-recovery.md and velero.md: a namespace is lost with everything in it, a namespace is moved without its
-// statuses, a namespace of the operator's scope is deleted, and a node is lost under a restore.
+// statuses, and a namespace of the operator's scope is deleted.
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
-import { after, test } from "node:test";
+import { after, before, test } from "node:test";
 import { promisify } from "node:util";
-import type { Snapshot } from "../../operator/model/snapshot-objects.ts";
+import type { Restore, Snapshot } from "../../operator/model/snapshot-objects.ts";
 import { binPath, nodePath } from "../e2e/support/command.ts";
 import { type Minio, startMinio } from "../tools/minio.ts";
 import { gatewayOf } from "./addresses.ts";
-import { loseNode } from "./bed.ts";
-import { kubectl, make, nodeOf, useBed } from "./first-cluster.ts";
-import { installOperator, setValues } from "./install.ts";
+import { kubectl, make } from "./first-cluster.ts";
+import { createNamespaces, grantAllNamespaces, installOperator, setValues } from "./install.ts";
 import { manifestsOf } from "./manual.ts";
-import { Subject, subjectIn } from "./subject.ts";
+import { namespace, operatorNamespace } from "./namespaces.ts";
+import { Subject } from "./subject.ts";
 
 let minio: Minio;
 let s3: object;
-const restored = new Subject("db", "example");
+let revokeAllNamespaces: () => Promise<unknown>;
+const restored = new Subject(namespace, "example");
 const clusterRef = { name: "example" };
 
-useBed(async () => {
-  await installOperator();
-  await setValues("--set-json=scope.namespaces=[]");
+before(async () => {
+  await installOperator(["gone"]);
+  revokeAllNamespaces = await grantAllNamespaces();
   minio = await startMinio(gatewayOf("ipv4"));
 });
 after(() => minio?.stop());
@@ -40,7 +41,7 @@ async function listSnapshots(): Promise<string> {
 }
 
 test("a cluster with authentication comes back from the bucket alone", async (t) => {
-  const lost = await subjectIn("db", "example");
+  const lost = new Subject(namespace, "example");
   s3 = await lost.useBucket(minio);
   await lost.apply("EtcdLikeCluster", "example", {
     replicas: 1,
@@ -58,16 +59,22 @@ test("a cluster with authentication comes back from the bucket alone", async (t)
     "the last backup",
     async () => (await lost.cluster()).status?.lastBackup?.name === "tuesday",
   );
-  assert.match(await lost.kubectl("get", "elc", "-o", "wide"), /LAST BACKUP\n.* \d+[smh]\w*\n$/);
+  assert.match(
+    await lost.kubectl("get", "elc", "-o", "wide"),
+    /RELEASE +LAST BACKUP .*\n.* \d+\.\d+\.\d+ +\d+[smh]/,
+  );
   const { password } = await lost.entriesOf("example-root-login");
-  await kubectl("delete", "namespace", "db");
+  await kubectl("delete", "namespace", namespace);
 
   const table = await listSnapshots();
   t.diagnostic(table);
-  assert.match(table, /db\/example .* yes .* example\/monday-.*\n.*db\/example .* yes .* example\/tuesday-/);
-  await subjectIn("db", "example");
+  assert.match(
+    table,
+    /disaster\/example .* yes .* example\/monday-.*\n.*disaster\/example .* yes .* example\/tuesday-/,
+  );
+  await createNamespaces();
   await restored.useBucket(minio);
-  await make(...manifestsOf("disaster-recovery.md", "db", minio));
+  await make(...manifestsOf("disaster-recovery.md", namespace, minio));
   await restored.apply("EtcdLikeSnapshot", "monday", { clusterRef, destination: { s3 } });
   await restored.ready();
   assert.deepEqual(await restored.keys(), ["monday", "tuesday"]);
@@ -89,16 +96,15 @@ async function moveNamespace(subject: Subject): Promise<void> {
     readonly metadata: Readonly<Record<string, unknown>> & { readonly annotations?: Record<string, string> };
     readonly spec?: Record<string, unknown>;
   }
-  const { items } = await subject.read<{ items: Item[] }>(
-    "pvc,secret,pods,svc,pdb,netpol,elc,elm,elr,els,elu,etcdlikeroles",
-  );
+  const kinds = "pvc,secret,pods,svc,pdb,netpol,elc,elm,elr,els,elu,etcdlikeroles";
+  const { items } = JSON.parse(await subject.kubectl("get", kinds, "-o", "json")) as { items: Item[] };
   const volumes = items.flatMap(({ kind, spec }) =>
     kind === "PersistentVolumeClaim" ? [`pv/${spec?.["volumeName"]}`] : [],
   );
   await kubectl("patch", ...volumes, "-p", '{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}');
   await kubectl("delete", "namespace", subject.namespace);
   await kubectl("patch", ...volumes, "--type=json", "-p", '[{"op":"remove","path":"/spec/claimRef"}]');
-  await subjectIn(subject.namespace, subject.name);
+  await createNamespaces();
   await make(
     ...items.map(({ metadata: { name, namespace, labels, annotations = {}, finalizers }, ...item }) => {
       const kept = Object.entries(annotations).filter(
@@ -136,61 +142,29 @@ test("a moved namespace repeats neither a restore nor a snapshot, and keeps its 
   // Git has no annotation.
   await restored.kubectl("delete", "elr", "last-year");
   await restored.apply("EtcdLikeRestore", "last-year", restore);
-  const reason = () =>
-    restored.kubectl("get", "elr/last-year", "-o", "jsonpath={.status.conditions[0].reason}");
+  const reason = async () => (await restored.read<Restore>("elr/last-year")).status?.conditions?.[0]?.reason;
   await restored.until("it is rejected", async () => (await reason()) === "AlreadyRestored");
   assert.deepEqual(await restored.keys(), ["monday", "since", "tuesday"]);
 });
 
 test("a deleted namespace of the operator's scope affects no other, also after the operator restarts", async () => {
-  await subjectIn("gone", "none");
-  await setValues("--set=scope.namespaces={db,gone}");
+  // This creates the Role of the moved namespace again.
+  await setValues();
+  await revokeAllNamespaces();
   await kubectl("delete", "namespace", "gone");
-  await kubectl("delete", "pods", "-n", "system", "--all");
-  await kubectl("wait", "-n", "system", "--for=condition=Ready", "pods", "--all", "--timeout=5m");
+  await kubectl("delete", "pods", "-n", operatorNamespace, "--all");
+  await kubectl("wait", "-n", operatorNamespace, "--for=condition=Ready", "pods", "--all", "--timeout=5m");
   const [victim] = await restored.pods();
   await restored.kubectl("delete", "pod", victim?.metadata.name ?? "");
-  await restored.until("the Pod is back", async () => (await restored.pods()).length === 3);
+  await restored.until("the Pod is back", async () =>
+    (await restored.pods()).some(({ metadata }) => metadata.name === victim?.metadata.name),
+  );
   await restored.ready();
   assert.match(await restored.condition("AuthReady"), /^True/);
-  const log = await kubectl("logs", "-n", "system", "deployments/one-etcdlike-operator");
+  const log = await kubectl("logs", "-n", operatorNamespace, "deployments/one-etcdlike-operator");
   assert.match(log, /"namespace":"gone".*a namespace is missing or forbidden/);
-  assert.match(log, new RegExp(`"namespace":"db","cluster":"example","member":"${victim?.metadata.name}"`));
-});
-
-test("a restore whose first member loses its node starts over on another", async (t) => {
-  const old = (await restored.pods()).map(({ metadata }) => metadata.name);
-  const operatorNode = await kubectl(
-    "get",
-    "pods",
-    "-n",
-    "system",
-    "-o",
-    "jsonpath={.items[0].spec.nodeName}",
+  assert.match(
+    log,
+    new RegExp(`"namespace":"${namespace}","cluster":"example","member":"${victim?.metadata.name}"`),
   );
-  await kubectl("cordon", operatorNode);
-  await restored.apply("EtcdLikeRestore", "again", {
-    clusterRef,
-    consent: "example",
-    snapshotRef: { name: "wednesday" },
-  });
-  await restored.waitFor("elr/again", "Verified");
-  // The first member cannot finish before its node is lost.
-  minio.pause();
-  const seed = async () =>
-    (await restored.pods()).find(({ metadata, spec }) => !old.includes(metadata.name) && spec.nodeName);
-  await restored.until("the first member has a node", async () => (await seed()) !== undefined);
-  const pod = await seed();
-  assert.ok(pod);
-  const sinceMs = performance.now();
-  await loseNode(nodeOf(pod));
-  minio.resume();
-  await kubectl("uncordon", operatorNode);
-  await restored.until("the status names the node", async () =>
-    (await restored.condition("Progressing")).includes(`on node ${pod.spec.nodeName}`),
-  );
-  await restored.waitFor("elr/again", "Complete");
-  t.diagnostic(`serves again ${((performance.now() - sinceMs) / 1000).toFixed(0)} s after the node was lost`);
-  await restored.ready();
-  assert.deepEqual(await restored.keys(), ["monday", "tuesday"]);
 });

@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { Authority } from "../../node/network/tls/testing/authority.ts";
 import { helmFor } from "../k8s/support/kubectl.ts";
 import { adminKubeconfig, bedFolder } from "./bed.ts";
-import { make } from "./first-cluster.ts";
+import { make, type Pod } from "./first-cluster.ts";
 import { images } from "./images.ts";
 import type { Subject } from "./subject.ts";
 
@@ -129,12 +129,7 @@ export class EtcdChart {
 
   /** `token` says whether the application asks for `memberIds` with the token of its first login. */
   async report(token: "first" | "new" = "first"): Promise<ApplicationReport> {
-    const address = await this.#subject.kubectl(
-      "get",
-      `pod/${this.#subject.name}-application`,
-      "-o",
-      "jsonpath={.status.podIP}",
-    );
+    const address = (await this.#subject.read<Pod>(`pod/${this.#subject.name}-application`)).status.podIP;
     return (await (await fetch(`http://${address}:8080?token=${token}`)).json()) as ApplicationReport;
   }
 

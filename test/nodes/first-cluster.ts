@@ -1,31 +1,19 @@
-// The cluster named first in the namespace apps, on a bed that lives as long as one test file.
+// The cluster named first in the test file's namespace.
+
 import assert from "node:assert/strict";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { after, before, type TestContext } from "node:test";
-import { eventually } from "../../node/lib/testing/eventually.ts";
+import type { TestContext } from "node:test";
+import type { Cluster } from "../../operator/model/objects.ts";
 import { apply, kubectlFor } from "../k8s/support/kubectl.ts";
 import { toolPath } from "../tools/toolchain.ts";
-import { type Addressing, inUrl } from "./addresses.ts";
-import { adminKubeconfig, type BedNode, bedDown, bedFolder, bedUp, killContainer, nodes } from "./bed.ts";
+import { inUrl } from "./addresses.ts";
+import { list, read, select } from "./api.ts";
+import { adminKubeconfig, type BedNode, bedFolder, killContainer, nodes } from "./bed.ts";
 import { type Access, ClientLoad } from "./load.ts";
+import { namespace, operatorNamespace } from "./namespaces.ts";
+import { poll } from "./poll.ts";
 import { run, runWithInput } from "./shell.ts";
-
-export const minutes = 60_000;
-/** Only tells a hang from slowness. */
-const readyTimeoutMs = 10 * minutes;
-
-/** The bed comes up before the tests of this file, and goes away after them with the clients that write. */
-export function useBed(prepare: () => Promise<unknown>, addressing: Addressing = "ipv4"): void {
-  before(async () => {
-    await bedUp(addressing);
-    await prepare();
-  });
-  after(async () => {
-    await Promise.all(loads.map((load) => load.stop()));
-    await bedDown();
-  });
-}
 
 export async function kubectl(...args: readonly string[]): Promise<string> {
   return (await kubectlFor(adminKubeconfig))(...args);
@@ -36,9 +24,9 @@ export async function make(...objects: readonly object[]): Promise<void> {
   assert.equal(code, 0, stderr);
 }
 
-/** One of our custom resources in the namespace apps, to be given to `make`. */
+/** One of our custom resources in the file's namespace, to be given to `make`. */
 export function resource(kind: string, name: string, spec: object): object {
-  return { apiVersion: "etcdlike.io/v1alpha1", kind, metadata: { name, namespace: "apps" }, spec };
+  return { apiVersion: "etcdlike.io/v1alpha1", kind, metadata: { name, namespace: namespace }, spec };
 }
 
 /** Three members and 1 GiB if the spec says nothing else. */
@@ -46,20 +34,27 @@ export function firstCluster(spec: object = {}): object {
   return resource("EtcdLikeCluster", "first", { replicas: 3, storage: { size: "1Gi" }, ...spec });
 }
 
-/** A part of an object in the namespace apps, such as `.status.phase`. */
-export function get(what: string, path: string): Promise<string> {
-  return kubectl("get", what, "-n", "apps", "-o", `jsonpath={${path}}`);
+/** A part of an object in the file's namespace, such as `.status.phase`. */
+export async function get(what: string, path: string): Promise<string> {
+  return select(await read(namespace, what), path);
 }
 
 export async function patchSpec(spec: object): Promise<void> {
-  await kubectl("patch", "elc", "first", "-n", "apps", "--type=merge", "-p", JSON.stringify({ spec }));
+  await kubectl("patch", "elc", "first", "-n", namespace, "--type=merge", "-p", JSON.stringify({ spec }));
 }
 
 /** Deletes the cluster, whose volumes have the reclaim policy Delete, and waits until nothing is left of it. */
 export async function deleteCluster(): Promise<void> {
-  await kubectl("delete", "elc", "first", "-n", "apps");
-  const left = () => kubectl("get", "elm,pods,pvc", "-n", "apps", "-o", "name");
-  await eventually("the cluster is gone", async () => (await left()) === "", 5 * minutes);
+  await kubectl("delete", "elc", "first", "-n", namespace);
+  await poll("the cluster is gone", () => isGone("first", "elm", "pods", "pvc"));
+}
+
+/** Whether the cluster has no object of these kinds. */
+export async function isGone(cluster: string, ...kinds: readonly string[]): Promise<boolean> {
+  const lists = await Promise.all(
+    kinds.map((kind) => list(namespace, kind, `etcdlike.io/cluster=${cluster}`)),
+  );
+  return lists.flat().length === 0;
 }
 
 export interface Pod {
@@ -80,18 +75,16 @@ export interface Pod {
   };
 }
 
-export async function pods(cluster = "first"): Promise<readonly Pod[]> {
-  const selector = `etcdlike.io/cluster=${cluster}`;
-  const text = await kubectl("get", "pods", "-n", "apps", "-l", selector, "-o", "json");
-  return (JSON.parse(text) as { items: Pod[] }).items;
+export function pods(cluster = "first"): Promise<readonly Pod[]> {
+  return list(namespace, "pods", `etcdlike.io/cluster=${cluster}`);
 }
 
 export function podNames(of: readonly Pod[]): string[] {
   return of.map(({ metadata }) => metadata.name);
 }
 
-export async function endpoints(): Promise<readonly string[]> {
-  return endpointsOf(await pods());
+export async function endpoints(cluster = "first"): Promise<readonly string[]> {
+  return endpointsOf(await pods(cluster));
 }
 
 function endpointsOf(some: readonly Pod[]): readonly string[] {
@@ -118,34 +111,33 @@ export async function hasRestarted({ metadata, status: { containerStatuses } }: 
 }
 
 /** Where the files of a claim are on this machine. */
-export async function folderOf(claim: string, namespace = "apps"): Promise<string> {
-  const volume = await kubectl("get", "pvc", claim, "-n", namespace, "-o", "jsonpath={.spec.volumeName}");
+export async function folderOf(claim: string, within = namespace): Promise<string> {
+  const volume = select(await read(within, `pvc/${claim}`), ".spec.volumeName");
   return kubectl("get", "pv", volume, "-o", "jsonpath={.spec.hostPath.path}");
 }
 
 /** Empties the disks of members, whose Pods then go. */
 export async function wipeDisks(members: readonly string[]): Promise<void> {
   for (const name of members) await run("find", await folderOf(`data-${name}`), "-mindepth", "1", "-delete");
-  await kubectl("delete", "pods", ...members, "-n", "apps", "--wait=false", "--grace-period=1");
+  await kubectl("delete", "pods", ...members, "-n", namespace, "--wait=false", "--grace-period=1");
 }
 
 /** What clients mount, or another Secret. */
 export async function access(secret = "first-client-tls"): Promise<Access> {
-  const text = await kubectl("get", "secret", secret, "-n", "apps", "-o", "json");
-  const { data } = JSON.parse(text) as { data: Record<string, string> };
+  const { data } = await read<{ data: Record<string, string> }>(namespace, `secret/${secret}`);
   const file = (name: string) => Buffer.from(data[name] ?? "", "base64").toString("utf8");
   return {
     caPem: file("ca.crt"),
     certPem: file("tls.crt"),
     keyPem: file("tls.key"),
-    serverName: "first-client.apps.svc",
+    serverName: `first-client.${namespace}.svc`,
   };
 }
 
 /** Where etcdctl and others find the certificates of clients, as files of now. */
 export async function accessFiles(cluster = "first"): Promise<{ ca: string; cert: string; key: string }> {
   const { caPem, certPem, keyPem } = await access(`${cluster}-client-tls`);
-  const file = (name: string) => join(bedFolder, `${cluster}-client-${name}`);
+  const file = (name: string) => join(bedFolder, `${namespace}-${cluster}-client-${name}`);
   const files = { ca: file("ca.crt"), cert: file("tls.crt"), key: file("tls.key") };
   await writeFile(files.ca, caPem);
   await writeFile(files.cert, certPem);
@@ -176,8 +168,12 @@ export function status(path: string): Promise<string> {
   return get("elc/first", `.status.${path}`);
 }
 
-export async function condition(type: string, field = "status"): Promise<string> {
-  return status(`conditions[?(@.type=="${type}")].${field}`);
+export async function condition(
+  type: string,
+  field: "status" | "reason" | "message" = "status",
+): Promise<string> {
+  const conditions = (await read<Cluster>(namespace, "elc/first")).status?.conditions;
+  return conditions?.find((one) => one.type === type)?.[field] ?? "";
 }
 
 export async function memberIds(): Promise<string[]> {
@@ -197,7 +193,7 @@ export async function untilReady(
 ): Promise<void> {
   try {
     const ask = async () => (await isOver()) && (await condition("Ready")) === "True";
-    await eventually(`${what}: Ready`, ask, readyTimeoutMs);
+    await poll(`${what}: Ready`, ask);
   } catch (cause) {
     // Nothing of it is left after the test.
     throw new Error(`${what}\n${await situation()}`, { cause });
@@ -210,10 +206,10 @@ export async function situation(): Promise<string> {
   const cli = await kubectlFor(adminKubeconfig);
   const parts = [
     ["get", "nodes"],
-    ["get", "elc,elm,pods,pvc", "-n", "apps", "-o", "wide"],
-    ["get", "elc", "-n", "apps", "-o", "jsonpath={.items[*].status}"],
-    ["get", "pods", "-n", "system", "-o", "wide"],
-    ["logs", "-n", "system", "deployments/one-etcdlike-operator", "--tail=20"],
+    ["get", "elc,elm,pods,pvc", "-n", namespace, "-o", "wide"],
+    ["get", "elc", "-n", namespace, "-o", "jsonpath={.items[*].status}"],
+    ["get", "pods", "-n", operatorNamespace, "-o", "wide"],
+    ["logs", "-n", operatorNamespace, "deployments/one-etcdlike-operator", "--tail=20"],
   ].map(async (args) => {
     const { stdout, stderr } = await cli.attempt(...args);
     return `${stdout}${stderr}`.trim();
@@ -221,12 +217,10 @@ export async function situation(): Promise<string> {
   return (await Promise.all(parts)).join("\n");
 }
 
-const loads: ClientLoad[] = [];
-
-/** A client that writes to the cluster until its report is asked for. */
-export async function startLoad(accessNow?: () => Promise<Access>): Promise<ClientLoad> {
+/** A client that writes to the cluster until its report is asked for, or the test ends. */
+export async function startLoad(t: TestContext, accessNow?: () => Promise<Access>): Promise<ClientLoad> {
   const load = await ClientLoad.start(endpoints, accessNow);
-  loads.push(load);
+  t.after(() => load.stop());
   return load;
 }
 

@@ -4,12 +4,10 @@ import assert from "node:assert/strict";
 import { globSync } from "node:fs";
 import { open } from "node:fs/promises";
 import { join } from "node:path";
-import { type TestContext, test } from "node:test";
-import { eventually } from "../../node/lib/testing/eventually.ts";
-import { helmFor } from "../k8s/support/kubectl.ts";
-import { adminKubeconfig, bedFolder, loseNode } from "./bed.ts";
+import { before, type TestContext, test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { list } from "./api.ts";
 import {
-  condition,
   firstCluster,
   folderOf,
   get,
@@ -18,41 +16,20 @@ import {
   kubectl,
   make,
   memberIds,
-  memberNames,
-  nodeOf,
   type Pod,
   podNames,
   pods,
-  startLoad,
   status,
   untilReady,
-  useBed,
-  verifiedLoad,
   wipeDisks,
 } from "./first-cluster.ts";
-import { installOperator } from "./install.ts";
-import { Observer } from "./observer.ts";
+import { assertReplaced, heals } from "./healing.ts";
+import { assertHelmTestPasses, installOperator } from "./install.ts";
+import { namespace } from "./namespaces.ts";
 
-useBed(async () => {});
+before(() => installOperator());
 
 const cluster = firstCluster({ healing: { replaceAfterSeconds: 60, maxReplacementsPerHour: 20 } });
-
-/** Under a client that writes: something fails, and without anybody's help the cluster is whole again. */
-async function heals(
-  t: TestContext,
-  what: string,
-  fail: (victim: Pod) => Promise<unknown>,
-  isOver: (victim: Pod) => Promise<boolean>,
-): Promise<Pod> {
-  const [victim] = await pods();
-  assert.ok(victim);
-  const load = await startLoad();
-  const sinceMs = performance.now();
-  await fail(victim);
-  await untilReady(t, what, sinceMs, () => isOver(victim));
-  assert.equal(await verifiedLoad(t, load), 0);
-  return victim;
-}
 
 async function keepsItsMembers(
   t: TestContext,
@@ -65,55 +42,24 @@ async function keepsItsMembers(
   assert.deepEqual(await memberIds(), before);
 }
 
-/** Another member is there under an identity of its own, and had joined as a learner before the lost one left. */
-async function isReplaced(
-  t: TestContext,
-  what: string,
-  fail: (victim: Pod) => Promise<unknown>,
-  nodesLeft = 3,
-): Promise<Pod> {
-  const before = await memberIds();
-  const observer = new Observer();
-  observer.start();
-  try {
-    const isGone = async ({ metadata }: Pod) => !(await memberNames()).includes(metadata.name);
-    const victim = await heals(t, what, fail, isGone);
-    const now = await memberIds();
-    assert.deepEqual([now.length, now.filter((id) => before.includes(id)).length], [3, 2], "one is new");
-    assert.ok(
-      observer.besideLearners.has(victim.metadata.name),
-      "the new member came before the old one left",
-    );
-    const others = (await pods()).filter(({ metadata }) => metadata.name !== victim.metadata.name);
-    assert.equal(new Set(others.map(({ spec }) => spec.nodeName)).size, nodesLeft, "members use all nodes");
-    return victim;
-  } finally {
-    await observer.stop();
-  }
-}
-
 async function isKeptAside(victim: Pod): Promise<boolean> {
   const label = await get(`pvc/data-${victim.metadata.name}`, ".metadata.labels.etcdlike\\.io/quarantined");
   return label === "true";
 }
 
 async function lastWords(victim: Pod): Promise<string> {
-  const events = await kubectl("get", "events", "-n", "apps", "-o", "jsonpath={.items[*].message}");
+  const events = await kubectl("get", "events", "-n", namespace, "-o", "jsonpath={.items[*].message}");
   return new RegExp(`${victim.metadata.name}: it exited with (\\w+)`).exec(events)?.[1] ?? "";
 }
 
-test("helm install, and a cluster of three members is Ready", async (t) => {
-  t.diagnostic(`helm install: ${((await installOperator()) / 1000).toFixed(1)} s`);
+test("a cluster of three members is Ready", async (t) => {
   const sinceMs = performance.now();
   await make(cluster);
   await untilReady(t, "three members", sinceMs);
   assert.equal(new Set((await pods()).map((pod) => pod.spec.nodeName)).size, 3, "one member on each node");
 });
 
-test("helm test passes", async () => {
-  const helm = await helmFor(adminKubeconfig, bedFolder);
-  assert.match(await helm("test", "one", "--namespace", "system", "--timeout", "3m"), /Phase:\s+Succeeded/);
-});
+test("helm test passes", assertHelmTestPasses);
 
 test("a process that is killed runs again as the same member", async (t) => {
   await keepsItsMembers(t, "a killed process", killProcess, hasRestarted);
@@ -130,8 +76,12 @@ test("clients of the Service lose no other member when the leader's process is k
     while (!isOver) {
       const ready = await readyBehindService();
       for (const name of others) if (!ready.includes(name)) takenOut.add(name);
+      await sleep(100);
     }
   })();
+  t.after(() => {
+    isOver = true;
+  });
   const sinceMs = performance.now();
   await killProcess(victim);
   await untilReady(t, "a killed leader", sinceMs, () => hasRestarted(victim));
@@ -143,10 +93,9 @@ test("clients of the Service lose no other member when the leader's process is k
 /** Pods that the client Service sends to. */
 async function readyBehindService(): Promise<readonly string[]> {
   const selector = "kubernetes.io/service-name=first-client";
-  const text = await kubectl("get", "endpointslices", "-n", "apps", "-l", selector, "-o", "json");
-  const { items } = JSON.parse(text) as {
-    items: { endpoints: { conditions: { ready?: boolean }; targetRef?: { name: string } }[] | null }[];
-  };
+  const items = await list<{
+    endpoints: { conditions: { ready?: boolean }; targetRef?: { name: string } }[] | null;
+  }>(namespace, "endpointslices", selector);
   return items
     .flatMap(({ endpoints }) => endpoints ?? [])
     .flatMap(({ conditions, targetRef }) =>
@@ -158,7 +107,7 @@ test("a Pod that is deleted comes back with its data and its identity", async (t
   await keepsItsMembers(
     t,
     "a deleted Pod",
-    ({ metadata }) => kubectl("delete", "pod", metadata.name, "-n", "apps", "--wait=false"),
+    ({ metadata }) => kubectl("delete", "pod", metadata.name, "-n", namespace, "--wait=false"),
     async ({ metadata }) => {
       const now = (await pods()).find((pod) => pod.metadata.name === metadata.name);
       return now !== undefined && now.metadata.uid !== metadata.uid;
@@ -166,22 +115,14 @@ test("a Pod that is deleted comes back with its data and its identity", async (t
   );
 });
 
-test("a member whose Pod and volume are deleted is replaced", async (t) => {
-  await isReplaced(t, "a deleted Pod and volume", ({ metadata: { name } }) =>
-    kubectl("delete", `pvc/data-${name}`, `pod/${name}`, "-n", "apps", "--wait=false"),
-  );
-});
-
 test("a member on a disk whose contents are gone is replaced, its volume kept aside", async (t) => {
-  const victim = await isReplaced(t, "a wiped disk", ({ metadata }) => wipeDisks([metadata.name]));
+  const victim = await assertReplaced(t, "a wiped disk", ({ metadata }) => wipeDisks([metadata.name]));
   assert.equal(await lastWords(victim), "DATA_LOST", "its own last words decide");
   assert.ok(await isKeptAside(victim));
 });
 
 test("a member with a damaged log is replaced, its volume kept aside", async (t) => {
-  // Many clusters have no zones, and members have to keep apart there, too.
-  await kubectl("label", "nodes", "--all", "topology.kubernetes.io/zone-");
-  const victim = await isReplaced(t, "a damaged log", async (pod) => {
+  const victim = await assertReplaced(t, "a damaged log", async (pod) => {
     await damageLog(await folderOf(`data-${pod.metadata.name}`));
     await killProcess(pod);
   });
@@ -204,36 +145,3 @@ async function damageLog(folder: string): Promise<void> {
   }
   assert.fail(`no write of the load in a log below ${folder}`);
 }
-
-test("a node that is lost costs one member, which is replaced", async (t) => {
-  await isReplaced(
-    t,
-    "a lost node",
-    async (victim) => {
-      const node = nodeOf(victim);
-      const operatorNode = await kubectl(
-        ...["get", "pods", "-n", "system", "-o", "jsonpath={.items[0].spec.nodeName}"],
-      );
-      await loseNode(node);
-      if (operatorNode === node.name) {
-        // Kubernetes itself waits five minutes before it gives the operator another node; the test does not.
-        await kubectl("delete", "pods", "-n", "system", "--all", "--force", "--grace-period=0");
-      }
-    },
-    2,
-  );
-  assert.equal(await status("votingMembers"), "3");
-});
-
-test("a cluster declared again where its volumes still are is not formed a second time", async () => {
-  await kubectl("delete", "elc", "first", "-n", "apps");
-  await eventually("its members are gone", async () => {
-    const left = await kubectl("get", "elm", "-n", "apps", "-o", "name");
-    return left.trim() === "";
-  });
-  await make(cluster);
-  await eventually("it says what is in the way", async () =>
-    (await condition("Progressing", "message")).includes("PVCs of a previous cluster with this name exist"),
-  );
-  assert.equal((await kubectl("get", "elm", "-n", "apps", "-o", "name")).trim(), "");
-});

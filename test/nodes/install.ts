@@ -1,44 +1,55 @@
-// Our chart on the bed, with our images, in namespaces that admit restricted Pods only.
+// Our chart with our images. Every test file has a release of its own, so that it may kill, upgrade or reconfigure its
+// operator while other files run. The runner installs the CRDs.
+import assert from "node:assert/strict";
+import { existsSync } from "node:fs";
+import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { helmFor, kubectlFor } from "../k8s/support/kubectl.ts";
+import { parseAllDocuments } from "yaml";
+import { helmFor } from "../k8s/support/kubectl.ts";
+import { exclusively } from "../tools/lock.ts";
+import { list } from "./api.ts";
 import { adminKubeconfig, bedFolder, importImage, nodes } from "./bed.ts";
+import { kubectl, make, type Pod } from "./first-cluster.ts";
 import { buildEtcdImage, images } from "./images.ts";
+import { namespace, namespaceObjects, operatorNamespace } from "./namespaces.ts";
 
 export const chart = join(import.meta.dirname, "..", "..", "charts", "etcdlike");
 
 export const clusterChart = `${chart}-cluster`;
 
-/** The operator in the namespace system, for clusters in apps. Returns how long helm took. */
-export async function installOperator(): Promise<number> {
-  const kubectl = await kubectlFor(adminKubeconfig);
-  for (const namespace of ["system", "apps"]) {
-    await kubectl("create", "namespace", namespace);
-    await kubectl("label", "namespace", namespace, "pod-security.kubernetes.io/enforce=restricted");
-  }
-  return installRelease();
+/** Creates the file's two namespaces, which admit only restricted Pods, and the others. */
+export function createNamespaces(others: readonly string[] = []): Promise<void> {
+  const restricted = { "pod-security.kubernetes.io/enforce": "restricted" };
+  return make(
+    ...[namespace, operatorNamespace].flatMap((name) => namespaceObjects(name, restricted)),
+    ...others.flatMap((name) => namespaceObjects(name)),
+  );
 }
 
-/** As installOperator, where the namespaces are there. */
-export async function installRelease(): Promise<number> {
-  const started = performance.now();
+/** Installs an operator for the file's namespace and the others. Takes Helm flags such as --set. */
+export async function installOperator(
+  others: readonly string[] = [],
+  ...flags: readonly string[]
+): Promise<void> {
+  await createNamespaces(others);
   const [operator, member] = [images.operator, images.member].map((image) =>
     image.slice(0, image.lastIndexOf(":")),
   );
   await helm(
-    ...["install", "one", chart],
-    ...["--set", `image.repository=${operator},memberImage.repository=${member},scope.namespaces={apps}`],
+    ...["install", "one", chart, `--set=scope.namespaces={${[namespace, ...others].join()}}`],
+    `--set=image.repository=${operator},memberImage.repository=${member},crds.enabled=false`,
+    ...flags,
   );
-  return performance.now() - started;
+}
+
+/** Runs helm in the operator's namespace. */
+async function helmAtOnce(...args: readonly string[]): Promise<string> {
+  return (await helmFor(adminKubeconfig, bedFolder))(...args, `--namespace=${operatorNamespace}`);
 }
 
 /** Runs helm in the operator's namespace, and waits for what it changes. */
-export async function helm(...args: readonly string[]): Promise<string> {
-  return (await helmFor(adminKubeconfig, bedFolder))(
-    ...args,
-    "--namespace=system",
-    "--wait",
-    "--timeout=10m",
-  );
+export function helm(...args: readonly string[]): Promise<string> {
+  return helmAtOnce(...args, "--wait", "--timeout=10m");
 }
 
 /** Changes values of the installed release, with flags such as --set. */
@@ -46,9 +57,35 @@ export async function setValues(...flags: readonly string[]): Promise<void> {
   await helm("upgrade", "one", chart, "--reuse-values", ...flags);
 }
 
-/** Gives every node `images.etcd`. */
-export async function importEtcdImage(): Promise<void> {
-  const archive = join(bedFolder, "etcd.tar");
-  await buildEtcdImage(archive);
-  for (const node of nodes) await importImage(node, archive);
+/**
+ * Gives the operator the RBAC permissions that the chart gives one without `scope.namespaces`, which outlast the deletion
+ * of a namespace. Returns a function that revokes them.
+ */
+export async function grantAllNamespaces(): Promise<() => Promise<unknown>> {
+  const rendered = await helmAtOnce("template", "one", chart, "--show-only=templates/rbac.yaml");
+  const objects = parseAllDocuments(rendered).map((document) => document.toJS());
+  const [role, binding] = ["ClusterRole", "ClusterRoleBinding"].map((wanted) =>
+    objects.find(({ kind, metadata }) => kind === wanted && !metadata.name.includes("definitions")),
+  );
+  await make(role, binding);
+  return () => kubectl("delete", "clusterrolebinding", binding.metadata.name);
+}
+
+export function operatorPods(): Promise<readonly Pod[]> {
+  return list(operatorNamespace, "pods");
+}
+
+/** Gives every node `images.etcd`, unless another test file has done so. */
+export function importEtcdImage(): Promise<void> {
+  const [archive, marker] = [join(bedFolder, "etcd.tar"), join(bedFolder, "etcd.imported")];
+  return exclusively("etcd-image", async () => {
+    if (existsSync(marker)) return;
+    await buildEtcdImage(archive);
+    for (const node of nodes) await importImage(node, archive);
+    await writeFile(marker, "");
+  });
+}
+
+export async function assertHelmTestPasses(): Promise<void> {
+  assert.match(await helmAtOnce("test", "one", "--timeout=10m"), /Phase:\s+Succeeded/);
 }

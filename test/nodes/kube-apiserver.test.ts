@@ -1,12 +1,13 @@
-// A Kubernetes API server keeps its objects in a cluster of ours, over mutual TLS: thousands of them, its own
+// A Kubernetes API server keeps its objects in a cluster of ours, over mutual TLS: many of them, its own
 // compaction of their histories, and a member that is killed meanwhile.
 import assert from "node:assert/strict";
 import { mkdtemp, readFile, rm } from "node:fs/promises";
 import { Agent, request } from "node:https";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { after, test } from "node:test";
+import { after, before, test } from "node:test";
 import { eventually } from "../../node/lib/testing/eventually.ts";
+import { isFull } from "../../node/lib/testing/mode.ts";
 import { type ControlPlane, startControlPlane } from "../k8s/support/control-plane.ts";
 import { type Background, startInBackground } from "../tools/background.ts";
 import { kubernetesTool } from "../tools/kubectl-helm.ts";
@@ -18,17 +19,17 @@ import {
   hasRestarted,
   killProcess,
   make,
-  minutes,
   pods,
   status,
   untilReady,
-  useBed,
 } from "./first-cluster.ts";
 import { installOperator } from "./install.ts";
+import { namespace } from "./namespaces.ts";
+import { poll } from "./poll.ts";
 
-const objectCount = 5_000;
+const objectCount = isFull ? 5_000 : 500;
 const inFlight = 20;
-const compactionIntervalSeconds = 15;
+const compactionIntervalSeconds = 5;
 const configMaps = "/api/v1/namespaces/default/configmaps";
 
 let kubernetes: ControlPlane;
@@ -38,7 +39,7 @@ let watch: Background;
 let retried = 0;
 const agent = new Agent({ keepAlive: true, maxSockets: inFlight });
 
-useBed(async () => {
+before(async () => {
   await installOperator();
   folder = await mkdtemp(join(tmpdir(), "etcdlike-kube-apiserver-"));
 });
@@ -51,18 +52,14 @@ after(async () => {
 
 /** An answer of 2xx, however many attempts it takes. */
 async function api(method: string, path: string, body?: object): Promise<string> {
-  return eventually(
-    `${method} ${path}`,
-    async () => {
-      const { code, text } = await attempt(method, path, body);
-      // Of an attempt before, whose answer was lost.
-      const isDone = (method === "POST" && code === 409) || (method === "DELETE" && code === 404);
-      if ((code >= 200 && code < 300) || isDone) return text;
-      retried++;
-      return undefined;
-    },
-    2 * minutes,
-  );
+  return eventually(`${method} ${path}`, async () => {
+    const { code, text } = await attempt(method, path, body);
+    // Of an attempt before, whose answer was lost.
+    const isDone = (method === "POST" && code === 409) || (method === "DELETE" && code === 404);
+    if ((code >= 200 && code < 300) || isDone) return text;
+    retried++;
+    return undefined;
+  });
 }
 
 function attempt(method: string, path: string, body?: object): Promise<{ code: number; text: string }> {
@@ -108,7 +105,7 @@ async function killMember(role: "leader" | "follower"): Promise<void> {
   const victim = (await pods()).find((pod) => (pod.metadata.name === leader) === (role === "leader"));
   assert.ok(victim);
   await killProcess(victim);
-  await eventually(`${victim.metadata.name} runs again`, () => hasRestarted(victim));
+  await poll(`${victim.metadata.name} runs again`, () => hasRestarted(victim));
 }
 
 async function objectKeyCount(): Promise<number> {
@@ -122,7 +119,7 @@ test("kube-apiserver is ready on a cluster of three members with mutual TLS", as
   await make(firstCluster({ tls: { client: { mode: "Mutual" } } }));
   await untilReady(t, "three members", sinceMs);
   const { ca, cert, key } = await accessFiles();
-  const hosts = (await pods()).map((pod) => `${pod.metadata.name}.first-peer.apps.svc.cluster.local`);
+  const hosts = (await pods()).map((pod) => `${pod.metadata.name}.first-peer.${namespace}.svc.cluster.local`);
   const startedMs = performance.now();
   kubernetes = await startControlPlane({
     storage: {
@@ -141,7 +138,7 @@ test("kube-apiserver is ready on a cluster of three members with mutual TLS", as
   token = config.users[0]?.user.token ?? "";
 });
 
-test("5,000 objects are created and seen by list and watch, and the leader is killed meanwhile", async (t) => {
+test("objects are created and seen by list and watch, and the leader is killed meanwhile", async (t) => {
   const what = ["get", "configmaps", "-l", "made=here", "--watch", "--output-watch-events", "--no-headers"];
   watch = startInBackground(
     await kubernetesTool("kubectl"),
@@ -167,7 +164,7 @@ test("5,000 objects are created and seen by list and watch, and the leader is ki
 });
 
 test("kube-apiserver's compaction runs", async (t) => {
-  const compacted = await eventually("a compaction", async () => {
+  const compacted = await poll("a compaction", async () => {
     const { stdout = "", stderr = "" } = await etcdctl(["get", "/registry", "--rev=2"]).then(
       (stdout) => ({ stdout, stderr: "" }),
       (error: Error) => ({ stdout: "", stderr: error.message }),
@@ -199,7 +196,7 @@ async function seen(event: "ADDED" | "DELETED"): Promise<void> {
       .split("\n")
       .map((line) => line.split(/\s+/))
       .flatMap(([type, name]) => (type === event && name !== undefined ? [name] : []));
-  await eventually(`${event} of all`, async () => (await names()).length >= objectCount, 2 * minutes);
+  await eventually(`${event} of all`, async () => (await names()).length >= objectCount);
   const told = await names();
   assert.deepEqual([told.length, new Set(told).size], [objectCount, objectCount]);
 }

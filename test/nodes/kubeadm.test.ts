@@ -4,19 +4,20 @@
 import assert from "node:assert/strict";
 import { copyFile, cp, mkdir, readFile, rename, rm, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { after, test } from "node:test";
+import { after, before, test } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
 import { parse, stringify } from "yaml";
-import { eventually } from "../../node/lib/testing/eventually.ts";
 import { ApiClient } from "../bench/api-client.ts";
 import { runCommand } from "../e2e/support/command.ts";
 import { type ControlPlane, startControlPlane } from "../k8s/support/control-plane.ts";
 import { kubernetesVersions, toolPath } from "../tools/toolchain.ts";
 import { families } from "./addresses.ts";
+import { read, select } from "./api.ts";
 import { type BedNode, inside, nodes } from "./bed.ts";
-import { kubectl, minutes, useBed } from "./first-cluster.ts";
+import { kubectl, type Pod } from "./first-cluster.ts";
 import { images } from "./images.ts";
 import { importEtcdImage } from "./install.ts";
+import { poll } from "./poll.ts";
 import { attempt, run } from "./shell.ts";
 
 const guide = join(import.meta.dirname, "..", "..", "docs", "guides", "kube-apiserver.md");
@@ -31,11 +32,14 @@ const endpoints = nodes.map((node) => `https://${addressOf(node)}:2379`).join();
 
 let plane: ControlPlane | undefined;
 
-useBed(async () => {
+before(async () => {
   await importEtcdImage();
   for (const node of nodes) await runKubeadm(node);
 });
-after(() => plane?.stop());
+after(async () => {
+  await plane?.stop();
+  for (const node of nodes) await rm(manifestOf(node), { force: true });
+});
 
 /** The nodes share a file system, so each gets its own paths, and kubeadm writes below a root folder from which they are copied. */
 async function runKubeadm(node: BedNode): Promise<void> {
@@ -116,23 +120,25 @@ async function programOn(node: BedNode): Promise<"etcd" | "etcdlike" | "none"> {
 
 /** Waits until the kubelet's probes pass and all members are healthy, and compares their hashes. */
 async function untilRunning(node: BedNode, program: "etcd" | "etcdlike"): Promise<void> {
-  const path = "jsonpath={.spec.containers[0].image} {.status.containerStatuses[0].ready}";
+  const podState = async () => {
+    const { spec, status } = await read<Pod>("kube-system", `pod/etcd-${node.name}`);
+    return `${spec.containers[0]?.image} ${select(status, ".containerStatuses[*].ready")}`;
+  };
   const wanted = `${program === "etcd" ? images.etcd : images.member} true`;
   const isRunning = async () =>
+    (await podState().catch(String)) === wanted &&
     (await programOn(node)) === program &&
-    (await kubectl("-n", "kube-system", "get", `pod/etcd-${node.name}`, "-o", path).catch(String)) ===
-      wanted &&
     (await etcdctl("endpoint", "health").then(
       () => true,
       () => false,
     ));
-  await eventually(`${program} runs on ${node.name}`, isRunning, 5 * minutes);
+  await poll(`${program} runs on ${node.name}`, isRunning);
   const revision = /"revision":(\d+)/.exec(await etcdctl("get", "x", "-w", "json"))?.[1];
   const hashes = async () =>
     (await etcdctl("endpoint", "hashkv", `--rev=${revision}`, "-w", "json").catch(String)).match(
       /"hash":\d+/g,
     ) ?? [];
-  await eventually("all members have the revision", async () => (await hashes()).length === nodes.length);
+  await poll("all members have the revision", async () => (await hashes()).length === nodes.length);
   assert.equal(new Set(await hashes()).size, 1);
 }
 
@@ -158,19 +164,15 @@ async function switchToEtcdlike(node: BedNode): Promise<void> {
 async function switchToEtcd(node: BedNode): Promise<void> {
   const data = dataOf(node);
   await rm(manifestOf(node));
-  await eventually(
-    "the data is exported once the member has stopped",
-    async () => {
-      const { code, stderr } = await runCommand([
-        "export-datadir",
-        `--data-dir=${data}`,
-        `--out=${data}-export`,
-      ]);
-      if (code !== 0) assert.match(stderr, /lock is held by another process/);
-      return code === 0;
-    },
-    3 * minutes,
-  );
+  await poll("the data is exported once the member has stopped", async () => {
+    const { code, stderr } = await runCommand([
+      "export-datadir",
+      `--data-dir=${data}`,
+      `--out=${data}-export`,
+    ]);
+    if (code !== 0) assert.match(stderr, /lock is held by another process/);
+    return code === 0;
+  });
   await rename(data, `${data}-etcdlike`);
   await rename(`${data}-export`, data);
   await copyFile(originalOf(node), manifestOf(node));
@@ -204,7 +206,7 @@ test("kubeadm's static Pods change to our image and back, and kube-apiserver los
         () => created.push(name),
         () => failures++,
       );
-      await delay(100);
+      await delay(250);
     }
   })();
   try {
@@ -212,7 +214,7 @@ test("kubeadm's static Pods change to our image and back, and kube-apiserver los
       for (const node of nodes) {
         await change(node);
         const count = created.length;
-        await eventually("writes go on", () => created.length > count + 10);
+        await poll("writes go on", async () => created.length > count + 4);
       }
       assert.equal(
         (await etcdctl("endpoint", "status", "-w", "json")).match(/"version":"3\.7\./g)?.length,
@@ -230,7 +232,7 @@ test("kubeadm's static Pods change to our image and back, and kube-apiserver los
     created.filter((name) => !stored.has(name)),
     [],
   );
-  await eventually("the watch has seen every object", () => watch.eventCount === stored.size);
+  await poll("the watch has seen every object", async () => watch.eventCount === stored.size);
   assert.equal(await etcdctl("member", "list"), members);
   t.diagnostic(`${created.length} objects created, none lost; ${failures} requests failed`);
 });

@@ -2,7 +2,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
-import { type Client, credentials, makeGenericClientConstructor } from "@grpc/grpc-js";
+import { Client, credentials } from "@grpc/grpc-js";
 import {
   PutRequestSchema,
   RangeRequestSchema,
@@ -31,9 +31,16 @@ export interface Access {
   readonly serverName: string;
 }
 
+interface Call {
+  readonly path: string;
+  readonly request: Uint8Array;
+  /** In Unix time. */
+  readonly deadlineMs: number;
+}
+
 const writeTimeoutMs = 5_000;
-const attemptTimeoutMs = 1_000;
-const pauseMs = 20;
+const nextAttemptMs = 1_000;
+const pauseMs = 100;
 const failuresMax = 3;
 
 let loadsStarted = 0;
@@ -90,22 +97,22 @@ export class ClientLoad {
     this.#clients.clear();
   }
 
-  /** Stops, and reads back what was acknowledged. Rejects when a key cannot be read for a minute. */
+  /** Stops, and reads back what was acknowledged. Rejects when no member responds for a minute. */
   async verify(): Promise<LoadReport> {
     this.#isStopping = true;
     await this.#running;
     this.#known = await this.#endpoints();
-    const missing: string[] = [];
-    for (const { key } of this.acknowledged) {
-      const request = toBinary(
-        RangeRequestSchema,
-        create(RangeRequestSchema, { key: Buffer.from(key), countOnly: true }),
-      );
-      const answer = await this.#somehow("/etcdserverpb.KV/Range", request, 60_000);
-      if (answer === undefined)
-        throw new Error(`no member served a read of ${key}: ${this.#attempts.at(-1)}`);
-      if (fromBinary(RangeResponseSchema, answer).count !== 1n) missing.push(key);
-    }
+    const [key, rangeEnd] = [Buffer.from(this.#prefix), Buffer.from(this.#prefix.replace(/\/$/, "0"))];
+    const request = toBinary(
+      RangeRequestSchema,
+      create(RangeRequestSchema, { key, rangeEnd, keysOnly: true }),
+    );
+    const response = await this.#somehow("/etcdserverpb.KV/Range", request, 60_000);
+    if (response === undefined) throw new Error(`no member served a read: ${this.#attempts.at(-1)}`);
+    const stored = new Set(
+      fromBinary(RangeResponseSchema, response).kvs.map((kv) => Buffer.from(kv.key).toString()),
+    );
+    const missing = this.acknowledged.map((write) => write.key).filter((one) => !stored.has(one));
     return {
       acknowledged: this.acknowledged.length,
       retried: this.#retried,
@@ -154,33 +161,39 @@ export class ClientLoad {
     }
   }
 
-  /** Tries one member after the other, first who answered last; undefined when none answered in time. */
+  /**
+   * Tries one member after the other, first the one that responded last. A slow attempt stays open while the next starts, so
+   * that a busy machine does not look like an outage. Resolves to undefined when no member responded in time.
+   */
   async #somehow(path: string, request: Uint8Array, timeoutMs: number): Promise<Uint8Array | undefined> {
-    const deadline = performance.now() + timeoutMs;
-    for (let attempt = 0; performance.now() < deadline; attempt++) {
-      const endpoint = this.#known[(this.#next + attempt) % Math.max(1, this.#known.length)];
+    const deadlineMs = Date.now() + timeoutMs;
+    const first = this.#next;
+    let response: Uint8Array | undefined;
+    for (let attempt = 0; response === undefined && Date.now() < deadlineMs; attempt++) {
+      const index = (first + attempt) % Math.max(1, this.#known.length);
+      const endpoint = this.#known[index];
       if (attempt === 1) this.#retried++;
-      const answer = endpoint === undefined ? undefined : await this.#call(endpoint, path, request);
-      if (answer !== undefined) {
-        this.#next = (this.#next + attempt) % this.#known.length;
-        return answer;
+      if (endpoint !== undefined) {
+        const call = this.#call(endpoint, { path, request, deadlineMs }).then((result) => {
+          if (response === undefined && result !== undefined) [response, this.#next] = [result, index];
+        });
+        await Promise.race([call, sleep(nextAttemptMs, undefined, { ref: false })]);
       }
-      await sleep(50);
+      if (response === undefined) await sleep(50);
     }
-    return undefined;
+    return response;
   }
 
-  #call(endpoint: string, path: string, request: Uint8Array): Promise<Uint8Array | undefined> {
-    const Generic = makeGenericClientConstructor({}, "load");
+  #call(endpoint: string, { path, request, deadlineMs }: Call): Promise<Uint8Array | undefined> {
     const access = this.#used;
     const client =
       this.#clients.get(endpoint) ??
-      (new Generic(endpoint, credentialsOf(access), {
+      new Client(endpoint, credentialsOf(access), {
         ...(access === undefined ? {} : { "grpc.ssl_target_name_override": access.serverName }),
         "grpc.enable_retries": 0,
         "grpc.max_reconnect_backoff_ms": 500,
         "grpc.initial_reconnect_backoff_ms": 100,
-      }) as unknown as Client);
+      });
     this.#clients.set(endpoint, client);
     return new Promise((resolve) => {
       client.makeUnaryRequest(
@@ -188,7 +201,7 @@ export class ClientLoad {
         (bytes: Buffer) => bytes,
         (bytes: Buffer) => bytes as Uint8Array,
         Buffer.from(request),
-        { deadline: Date.now() + attemptTimeoutMs },
+        { deadline: deadlineMs },
         (error, answer?: Uint8Array) => {
           if (error !== null) this.#attempts.push(`${endpoint} ${error.message}`);
           resolve(error === null ? answer : undefined);

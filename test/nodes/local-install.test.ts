@@ -8,10 +8,7 @@ import { scratchFolder } from "../../node/lib/testing/scratch.ts";
 import { checkout } from "../release/version.ts";
 import { kubernetesTool } from "../tools/kubectl-helm.ts";
 import { adminKubeconfig, ctrFlags, nodes } from "./bed.ts";
-import { useBed } from "./first-cluster.ts";
 import { run } from "./shell.ts";
-
-useBed(async () => {});
 
 test("one command gives a Ready cluster, twice, and the commands that it prints work", async (t) => {
   const bin = scratchFolder(t);
@@ -23,6 +20,9 @@ test("one command gives a Ready cluster, twice, and the commands that it prints 
     kind: [
       '[ "$*" = "get clusters" ] && exec echo trial',
       '[ "$*" = "load docker-image $3 --name trial" ]',
+      `loaded=${bin}/loaded-$(buildah inspect --type image --format '{{.FromImageID}}' "localhost/$3")`,
+      '[ -e "$loaded" ] && exit',
+      'touch "$loaded"',
       `rm -f ${archive}`,
       `buildah push "localhost/$3" "docker-archive:${archive}:docker.io/library/$3"`,
       ...nodes.map((node) => `ctr ${ctrFlags(node).join(" ")} images import --no-unpack ${archive}`),

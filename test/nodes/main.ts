@@ -1,6 +1,7 @@
 // The bed of three nodes for a person to use, `npm run k8s:up -- [ipv4|ipv6|dual]` and `npm run k8s:down`, and the tests
 // on it, `npm run test:nodes -- [PART...]`. `npm run k8s:prepare` makes what they need ahead of them. Needs root, and
-// Debian for what apt-get installs.
+// Debian for what apt-get installs. The runner starts each test file with `main.ts file NAME`.
+import { readdirSync } from "node:fs";
 import { dirname } from "node:path";
 import { endProcess } from "../../node/lib/end-process.ts";
 import { kubernetesTool } from "../tools/kubectl-helm.ts";
@@ -8,6 +9,7 @@ import { runSuite } from "../tools/suite.ts";
 import { addressingOf } from "./addresses.ts";
 import { adminKubeconfig, bedDown, bedUp, nodes, prepareBed } from "./bed.ts";
 import { images } from "./images.ts";
+import { runStages } from "./runner.ts";
 
 if (process.argv[2] === "up") {
   const started = performance.now();
@@ -23,7 +25,11 @@ helm install etcdlike charts/etcdlike --namespace etcdlike --create-namespace \\
   await prepareBed();
 } else if (process.argv[2] === "test") {
   await prepareBed();
-  await runSuite(import.meta.dirname, process.argv.slice(3));
+  endProcess(await runStages(process.argv.slice(3)));
+} else if (process.argv[2] === "file") {
+  const file = `${process.argv[3]}.test.ts`;
+  const others = readdirSync(import.meta.dirname).filter((name) => !file.includes(name));
+  await runSuite(import.meta.dirname, [file], others);
 } else {
   console.error("usage: main.ts up [ipv4|ipv6|dual] | down | prepare | test [PART...]");
   endProcess(2);

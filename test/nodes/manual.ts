@@ -1,10 +1,13 @@
 // The manifests in the documentation, with this machine's object storage and images in place of the examples'.
+import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { parseAllDocuments } from "yaml";
 import { checkout } from "../release/version.ts";
 import type { Minio } from "../tools/minio.ts";
+import { make } from "./first-cluster.ts";
 import { images } from "./images.ts";
+import type { Subject } from "./subject.ts";
 
 export interface Manifest {
   readonly kind: string;
@@ -13,12 +16,32 @@ export interface Manifest {
 }
 
 /** Returns the manifests of a page below docs/kubernetes in their order, all in `namespace`. */
-export function manifestsOf(page: string, namespace: string, minio: Minio): readonly Manifest[] {
+export function manifestsOf(page: string, namespace: string, minio?: Minio): readonly Manifest[] {
   const text = readFileSync(join(checkout, "docs", "kubernetes", page), "utf8")
-    .replaceAll("https://minio.example:9000", minio.endpoint)
-    .replaceAll("bucket: backups", `bucket: ${minio.bucket}`)
+    .replaceAll("https://minio.example:9000", minio?.endpoint ?? "")
+    .replaceAll("bucket: backups", `bucket: ${minio?.bucket}`)
     .replaceAll("image: etcdlike\n", `image: ${images.member}\n`);
   return [...text.matchAll(/^```yaml\n([\s\S]*?)^```$/gm)]
     .flatMap(([, yaml = ""]) => parseAllDocuments(yaml).map((document) => document.toJS() as Manifest))
     .map((manifest) => ({ ...manifest, metadata: { ...manifest.metadata, namespace } }));
+}
+
+const awaited: Readonly<Record<string, string>> = {
+  EtcdLikeCluster: "Ready",
+  EtcdLikeUser: "Ready",
+  EtcdLikeRole: "Ready",
+  EtcdLikeSnapshotSchedule: "Scheduled",
+  EtcdLikeRestore: "Complete",
+  EtcdLikeDefrag: "Complete",
+  Deployment: "Available",
+};
+
+/** Applies the manifests one after the other, and waits until each works. */
+export async function follow(subject: Subject, manifests: readonly Manifest[]): Promise<void> {
+  for (const manifest of manifests) {
+    await make(manifest);
+    const condition = awaited[manifest.kind];
+    assert.ok(condition, `what to wait for is known for a ${manifest.kind}`);
+    await subject.waitFor(`${manifest.kind}/${manifest.metadata.name}`, condition);
+  }
 }

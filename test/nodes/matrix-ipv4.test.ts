@@ -1,4 +1,4 @@
-// The rows of the settings matrix on nodes with IPv4.
+// The rows of the settings matrix on nodes with IPv4, under an operator for all namespaces.
 import { testMatrix } from "./matrix.ts";
 
-testMatrix("ipv4");
+testMatrix("ipv4", ["all"]);

@@ -36,3 +36,6 @@ export const rows: readonly Row[] = table.map(
     ...{ access, isIpv6, isSmall, isScoped },
   }),
 );
+
+/** For each family and scope one row, and another for the values that no other test has on real nodes. */
+export const shortRows = rows.filter((_, index) => [0, 2, 4, 7, 8].includes(index));

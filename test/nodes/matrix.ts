@@ -1,36 +1,39 @@
 // Takes a cluster with the settings of each row through every operation, with real members. A key is written after each
 // operation, and all must be there at the end.
 import assert from "node:assert/strict";
-import { after, type TestContext, test } from "node:test";
+import { after, before, type TestContext, test } from "node:test";
+import { isFull } from "../../node/lib/testing/mode.ts";
 import { createPki } from "../../operator/pki/issuer.ts";
 import { type Minio, startMinio } from "../tools/minio.ts";
 import { gatewayOf, inUrl } from "./addresses.ts";
-import { folderOf, useBed } from "./first-cluster.ts";
+import { folderOf } from "./first-cluster.ts";
 import { installOperator, setValues } from "./install.ts";
-import { type Row, rows } from "./matrix-rows.ts";
+import { type Row, rows, shortRows } from "./matrix-rows.ts";
 import { run } from "./shell.ts";
-import { type Subject, subjectIn } from "./subject.ts";
+import { Subject } from "./subject.ts";
 
-export function testMatrix(addressing: "ipv4" | "ipv6"): void {
+/** Tests the rows of one address family, under an operator for their namespaces alone or for all. */
+export function testMatrix(addressing: "ipv4" | "ipv6", scopes: readonly ("some" | "all")[]): void {
+  const chosen = (isFull ? rows : shortRows).filter(
+    ({ isIpv6, isScoped }) =>
+      isIpv6 === (addressing === "ipv6") && scopes.includes(isScoped ? "some" : "all"),
+  );
+  const namespaceOf = (row: Row) => `row-${rows.indexOf(row)}`;
   let minio: Minio;
-  useBed(async () => {
-    await installOperator();
+  before(async () => {
+    await installOperator(chosen.map(namespaceOf));
     minio = await startMinio(inUrl(gatewayOf(addressing)));
-  }, addressing);
+  });
   after(() => minio?.stop());
 
-  for (const isScoped of [true, false]) {
-    const chosen = rows.filter((row) => row.isScoped === isScoped && row.isIpv6 === (addressing === "ipv6"));
-    const namespaces = chosen.map((row) => `row-${rows.indexOf(row)}`);
-    test(`${addressing}, an operator for ${isScoped ? "some" : "all"} namespaces`, {
-      concurrency: 3,
-    }, async (t) => {
-      const subjects = await Promise.all(namespaces.map((namespace) => subjectIn(namespace, "c")));
-      await setValues(`--set-json=scope.namespaces=${JSON.stringify(isScoped ? namespaces : [])}`);
-      const lives = subjects.map((subject, i) => {
-        const row = chosen[i] as Row;
-        return t.test(JSON.stringify(row), (each) => live(each, subject, row, minio));
-      });
+  for (const scope of scopes) {
+    test(`${addressing}, an operator for ${scope} namespaces`, { concurrency: 2 }, async (t) => {
+      if (scope === "all") await setValues("--set-json=scope.namespaces=[]");
+      const lives = chosen
+        .filter(({ isScoped }) => isScoped === (scope === "some"))
+        .map((row) =>
+          t.test(JSON.stringify(row), (each) => live(each, new Subject(namespaceOf(row), "c"), row, minio)),
+        );
       await Promise.all(lives);
     });
   }

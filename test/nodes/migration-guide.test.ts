@@ -1,15 +1,15 @@
 // Follows the steps of migration.md word for word, from a Helm release with a pre-upgrade hook to the last step, while an
 // application writes. Each run has its own namespace in place of the page's.
 import assert from "node:assert/strict";
-import { describe, test } from "node:test";
-import { useBed } from "./first-cluster.ts";
-import { clusterChart, importEtcdImage, installOperator, setValues } from "./install.ts";
+import { before, describe, test } from "node:test";
+import { isFull } from "../../node/lib/testing/mode.ts";
+import { clusterChart, grantAllNamespaces, importEtcdImage, installOperator } from "./install.ts";
 import { installPhaseHold, Takeover } from "./takeover.ts";
 
-useBed(async () => {
+before(async () => {
   await importEtcdImage();
-  await installOperator();
-  await setValues("--set-json=scope.namespaces=[]");
+  await installOperator(["uninstall-3", "uninstall-4", "replaced", "unprepared"]);
+  await grantAllNamespaces();
   await installPhaseHold();
 });
 
@@ -102,6 +102,8 @@ async function cleanUp(takeover: Takeover): Promise<void> {
   await takeover.expectServing();
   assert.deepEqual((await subject.cluster()).status?.replacedAt ?? [], []);
 
+  // The last test ends in the same way.
+  if (!isFull) return;
   await subject.kubectl("delete", "secrets", "shop-etcd", "shop-etcd-jwt-token");
   await takeover.deleteEachPod();
   await takeover.backUpAndRestore();
@@ -109,10 +111,8 @@ async function cleanUp(takeover: Takeover): Promise<void> {
 
 // One at a time: on two cores, concurrent runs starve the source until the application's leases expire.
 describe("the steps of migration.md", () => {
-  for (const [helm, version] of [
-    ["helm-3", 3],
-    ["helm", 4],
-  ] as const) {
+  for (const version of isFull ? [3, 4] : [4]) {
+    const helm = version === 3 ? "helm-3" : "helm";
     test(`Helm ${version} upgrades the old release in every phase and uninstalls it`, async (t) => {
       const takeover = new Takeover(t, { namespace: `uninstall-${version}`, helm });
       await takeOver(takeover);
@@ -123,21 +123,22 @@ describe("the steps of migration.md", () => {
     });
   }
 
-  test("Helm 3 upgrades the old release in every phase and replaces its chart", async (t) => {
-    const takeover = new Takeover(t, { namespace: "shop", helm: "helm-3" });
-    await takeOver(takeover);
-    await expectHookRejected(takeover);
-    const section = { page: "cluster-chart.md", heading: "Replace Bitnami's chart in an existing release" };
-    const replacement = takeover.guideTo(section, clusterChart);
-    for (const step of replacement.remaining) await takeover.follow(step, replacement);
-    assert.equal((await takeover.subject.cluster()).spec.auth?.enabled, true);
-    // With that setting the operator adds its own user, and any change of users invalidates the JWTs.
-    takeover.token = "new";
-    await cleanUp(takeover);
-  });
+  if (isFull)
+    test("Helm 3 upgrades the old release in every phase and replaces its chart", async (t) => {
+      const takeover = new Takeover(t, { namespace: "replaced", helm: "helm-3" });
+      await takeOver(takeover);
+      await expectHookRejected(takeover);
+      const section = { page: "cluster-chart.md", heading: "Replace Bitnami's chart in an existing release" };
+      const replacement = takeover.guideTo(section, clusterChart);
+      for (const step of replacement.remaining) await takeover.follow(step, replacement);
+      assert.equal((await takeover.subject.cluster()).spec.auth?.enabled, true);
+      // With that setting the operator adds its own user, and any change of users invalidates the JWTs.
+      takeover.token = "new";
+      await cleanUp(takeover);
+    });
 
   test("deleting the cluster while Paused aborts, and an uninstall without the resource policy loses nothing", async (t) => {
-    const takeover = new Takeover(t, { namespace: "unprepared", helm: "helm" });
+    const takeover = new Takeover(t, { namespace: "unprepared", helm: isFull ? "helm" : "helm-3" });
     const { subject, chart } = takeover;
     await takeover.install("--set=preUpgradeJob.enabled=false");
     const source = await takeover.sourceState();

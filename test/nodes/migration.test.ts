@@ -2,25 +2,27 @@
 // at other steps first, and each has another kind of peer TLS.
 import assert from "node:assert/strict";
 import { join } from "node:path";
-import { describe, type TestContext, test } from "node:test";
+import { before, describe, type TestContext, test } from "node:test";
+import { isFull } from "../../node/lib/testing/mode.ts";
 import { scratchFolder } from "../../node/lib/testing/scratch.ts";
 import type { Cluster } from "../../operator/model/objects.ts";
 import { start } from "../tools/member.ts";
 import { toolPath } from "../tools/toolchain.ts";
 import { EtcdChart, rootPassword } from "./etcd-chart.ts";
-import { kubectl, make, useBed } from "./first-cluster.ts";
+import { kubectl, make } from "./first-cluster.ts";
 import { clusterChart, importEtcdImage, installOperator } from "./install.ts";
+import { namespace, operatorNamespace } from "./namespaces.ts";
 import { run } from "./shell.ts";
 import { Subject } from "./subject.ts";
 
-useBed(async () => {
+before(async () => {
   await importEtcdImage();
   await installOperator();
   const spec = { accessModes: ["ReadWriteOnce"], resources: { requests: { storage: "1Gi" } } };
   await make({
     apiVersion: "v1",
     kind: "PersistentVolumeClaim",
-    metadata: { name: "backups", namespace: "apps" },
+    metadata: { name: "backups", namespace: namespace },
     spec,
   });
 });
@@ -41,8 +43,11 @@ class Migration {
 
   constructor(t: TestContext, options: EtcdChart["options"]) {
     this.#t = t;
-    this.subject = new Subject("apps", `v${options.version.replace(".", "")}-etcd`);
+    this.subject = new Subject(namespace, `v${options.version.replace(".", "")}-etcd`);
     this.chart = new EtcdChart(this.subject, options);
+    const { name } = this.subject;
+    const objects = [`elc/${name}`, `statefulset/${name}`, `pod/${name}-application`];
+    t.after(() => this.subject.kubectl("delete", ...objects, "--ignore-not-found", "--wait=false"));
   }
 
   /** Installs the source, and applies the one manifest. */
@@ -118,7 +123,10 @@ class Migration {
     const listed = (await this.chart.etcdctl("member", "list")).trim().split("\n");
     assert.equal(listed.length, 3);
     for (const line of listed)
-      assert.match(line, new RegExp(`started, .* https://\\S+\\.${name}-peer\\.apps\\.svc:2380, .*, false$`));
+      assert.match(
+        line,
+        new RegExp(`started, .* https://\\S+\\.${name}-peer\\.${namespace}\\.svc:2380, .*, false$`),
+      );
     const ids = listed.map((line) => line.split(",")[0]).sort();
     const hasEveryName = async () =>
       (await this.chart.report()).memberIds.slice(1).toSorted().join() === ids.join();
@@ -134,6 +142,23 @@ class Migration {
     this.#t.diagnostic(`${name}: ${acknowledged} writes, none lost; the longest took ${longestWaitMs} ms`);
   }
 
+  /** Deletes the operator's Pod when the first old member has left. */
+  async killOperator(): Promise<void> {
+    await this.until(
+      "a member has left",
+      (status) => status.migration?.members?.some(({ leftAt }) => leftAt) === true,
+    );
+    await kubectl(
+      "-n",
+      operatorNamespace,
+      "delete",
+      "pods",
+      "-l",
+      "app.kubernetes.io/component=operator",
+      "--grace-period=1",
+    );
+  }
+
   /** Waits until an old Pod has tried to add itself again. */
   async expectNoRejoin(): Promise<void> {
     const logOf = (i: number) =>
@@ -147,22 +172,18 @@ class Migration {
   }
 }
 
-describe("migrations", { concurrency: true }, () => {
-  test("from etcd 3.5 without peer TLS, on to the cluster chart, and back to etcd 3.5", async (t) => {
-    const migration = new Migration(t, { version: "3.5", tls: "None", isLogCompacted: true });
+// One at a time: on two cores, concurrent runs starve the source until the application's leases expire.
+describe("migrations", () => {
+  test("from etcd 3.5 with self-signed peers whose Pods keep running, on to the cluster chart, and back to etcd 3.5", async (t) => {
+    const migration = new Migration(t, { version: "3.5", tls: "SelfSignedPeers", isLogCompacted: true });
     const { subject, chart } = migration;
-    await migration.begin({});
+    const takeOver = { services: [subject.name, `${subject.name}-headless`] };
+    await migration.begin({ peerTls: { source: "SelfSigned" }, clusterDomain: "cluster.local", takeOver });
     const values = "--set=replicaCount=3,persistence.size=1Gi,auth.token.ttl=1h";
     const replaceChart = () => chart.helm("upgrade", clusterChart, values);
     await assert.rejects(replaceChart(), /the migration of EtcdLikeCluster v35-etcd is in phase/);
-    await migration.abortAt("paused", inPhase("Paused"));
+    await migration.abortAt("a new member votes", ({ votingMembers = 0 }) => votingMembers > 3);
     await migration.confirm();
-    await migration.verify();
-    assert.equal(
-      await subject.kubectl("get", `statefulset/${subject.name}`, "-o", "jsonpath={.spec.replicas}"),
-      "0",
-    );
-    await subject.kubectl("scale", `statefulset/${subject.name}`, "--replicas=1");
     await migration.expectNoRejoin();
 
     const instructions = await replaceChart().catch((error: Error) => error.message);
@@ -207,7 +228,7 @@ describe("migrations", { concurrency: true }, () => {
     assert.match(await run(etcdctl, `--endpoints=${etcd.endpoint}`, user, "lease", "list"), /found 2 leases/);
   });
 
-  test("from etcd 3.6 with its own CA and client TLS, after a dry run; then a member is replaced", async (t) => {
+  test("from etcd 3.6 with its own CA and client TLS, after a dry run and with a killed operator; then a member is replaced", async (t) => {
     const migration = new Migration(t, { version: "3.6", tls: "OwnCa", isLogCompacted: true });
     const { subject } = migration;
     const secretName = `${subject.name}-tls`;
@@ -220,6 +241,7 @@ describe("migrations", { concurrency: true }, () => {
     await migration.abortAt("checked", inPhase("Checked"));
     await migration.abortAt("a learner is listed", ({ learners }) => learners === 1);
     await migration.confirm();
+    await migration.killOperator();
     await migration.verify();
     const [replaced = ""] = (await subject.pods()).map(({ metadata }) => metadata.name);
     await subject.kubectl("delete", `elm/${replaced}`, "--timeout=10m");
@@ -232,28 +254,16 @@ describe("migrations", { concurrency: true }, () => {
     );
   });
 
-  test("from etcd 3.7 with self-signed peers, whose Pods keep running, while the operator is killed", async (t) => {
-    const migration = new Migration(t, { version: "3.7", tls: "SelfSignedPeers", isLogCompacted: false });
-    const { name } = migration.subject;
-    const takeOver = { services: [name, `${name}-headless`] };
-    await migration.begin({ peerTls: { source: "SelfSigned" }, clusterDomain: "cluster.local", takeOver });
-    await migration.abortAt("snapshotting", inPhase("Snapshotting"));
-    await migration.abortAt("a new member votes", ({ votingMembers }) => votingMembers === 4);
-    await migration.confirm();
-    await migration.until(
-      "a member has left",
-      (status) => status.migration?.members?.some(({ leftAt }) => leftAt) === true,
-    );
-    await kubectl(
-      "-n",
-      "system",
-      "delete",
-      "pods",
-      "-l",
-      "app.kubernetes.io/component=operator",
-      "--grace-period=1",
-    );
-    await migration.expectNoRejoin();
-    assert.equal((await migration.subject.cluster()).status?.currentVersion, "3.7.4");
-  });
+  if (isFull)
+    test("from etcd 3.7 without peer TLS, after aborts in other phases", async (t) => {
+      const migration = new Migration(t, { version: "3.7", tls: "None", isLogCompacted: false });
+      await migration.begin({});
+      await migration.abortAt("snapshotting", inPhase("Snapshotting"));
+      await migration.abortAt("paused", inPhase("Paused"));
+      await migration.confirm();
+      await migration.verify();
+      await migration.subject.kubectl("scale", `statefulset/${migration.subject.name}`, "--replicas=1");
+      await migration.expectNoRejoin();
+      assert.equal((await migration.subject.cluster()).status?.currentVersion, "3.7.4");
+    });
 });

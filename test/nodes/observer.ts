@@ -1,10 +1,9 @@
 // Looks at the members' own list all the time, whatever the operator says.
 import { setTimeout as sleep } from "node:timers/promises";
-import { toolPath } from "../tools/toolchain.ts";
 import { endpoints } from "./first-cluster.ts";
-import { run } from "./shell.ts";
 
 interface MemberList {
+  readonly header: { readonly cluster_id: string };
   readonly members: readonly { readonly name?: string; readonly isLearner?: boolean }[];
 }
 
@@ -16,8 +15,13 @@ export class Observer {
   readonly joiningMax = { besideOne: 0, besideSeveral: 0 };
   /** Of lists that were read. */
   observations = 0;
+  readonly #cluster: string;
   #isStopping = false;
   #running: Promise<void> = Promise.resolve();
+
+  constructor(cluster = "first") {
+    this.#cluster = cluster;
+  }
 
   start(): void {
     this.#running = this.#observe();
@@ -29,23 +33,20 @@ export class Observer {
   }
 
   async #observe(): Promise<void> {
-    const etcdctl = await toolPath("etcdctl");
     while (!this.#isStopping) {
-      for (const endpoint of await endpoints()) {
-        const text = await run(
-          etcdctl,
-          ...[`--endpoints=${endpoint}`, "--command-timeout=2s", "member", "list", "-w", "json"],
-        ).catch(() => "");
-        if (text !== "") this.#note(text);
+      for (const endpoint of await endpoints(this.#cluster)) {
+        const request = { method: "POST", body: '{"linearizable":true}', signal: AbortSignal.timeout(2_000) };
+        const list = await fetch(`http://${endpoint}/v3/cluster/member/list`, request)
+          .then((response) => response.json() as Promise<MemberList>)
+          .catch(() => undefined);
+        if (list?.members !== undefined) this.#note(list);
       }
-      await sleep(500);
+      await sleep(250);
     }
   }
 
-  #note(text: string): void {
-    const { members } = JSON.parse(text) as MemberList;
-    // As text: the id has more digits than a number.
-    this.clusterIds.add(/"cluster_id":(\d+)/.exec(text)?.[1] ?? "");
+  #note({ header, members }: MemberList): void {
+    this.clusterIds.add(header.cluster_id);
     const joining = members.filter(({ name = "", isLearner }) => isLearner === true || name === "");
     const beside = members.length - joining.length <= 1 ? "besideOne" : "besideSeveral";
     this.joiningMax[beside] = Math.max(this.joiningMax[beside], joining.length);

@@ -3,18 +3,19 @@ import assert from "node:assert/strict";
 import { mkdir, readFile, symlink } from "node:fs/promises";
 import { delimiter, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { eventually } from "../../node/lib/testing/eventually.ts";
 import type { Problem } from "../../operator/plugin/status/facts.ts";
 import type { StatusPage } from "../../operator/plugin/status/page.ts";
 import { checkout, type Finished, nodePath, Running } from "../e2e/support/command.ts";
 import { kubernetesTool } from "../tools/kubectl-helm.ts";
 import { toolPath } from "../tools/toolchain.ts";
 import { adminKubeconfig, bedFolder } from "./bed.ts";
-import { minutes } from "./first-cluster.ts";
+import { namespace } from "./namespaces.ts";
+import { minutes, poll } from "./poll.ts";
+import { run } from "./shell.ts";
 
-const programs = join(bedFolder, "plugin", "bin");
+const programs = join(bedFolder, `${namespace}-plugin`, "bin");
 /** The user's TMPDIR and working directory. */
-export const userFolder = join(bedFolder, "plugin", "tmp");
+export const userFolder = join(bedFolder, `${namespace}-plugin`, "tmp");
 
 export async function installPlugin(): Promise<void> {
   const { bin } = JSON.parse(await readFile(join(checkout, "package.json"), "utf8"));
@@ -41,10 +42,10 @@ export function asUser(
   return new Running(command, { env, cwd: userFolder, timeoutMs: 10 * minutes });
 }
 
-/** Starts a command in the namespace apps. A string is split at its spaces, and the words of an array stay whole. */
+/** Starts a command in the file's namespace. A string is split at its spaces, and the words of an array stay whole. */
 export function start(...parts: readonly (string | readonly string[])[]): Running {
   const [word = "", ...words] = parts.flatMap((part) => (typeof part === "string" ? part.split(" ") : part));
-  return asUser(["kubectl", "etcdlike", word, "-n", "apps", ...words]);
+  return asUser(["kubectl", "etcdlike", word, "-n", namespace, ...words]);
 }
 
 export function typed(running: Running, input = ""): Promise<Finished> {
@@ -77,10 +78,22 @@ export async function untilProblem(
   const find = async () =>
     (await statusPage()).problems.find((one) => one.code === code && cause.test(one.cause)) ??
     sleep(3_000, undefined);
-  const problem = await eventually(`${code} with ${cause}`, find, 5 * minutes).catch(async (error) => {
+  const problem = await poll(`${code} with ${cause}`, find).catch(async (error) => {
     throw new Error(await plugin("status first"), { cause: error });
   });
   const text = await plugin("status first");
   assert.match(text, cause);
   return { ...problem, text };
+}
+
+/** Returns the names of the files in a new report, and all their text. */
+export async function report(name: string) {
+  const { file, files, omitted } = JSON.parse(
+    await plugin(`report first --file ${name} --request-timeout 10s -o json`),
+  );
+  return {
+    files: files as string[],
+    omitted: omitted as string[],
+    text: await run("tar", "-xzOf", join(userFolder, file)),
+  };
 }

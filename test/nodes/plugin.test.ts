@@ -1,5 +1,5 @@
 // Every command of `kubectl etcdlike` on three real nodes, against a cluster with mutual TLS, authentication and an encrypted
-// archive. The last tests lose two nodes.
+// archive. lost-node.test.ts has what it says about lost nodes.
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { readdir, readFile, stat, writeFile } from "node:fs/promises";
@@ -7,7 +7,7 @@ import { createServer } from "node:http";
 import { type AddressInfo, connect } from "node:net";
 import { delimiter, join } from "node:path";
 import { pipeline } from "node:stream";
-import { after, afterEach, test } from "node:test";
+import { after, afterEach, before, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { newIdentity } from "../../node/lib/age.ts";
 import { eventually } from "../../node/lib/testing/eventually.ts";
@@ -15,24 +15,26 @@ import { createPki } from "../../operator/pki/issuer.ts";
 import type { Running } from "../e2e/support/command.ts";
 import { type Minio, startMinio } from "../tools/minio.ts";
 import { gatewayOf } from "./addresses.ts";
-import { adminKubeconfig, loseNode } from "./bed.ts";
-import { kubectl, minutes, nodeOf, useBed } from "./first-cluster.ts";
+import { adminKubeconfig } from "./bed.ts";
+import { kubectl } from "./first-cluster.ts";
 import { installOperator } from "./install.ts";
+import { namespace } from "./namespaces.ts";
 import {
   assertFails,
   asUser,
   installPlugin,
   plugin,
+  report,
   start,
   statusPage,
   typed,
   untilProblem,
   userFolder,
 } from "./plugin-user.ts";
-import { run } from "./shell.ts";
+import { minutes, poll } from "./poll.ts";
 import { Subject } from "./subject.ts";
 
-const first = new Subject("apps", "first");
+const first = new Subject(namespace, "first");
 const { identity, recipient } = await newIdentity();
 const encryption = { recipients: [recipient], identitySecretRef: { name: "age" } };
 const clusterRef = { name: "first" };
@@ -43,8 +45,8 @@ const titleSequence = "\u001b]0;planted\u0007";
 let minio: Minio;
 let s3: object;
 
-useBed(async () => {
-  await installPlugin();
+before(async () => {
+  await Promise.all([installOperator(), installPlugin()]);
   minio = await startMinio(gatewayOf("ipv4"));
 });
 after(() => minio?.stop());
@@ -64,6 +66,14 @@ async function childOf({ child: { pid } }: Running): Promise<string> {
   return (await readFile(`/proc/${pid}/task/${pid}/children`, "utf8")).trim();
 }
 
+/** Each run of the plugin costs a second of CPU. */
+function untilNoProblem(): Promise<void> {
+  return first.until(
+    "no problem is left",
+    async () => (await statusPage()).problems.length === 0 || sleep(5_000, false),
+  );
+}
+
 function untilArchived(revision: number): Promise<void> {
   return first.until(
     `revision ${revision} is archived`,
@@ -71,11 +81,8 @@ function untilArchived(revision: number): Promise<void> {
   );
 }
 
-test("missing CRDs, a missing cluster and a wrong name get clear errors", async () => {
-  await assertFails("status", /CRDs are not installed/);
-  await assertFails("status first", /CRDs are not installed/);
-  await installOperator();
-  await assertFails("status", /namespace apps has no EtcdLikeCluster;/);
+test("a missing cluster and a wrong name get clear errors", async () => {
+  await assertFails("status", /namespace plugin has no EtcdLikeCluster;/);
   s3 = await first.useBucket(minio);
   await first.applySecret("age", { identity });
   await first.apply("EtcdLikeCluster", "first", {
@@ -105,7 +112,7 @@ test("missing CRDs, a missing cluster and a wrong name get clear errors", async 
 });
 
 test("status shows a healthy cluster on one page", async (t) => {
-  await first.until("no problem is left", async () => (await statusPage()).problems.length === 0);
+  await untilNoProblem();
   const text = await plugin("status");
   t.diagnostic(text);
   assert.match(
@@ -123,18 +130,18 @@ test("kubectl's flags choose the user, and a missing permission is named", async
   const viewer = "--as=ann --as-group=viewers";
   await assertFails(
     `status first ${viewer}`,
-    /user "ann" lacks the RBAC permission to get etcdlikeclusters \(API group etcdlike.io\) in namespace apps/,
+    /user "ann" lacks the RBAC permission to get etcdlikeclusters \(API group etcdlike.io\) in namespace plugin/,
   );
   await grant("clusters", "get", "etcdlikeclusters");
   assert.match(
     await plugin(`status first ${viewer}`),
     /State: +Healthy.*Not checked: etcdlikesnapshots: user "ann" lacks/s,
   );
-  await assertFails(`etcdctl first ${viewer} -- get a`, /permission to get secrets in namespace apps/);
+  await assertFails(`etcdctl first ${viewer} -- get a`, /permission to get secrets in namespace plugin/);
   await grant("secrets", "get", "secrets");
   await assertFails(
     `etcdctl first ${viewer} -- get a`,
-    /permission to get pods\/portforward in namespace apps/,
+    /permission to get pods\/portforward in namespace plugin/,
   );
   await assertFails(`restart first ${viewer}`, /permission to patch etcdlikeclusters/);
 });
@@ -151,7 +158,7 @@ test("a list of kubeconfigs is merged as kubectl does, and its proxy is used", a
   await once(proxy.listen(0, "127.0.0.1"), "listening");
   t.after(() => proxy.close());
   config.clusters[0].cluster["proxy-url"] = `http://127.0.0.1:${(proxy.address() as AddressInfo).port}`;
-  config.contexts[0].context.namespace = "apps";
+  config.contexts[0].context.namespace = namespace;
   const file = join(userFolder, "proxied.kubeconfig");
   await writeFile(file, JSON.stringify(config));
   const KUBECONFIG = [join(userFolder, "missing"), file, adminKubeconfig].join(delimiter);
@@ -160,7 +167,7 @@ test("a list of kubeconfigs is merged as kubectl does, and its proxy is used", a
   );
   assert.equal(stdout, "OK\n", stderr);
   assert.ok(connections >= 4, `${connections} connections`);
-  assert.match(await plugin(`status --kubeconfig ${file}`), /apps\/first/);
+  assert.match(await plugin(`status --kubeconfig ${file}`), /plugin\/first/);
 });
 
 test("etcdctl gets the credentials in private files and variables, which a signal removes", async () => {
@@ -190,7 +197,7 @@ test("a terminal gets escape sequences as text, and a pipe gets the exact bytes"
   const onTerminal = asUser([
     "script",
     "-qec",
-    "kubectl etcdlike etcdctl -n apps -- get planted-key",
+    `kubectl etcdlike etcdctl -n ${namespace} -- get planted-key`,
     "/dev/null",
   ]);
   assert.equal(
@@ -277,7 +284,7 @@ test("status names a failing backup, until the schedule works again", async (t) 
   );
   assert.match(await plugin("logs first --jobs"), /^doomed-take-\S+ .*(signature|403)/im);
   await keys(minio.secretKey);
-  await first.until("the schedule works", async () => (await statusPage()).problems.length === 0);
+  await untilNoProblem();
   await first.kubectl("patch", "elss/often", "--type=merge", "-p", '{"spec":{"schedule":"0 0 1 1 *"}}');
 });
 
@@ -335,7 +342,7 @@ test("status names an update that waits for a fenced member, and logs follows th
     new RegExp(`while ${fenced} is not healthy: it is listed in spec.fencedMembers`),
   );
   t.diagnostic(text);
-  assert.match(advice.join(), new RegExp(`unfence first -n apps ${fenced}`));
+  assert.match(advice.join(), new RegExp(`unfence first -n ${namespace} ${fenced}`));
   assert.match(await plugin(`unfence first ${fenced}`), /is healthy/);
   await first.ready();
   const between = await first.podUids();
@@ -344,7 +351,7 @@ test("status names an update that waits for a fenced member, and logs follows th
 
   const starts = () =>
     following.stdout.split("\n").filter((line) => line.includes("ready to serve client requests"));
-  await eventually("three starts are logged", () => new Set(starts()).size === 3);
+  await poll("three starts are logged", async () => new Set(starts()).size === 3);
   following.child.kill("SIGINT");
   assert.equal((await following.finished).code, 130);
   assert.equal(starts().length, 3, "no line is repeated");
@@ -359,28 +366,28 @@ test("status names an update that waits for a fenced member, and logs follows th
 });
 
 test("status names a store near its quota, and a snapshot of it passes through the forwarded port", async (t) => {
-  for (let i = 0; i < 14; i++)
-    assert.equal((await typed(start(`etcdctl first -- put big/${i}`), "x".repeat(1_000_000))).stdout, "OK\n");
+  for (let i = 0; i < 10; i++)
+    assert.equal((await typed(start(`etcdctl first -- put big/${i}`), "x".repeat(1_400_000))).stdout, "OK\n");
   t.diagnostic((await untilProblem("NearQuota", /takes [\d.]+ MiB, [789]\d% of its quota of 16 MiB/)).text);
   await etcdctl("snapshot save saved.db");
   assert.ok((await stat(join(userFolder, "saved.db"))).size > 14_000_000);
 });
 
 test("a cluster with certificates that are not valid for 127.0.0.1 is reached, and restored from a survivor", async () => {
-  const second = new Subject("apps", "second");
+  const second = new Subject(namespace, "second");
   const pki = createPki();
   const validity = { notBeforeMs: Date.now() - 60 * minutes, notAfterMs: Date.now() + 600 * minutes };
   const ca = await pki.makeAuthority("own", validity);
   const { certPem, keyPem } = await pki.issue(ca, {
     commonName: "given",
-    hosts: ["*.second-peer.apps.svc"],
+    hosts: [`*.second-peer.${namespace}.svc`],
     ...validity,
   });
   await second.applySecret("given", { "tls.crt": certPem, "tls.key": keyPem, "ca.crt": ca.certPem });
   const tls = { client: { mode: "Mutual", source: "Secret", secretName: "given" } };
   await second.apply("EtcdLikeCluster", "second", { replicas: 1, storage: { size: "1Gi" }, tls });
   await second.ready();
-  await assertFails("status", /name one of the clusters in namespace apps: first, second/, 2);
+  await assertFails("status", /name one of the clusters in namespace plugin: first, second/, 2);
   assert.match(
     await plugin("status second"),
     /Client certificates are valid until .*\n.*Renew the certificate in Secret given/,
@@ -391,18 +398,6 @@ test("a cluster with certificates that are not valid for 127.0.0.1 is reached, a
   assert.equal(await plugin("etcdctl second -- get a"), "a\n1\n");
   await second.kubectl("delete", "elc/second");
 });
-
-/** Returns the names of the files in a new report, and all their text. */
-async function report(name: string) {
-  const { file, files, omitted } = JSON.parse(
-    await plugin(`report first --file ${name} --request-timeout 10s -o json`),
-  );
-  return {
-    files: files as string[],
-    omitted: omitted as string[],
-    text: await run("tar", "-xzOf", join(userFolder, file)),
-  };
-}
 
 test("report holds objects, logs and metrics, and no secret, key or value", async () => {
   await put("planted-key", "planted-value");
@@ -425,41 +420,4 @@ test("report holds objects, logs and metrics, and no secret, key or value", asyn
   for (const encoded of secrets)
     assert.ok(!text.includes(encoded) && !text.includes(Buffer.from(encoded, "base64").toString()));
   await assertFails("report first --file healthy.tar.gz", /already exists/);
-});
-
-test("status names a lost member, and then the lost quorum", async (t) => {
-  const operatorNode = await kubectl(
-    "get",
-    "pods",
-    "-n",
-    "system",
-    "-o",
-    "jsonpath={.items[0].spec.nodeName}",
-  );
-  const [one, two] = (await first.pods()).filter(({ spec }) => spec.nodeName !== operatorNode);
-  assert.ok(one && two);
-  const lost = ({ metadata, spec }: typeof one) => `${metadata.name}.*its node ${spec.nodeName} is not ready`;
-  await loseNode(nodeOf(one));
-  const member = await untilProblem("MemberDown", new RegExp(lost(one)));
-  t.diagnostic(member.text);
-  assert.match(
-    member.text,
-    /State: +Degraded.*One more failure would break quorum.*the operator replaces it after/s,
-  );
-  assert.equal(await valueAt("app/a"), "before");
-
-  await loseNode(nodeOf(two));
-  const quorum = await untilProblem(
-    "QuorumLost",
-    new RegExp(`Quorum is lost(?=.*${lost(one)})(?=.*${lost(two)})`),
-  );
-  t.diagnostic(quorum.text);
-  assert.match(quorum.text, /State: +Unavailable.*Do not delete any PVC.*--survivor.*--latest/s);
-  assert.match(
-    await plugin("restore first --latest --dry-run"),
-    /the latest state in the continuous archive/,
-  );
-  const { files, omitted } = await report("lost.tar.gz");
-  assert.equal(files.filter((path) => path.startsWith("metrics/")).length, 1);
-  assert.ok(omitted.some((line) => line.startsWith(`logs/members/${one.metadata.name}.log: `)));
 });

@@ -7,8 +7,9 @@ import { join } from "node:path";
 import { after, before, type TestContext, test } from "node:test";
 import { helmFor } from "../k8s/support/kubectl.ts";
 import { checkout, packageVersion } from "../release/version.ts";
-import { adminKubeconfig, bedDown, bedFolder, bedUp, nodes } from "./bed.ts";
+import { adminKubeconfig, bedFolder, nodes } from "./bed.ts";
 import { deleteCluster, firstCluster, kubectl, make, pods, status, untilReady } from "./first-cluster.ts";
+import { namespace, namespaceObjects } from "./namespaces.ts";
 import { LoopbackRegistry } from "./registry.ts";
 import { run } from "./shell.ts";
 
@@ -33,13 +34,11 @@ before(async () => {
   prefix = `${registry.address}/team`;
   env = await registry.startBuilder();
   await release(out);
-  await bedUp();
   for (const node of nodes) await registry.serve(node);
-  await kubectl("create", "namespace", "apps");
+  await make(...namespaceObjects(namespace));
 });
 after(async () => {
-  await registry.stop();
-  await bedDown();
+  await registry?.stop();
   await rm(folder, { recursive: true, force: true });
 });
 
@@ -102,7 +101,7 @@ async function useCluster(t: TestContext): Promise<void> {
   );
   assert.equal(await status("currentRelease"), version);
   assert.equal(
-    await kubectl("exec", "-n", "apps", "service/first-client", "--", "etcdctl", "put", "a", "b"),
+    await kubectl("exec", "-n", namespace, "service/first-client", "--", "etcdctl", "put", "a", "b"),
     "OK\n",
   );
   await deleteCluster();

@@ -1,30 +1,28 @@
 // The release of the chart is upgraded, rolled back, uninstalled and installed again while its cluster serves: the
 // members know nothing of it.
 import assert from "node:assert/strict";
-import { test } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
+import { after, before, test } from "node:test";
 import {
+  endpoints,
   firstCluster,
   kubectl,
   make,
   memberIds,
   pods,
-  startLoad,
   untilReady,
-  useBed,
   verifiedLoad,
 } from "./first-cluster.ts";
-import { chart, helm, installOperator, installRelease } from "./install.ts";
-import type { ClientLoad } from "./load.ts";
-
-/** Long enough for an operator that should not be there to show itself. */
-const watchMs = 15_000;
+import { chart, helm, installOperator, operatorPods } from "./install.ts";
+import { ClientLoad } from "./load.ts";
+import { namespace, operatorNamespace } from "./namespaces.ts";
+import { poll } from "./poll.ts";
 
 let load: ClientLoad | undefined;
 let running: readonly string[] = [];
 let members: readonly string[] = [];
 
-useBed(installOperator);
+before(() => installOperator());
+after(() => load?.stop());
 
 /** Every Pod, and how often its container started again. */
 async function lives(): Promise<readonly string[]> {
@@ -37,10 +35,17 @@ test("an upgrade and a rollback of the release restart no member", async (t) => 
   const sinceMs = performance.now();
   await make(firstCluster());
   await untilReady(t, "three members", sinceMs);
-  load = await startLoad();
+  load = await ClientLoad.start(endpoints);
   [running, members] = [await lives(), await memberIds()];
   await helm("upgrade", "one", chart, "--reuse-values", "--set", "workers=8");
-  const specs = await kubectl("get", "deployments", "-n", "system", "-o", "jsonpath={.items[*].spec}");
+  const specs = await kubectl(
+    "get",
+    "deployments",
+    "-n",
+    operatorNamespace,
+    "-o",
+    "jsonpath={.items[*].spec}",
+  );
   assert.match(specs, /--workers=8/);
   await helm("rollback", "one", "1");
   await untilReady(t, "after upgrade and rollback", performance.now());
@@ -49,17 +54,16 @@ test("an upgrade and a rollback of the release restart no member", async (t) => 
 
 test("without a release the members go on, and the next one takes them over", async (t) => {
   await helm("uninstall", "one");
-  assert.match(await kubectl("get", "crd", "-o", "name"), /etcdlikeclusters\.etcdlike\.io/);
-  assert.match(await kubectl("get", "elc,elm", "-n", "apps", "-o", "name"), /first/);
+  assert.match(await kubectl("get", "elc,elm", "-n", namespace, "-o", "name"), /first/);
   assert.deepEqual(await lives(), running);
   const [lost] = await pods();
   assert.ok(lost);
-  await kubectl("delete", "pod", lost.metadata.name, "-n", "apps");
-  await sleep(watchMs);
+  await kubectl("delete", "pod", lost.metadata.name, "-n", namespace);
+  await poll("the operator has exited", async () => (await operatorPods()).length === 0);
   assert.equal((await pods()).length, 2, "nobody is there to bring the Pod back");
 
   const sinceMs = performance.now();
-  await installRelease();
+  await installOperator();
   await untilReady(t, "the Pod that was missing", sinceMs, async () => (await pods()).length === 3);
   assert.deepEqual(await memberIds(), members);
   const others = (await lives()).filter((life) => running.includes(life));

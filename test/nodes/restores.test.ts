@@ -1,8 +1,7 @@
 // In-place restores and a deletion on three real nodes, under a numbered writer: the archive gets the last acknowledged write,
 // the revision never goes back, and a rejected login stops no member.
 import assert from "node:assert/strict";
-import { after, test } from "node:test";
-import { eventually } from "../../node/lib/testing/eventually.ts";
+import { after, before, test } from "node:test";
 import { succeeding } from "../e2e/archive/support.ts";
 import { type Minio, startMinio } from "../tools/minio.ts";
 import { gatewayOf } from "./addresses.ts";
@@ -14,19 +13,19 @@ import {
   get,
   kubectl,
   make,
-  minutes,
   resource,
   status,
-  useBed,
 } from "./first-cluster.ts";
 import { installOperator } from "./install.ts";
 import { ClientLoad } from "./load.ts";
+import { namespace } from "./namespaces.ts";
+import { poll } from "./poll.ts";
 import { Subject } from "./subject.ts";
 
-const first = new Subject("apps", "first");
+const first = new Subject(namespace, "first");
 let minio: Minio;
 
-useBed(async () => {
+before(async () => {
   await installOperator();
   minio = await startMinio(gatewayOf("ipv4"));
   const destination = { s3: await first.useBucket(minio) };
@@ -64,13 +63,13 @@ async function assertArchivesAll(stop: () => Promise<void>): Promise<number> {
   const [timeline, members] = [await status("archive.timeline"), await endpoints()];
   const load = await ClientLoad.start(async () => members);
   try {
-    await eventually("the writer runs", async () => load.acknowledged.length >= 20, minutes);
+    await poll("the writer runs", async () => load.acknowledged.length >= 20);
     await stop();
   } finally {
     await load.stop();
   }
   const place = [
-    `s3://${minio.bucket}/apps.first.archive`,
+    `s3://${minio.bucket}/${namespace}.first.archive`,
     `--s3-endpoint=${minio.endpoint}`,
     "--s3-path-style",
   ];
@@ -81,7 +80,7 @@ async function assertArchivesAll(stop: () => Promise<void>): Promise<number> {
     load.acknowledged.filter(({ key }) => !archived.has(key)),
     [],
   );
-  assert.doesNotMatch(await kubectl("get", "events", "-n", "apps"), /LastWritesNotArchived/);
+  assert.doesNotMatch(await kubectl("get", "events", "-n", namespace), /LastWritesNotArchived/);
   return load.acknowledged.length;
 }
 
@@ -107,7 +106,7 @@ test("the archive has the last write that was acknowledged before the cluster's 
 });
 
 test("a rejected login stops no member, and a restore that resets root's password recovers the cluster", async () => {
-  const locked = new Subject("apps", "locked");
+  const locked = new Subject(namespace, "locked");
   const ctl = (words: string) => etcdctl(words.split(" "), { cluster: "locked" });
   const fromSurvivor = { clusterRef: { name: "locked" }, consent: "locked", survivor: {} };
   await locked.applySecret("login", { username: "root", password: "first" });

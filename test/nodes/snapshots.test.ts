@@ -4,11 +4,12 @@ import assert from "node:assert/strict";
 import { mkdtemp, access as reach, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { after, type TestContext, test } from "node:test";
-import { eventually } from "../../node/lib/testing/eventually.ts";
+import { after, before, type TestContext, test } from "node:test";
+import type { Snapshot } from "../../operator/model/snapshot-objects.ts";
 import { type Minio, startMinio } from "../tools/minio.ts";
 import { toolPath } from "../tools/toolchain.ts";
 import { gatewayOf } from "./addresses.ts";
+import { list } from "./api.ts";
 import { bedEtcdUrl } from "./bed.ts";
 import {
   condition,
@@ -16,23 +17,24 @@ import {
   firstCluster,
   folderOf,
   get,
+  isGone,
   kubectl,
   make,
   memberNames,
-  minutes,
   resource,
   status,
   untilReady,
-  useBed,
   wipeDisks,
 } from "./first-cluster.ts";
 import { installOperator } from "./install.ts";
+import { namespace } from "./namespaces.ts";
+import { poll } from "./poll.ts";
 import { run } from "./shell.ts";
 
 let minio: Minio;
 let folder: string;
 
-useBed(async () => {
+before(async () => {
   await installOperator();
   folder = await mkdtemp(join(tmpdir(), "etcdlike-snapshots-"));
   minio = await startMinio(gatewayOf("ipv4"));
@@ -44,7 +46,7 @@ after(async () => {
 
 async function until(t: TestContext, what: string, isTrue: string): Promise<void> {
   const sinceMs = performance.now();
-  await kubectl("wait", `--for=condition=${isTrue}`, what, "-n", "apps", "--timeout=8m");
+  await kubectl("wait", `--for=condition=${isTrue}`, what, "-n", namespace, "--timeout=8m");
   t.diagnostic(`${what} ${isTrue} after ${((performance.now() - sinceMs) / 1000).toFixed(1)} s`);
 }
 
@@ -62,7 +64,7 @@ const s3 = () => ({
 test("a cluster whose members demand certificates is Ready", async (t) => {
   const stringData = { AWS_ACCESS_KEY_ID: minio.accessKey, AWS_SECRET_ACCESS_KEY: minio.secretKey };
   const storage = { accessModes: ["ReadWriteOnce"], resources: { requests: { storage: "1Gi" } } };
-  const metadata = (name: string) => ({ name, namespace: "apps" });
+  const metadata = (name: string) => ({ name, namespace: namespace });
   await make(
     { apiVersion: "v1", kind: "Secret", metadata: metadata("keys"), stringData },
     { apiVersion: "v1", kind: "PersistentVolumeClaim", metadata: metadata("backups"), spec: storage },
@@ -102,23 +104,19 @@ test("a schedule puts snapshots on a volume, and what it deletes is gone there",
       },
     });
   await make(schedule(false));
-  const names = async () => {
-    const text = await kubectl("get", "els", "-n", "apps", "-l", "etcdlike.io/schedule=often", "-o", "name");
-    return text.trim().split("\n").filter(Boolean);
-  };
-  const first = await eventually("the first is there", async () => (await names())[0], 3 * minutes);
-  await kubectl("wait", "--for=condition=Verified", first, "-n", "apps", "--timeout=5m");
-  const uri = await get(first.replace(".etcdlike.io", ""), ".status.artifact.uri");
+  const names = async () =>
+    (await list<Snapshot>(namespace, "els", "etcdlike.io/schedule=often")).map(
+      ({ metadata }) => `els/${metadata.name}`,
+    );
+  const first = await poll("the first is there", async () => (await names())[0]);
+  await kubectl("wait", "--for=condition=Verified", first, "-n", namespace, "--timeout=5m");
+  const uri = await get(first, ".status.artifact.uri");
   const path = join(await folderOf("backups"), uri.replace("pvc://backups/", ""));
   await reach(path);
-  await eventually(
-    "the second takes its place",
-    async () => {
-      const now = await names();
-      return now.length === 1 && now[0] !== first;
-    },
-    6 * minutes,
-  );
+  await poll("the second takes its place", async () => {
+    const now = await names();
+    return now.length === 1 && now[0] !== first;
+  });
   await assert.rejects(reach(path), /ENOENT/);
   await make(schedule(true));
   t.diagnostic(`kept: ${(await names()).join()}`);
@@ -132,7 +130,7 @@ test("a new cluster begins with the snapshot", async (t) => {
   assert.equal(values.trim().split("\n").length, 20);
   const { header } = JSON.parse(await etcdctl(["get", "key7", "-w", "json"], second));
   assert.ok(header.revision > 1_000_000_000, "nobody takes the new history for the old one");
-  await kubectl("delete", "elc", "second", "-n", "apps");
+  await kubectl("delete", "elc", "second", "-n", namespace);
 });
 
 /** One member that begins with what is named. */
@@ -143,18 +141,12 @@ function beginning(name: string, restoreFrom: object): object {
 }
 
 async function untilRefused(cluster: string, why: string): Promise<void> {
-  await eventually(
-    `it is refused: ${why}`,
-    async () => {
-      const conditions = JSON.parse(
-        (await get(`elc/${cluster}`, ".status.conditions")) || "[]",
-      ) as Condition[];
-      const says = (type: string) =>
-        conditions.some((one) => one.type === type && one.status === "False" && one.message.includes(why));
-      return says("Ready") && says("Progressing");
-    },
-    5 * minutes,
-  );
+  await poll(`it is refused: ${why}`, async () => {
+    const conditions = JSON.parse((await get(`elc/${cluster}`, ".status.conditions")) || "[]") as Condition[];
+    const says = (type: string) =>
+      conditions.some((one) => one.type === type && one.status === "False" && one.message.includes(why));
+    return says("Ready") && says("Progressing");
+  });
 }
 
 interface Condition {
@@ -174,11 +166,8 @@ test("one byte changed in the store: no cluster begins with it, and none that tr
   const third = beginning("third", { snapshotRef: { name: "one" } });
   await make(third);
   await untilRefused("third", "the artifact is refused");
-  await kubectl("delete", "elc", "third", "-n", "apps");
-  await eventually("nothing is left of it", async () => {
-    const left = ["get", "elm,pods,pvc", "-n", "apps", "-l", "etcdlike.io/cluster=third", "-o", "name"];
-    return (await kubectl(...left)).trim() === "";
-  });
+  await kubectl("delete", "elc", "third", "-n", namespace);
+  await poll("nothing is left of it", () => isGone("third", "elm", "pods", "pvc"));
   await make(third);
   await untilRefused("third", "the artifact is refused");
 
@@ -191,23 +180,19 @@ test("one byte changed in the store: no cluster begins with it, and none that tr
   t.diagnostic(`a file of etcd instead: Ready after ${((performance.now() - sinceMs) / 1000).toFixed(1)} s`);
   const counted = ["get", "/registry/", "--prefix", "--count-only", "-w", "fields"];
   assert.match(await etcdctl(counted, { cluster: "third" }), /"Count" : [1-9]/);
-  await kubectl("delete", "elc", "third", "-n", "apps");
+  await kubectl("delete", "elc", "third", "-n", namespace);
 
-  await kubectl("annotate", "els", "one", "-n", "apps", "etcdlike.io/verify=again");
+  await kubectl("annotate", "els", "one", "-n", namespace, "etcdlike.io/verify=again");
   await until(t, "els/one", "Verified=False");
   await make(beginning("fourth", { snapshotRef: { name: "one" } }));
   await untilRefused("fourth", "EtcdLikeSnapshot one is damaged");
-  await kubectl("delete", "elc", "fourth", "-n", "apps");
+  await kubectl("delete", "elc", "fourth", "-n", namespace);
 });
 
 /** Until the status says so. */
 async function loseDisks(members: readonly string[]): Promise<void> {
   await wipeDisks(members);
-  await eventually(
-    "the quorum is lost",
-    async () => (await condition("Available", "reason")) === "QuorumLost",
-    3 * minutes,
-  );
+  await poll("the quorum is lost", async () => (await condition("Available", "reason")) === "QuorumLost");
 }
 
 /** The restore is over, and three members vote again. */
@@ -229,7 +214,16 @@ test("a cluster that lost two of its three disks is restored in place, its old v
   await untilRestored(t, "elr/back", sinceMs);
   assert.equal(await valueAt("key7"), "value7");
   assert.equal(await valueAt("later"), "");
-  const kept = await kubectl("get", "pvc", "-n", "apps", "-l", "etcdlike.io/quarantined=true", "-o", "name");
+  const kept = await kubectl(
+    "get",
+    "pvc",
+    "-n",
+    namespace,
+    "-l",
+    "etcdlike.io/quarantined=true",
+    "-o",
+    "name",
+  );
   for (const name of old) assert.ok(kept.includes(`data-${name}`), kept);
 });
 
@@ -244,6 +238,14 @@ test("two disks are lost again, and the cluster goes on with what the third memb
   await untilRestored(t, "elr/rescue", sinceMs);
   assert.equal(await valueAt("after"), "the restore");
   assert.equal(await valueAt("key7"), "value7");
-  const kept = await kubectl("get", "pvc", `data-${left}`, "-n", "apps", "-o", "jsonpath={.metadata.labels}");
+  const kept = await kubectl(
+    "get",
+    "pvc",
+    `data-${left}`,
+    "-n",
+    namespace,
+    "-o",
+    "jsonpath={.metadata.labels}",
+  );
   assert.match(kept, /"etcdlike.io\/quarantined":"true"/);
 });

@@ -1,21 +1,19 @@
 // One cluster on the three nodes, in any namespace, used as an application does: through its binding Secret.
+
 import assert from "node:assert/strict";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { eventually } from "../../node/lib/testing/eventually.ts";
 import type { Cluster } from "../../operator/model/objects.ts";
 import { kubectlFor } from "../k8s/support/kubectl.ts";
 import type { Minio } from "../tools/minio.ts";
 import { toolPath } from "../tools/toolchain.ts";
 import { inUrl } from "./addresses.ts";
+import { list, read } from "./api.ts";
 import { adminKubeconfig, bedFolder } from "./bed.ts";
-import { kubectl, make, minutes, type Pod } from "./first-cluster.ts";
+import { kubectl, make, type Pod } from "./first-cluster.ts";
+import { operatorNamespace } from "./namespaces.ts";
+import { hangMs, poll } from "./poll.ts";
 import { run } from "./shell.ts";
-
-/** Only tells a hang from slowness. */
-const timeoutMs = 12 * minutes;
-/** Several clusters share the machine, and each look starts a kubectl. */
-const pollMs = 1_500;
 
 export type Entries = Readonly<Record<string, string>>;
 
@@ -34,8 +32,8 @@ export class Subject {
     return kubectl("-n", this.namespace, ...args);
   }
 
-  async read<T>(what: string): Promise<T> {
-    return JSON.parse(await this.kubectl("get", what, "-o", "json")) as T;
+  read<T>(what: string): Promise<T> {
+    return read(this.namespace, what);
   }
 
   cluster(): Promise<Cluster> {
@@ -71,9 +69,8 @@ export class Subject {
     await this.kubectl("patch", "elc", this.name, "--type=merge", "-p", JSON.stringify({ spec }));
   }
 
-  async pods(): Promise<readonly Pod[]> {
-    const text = await this.kubectl("get", "pods", "-l", `etcdlike.io/cluster=${this.name}`, "-o", "json");
-    return (JSON.parse(text) as { items: Pod[] }).items;
+  pods(): Promise<readonly Pod[]> {
+    return list(this.namespace, "pods", `etcdlike.io/cluster=${this.name}`);
   }
 
   async podUids(): Promise<readonly string[]> {
@@ -90,7 +87,7 @@ export class Subject {
   /** Waits as `kubectl wait` does. An error describes the namespace. */
   async waitFor(what: string, condition = "Ready"): Promise<void> {
     await this.described(`${what} ${condition}`, async () => {
-      await this.kubectl("wait", `--for=condition=${condition}`, what, `--timeout=${timeoutMs}ms`);
+      await this.kubectl("wait", `--for=condition=${condition}`, what, `--timeout=${hangMs}ms`);
     });
   }
 
@@ -99,9 +96,7 @@ export class Subject {
   }
 
   async until(what: string, isSo: () => Promise<boolean>): Promise<void> {
-    const ask = async () =>
-      (await isSo()) || new Promise<boolean>((resolve) => setTimeout(resolve, pollMs, false));
-    await this.described(what, () => eventually(what, ask, timeoutMs));
+    await this.described(what, () => poll(what, isSo));
   }
 
   async condition(type: string): Promise<string> {
@@ -149,17 +144,11 @@ export class Subject {
         ["-n", this.namespace, "get", "etcdlike,pods,pvc", "-o", "wide"],
         ["-n", this.namespace, "get", "elc,els,elr,elu", "-o", "jsonpath={.items[*].status}"],
         ["-n", this.namespace, "get", "events", "--field-selector=involvedObject.kind=EtcdLikeCluster"],
-        ["-n", "system", "logs", "deployments/one-etcdlike-operator", "--tail=20"],
+        ["-n", operatorNamespace, "logs", "deployments/one-etcdlike-operator", "--tail=20"],
       ].map(async (args) => (await cli.attempt(...args)).stdout);
       throw new Error(`${this.namespace}/${this.name}: ${what}\n${(await Promise.all(parts)).join("\n")}`, {
         cause,
       });
     }
   }
-}
-
-/** Creates the namespace. */
-export async function subjectIn(namespace: string, name: string): Promise<Subject> {
-  await make({ apiVersion: "v1", kind: "Namespace", metadata: { name: namespace } });
-  return new Subject(namespace, name);
 }

@@ -4,10 +4,11 @@ import assert from "node:assert/strict";
 import type { TestContext } from "node:test";
 import { scratchFolder } from "../../node/lib/testing/scratch.ts";
 import type { Cluster } from "../../operator/model/objects.ts";
+import { admissionPolicy } from "./admission.ts";
 import { EtcdChart, etcdChart } from "./etcd-chart.ts";
 import { kubectl, make } from "./first-cluster.ts";
 import { Guide, type Reader, type Section } from "./guide.ts";
-import { Subject, subjectIn } from "./subject.ts";
+import { Subject } from "./subject.ts";
 
 const name = "shop-etcd";
 const holdAnnotation = "example.com/hold-phases";
@@ -27,22 +28,7 @@ export function installPhaseHold(): Promise<void> {
     resources: ["etcdlikeclusters/status"],
   };
   const expression = `${phaseOf("object")} == ${phaseOf("oldObject")} || !(${phaseOf("oldObject")} in ${held})`;
-  const common = { apiVersion: "admissionregistration.k8s.io/v1", metadata: { name: "hold-phases" } };
-  return make(
-    {
-      ...common,
-      kind: "ValidatingAdmissionPolicy",
-      spec: {
-        matchConstraints: { resourceRules: [rule] },
-        validations: [{ expression, message: "the test holds this phase" }],
-      },
-    },
-    {
-      ...common,
-      kind: "ValidatingAdmissionPolicyBinding",
-      spec: { policyName: "hold-phases", validationActions: ["Deny"] },
-    },
-  );
+  return make(...admissionPolicy("hold-phases", rule, expression));
 }
 
 export class Takeover {
@@ -82,7 +68,7 @@ export class Takeover {
 
   /** Creates what the page expects the reader to have. */
   async install(...flags: readonly string[]): Promise<void> {
-    const { namespace } = await subjectIn(this.subject.namespace, name);
+    const { namespace } = this.subject;
     this.#t.after(() => kubectl("delete", "namespace", namespace, "--wait=false"));
     const spec = { accessModes: ["ReadWriteOnce"], resources: { requests: { storage: "1Gi" } } };
     await make({

@@ -1,6 +1,6 @@
 // Shows where the time goes while a cluster forms and heals: the operator's actions, and the start of every member.
 import assert from "node:assert/strict";
-import { type TestContext, test } from "node:test";
+import { before, type TestContext, test } from "node:test";
 import {
   firstCluster,
   kubectl,
@@ -10,11 +10,11 @@ import {
   pods,
   status,
   untilReady,
-  useBed,
 } from "./first-cluster.ts";
 import { installOperator } from "./install.ts";
+import { namespace, operatorNamespace } from "./namespaces.ts";
 
-useBed(installOperator);
+before(() => installOperator());
 
 type Moment = readonly [atMs: number, text: string];
 
@@ -38,12 +38,12 @@ async function timeline(
   await change();
   await untilReady(t, what, sinceMs, async () => (await isOver()) && (await status("votingMembers")) === "3");
   const moments: Moment[] = [];
-  for (const [atMs, line] of await logOf("-n", "system", "deployments/one-etcdlike-operator")) {
+  for (const [atMs, line] of await logOf("-n", operatorNamespace, "deployments/one-etcdlike-operator")) {
     const { msg, kind, action, member, error } = JSON.parse(line) as Readonly<Record<string, unknown>>;
     moments.push([atMs, ["operator:", msg, kind ?? action, member, error].filter(Boolean).join(" ")]);
   }
   for (const name of podNames(await pods())) {
-    const log = await logOf("-n", "apps", name);
+    const log = await logOf("-n", namespace, name);
     const [first, ready] = [log[0], log.find(([, line]) => line.includes("ready to serve client requests"))];
     assert.ok(first !== undefined && ready !== undefined, `${name} has started`);
     moments.push([first[0], `${name}: first log line`], [ready[0], `${name}: serves`]);
@@ -58,6 +58,7 @@ test("a new cluster", (t) => timeline(t, "three members", () => make(firstCluste
 
 test("a deleted Pod and volume", async (t) => {
   const [victim = ""] = podNames(await pods());
-  const remove = () => kubectl("delete", `pvc/data-${victim}`, `pod/${victim}`, "-n", "apps", "--wait=false");
+  const remove = () =>
+    kubectl("delete", `pvc/data-${victim}`, `pod/${victim}`, "-n", namespace, "--wait=false");
   await timeline(t, "a replacement", remove, async () => !(await memberNames()).includes(victim));
 });

@@ -1,31 +1,31 @@
-// Certificates on real nodes, where kubelets take their time: a cluster whose members and clients use mutual TLS, and
+// Certificates on real nodes: a cluster whose members and clients use mutual TLS, and
 // everything about its certificates replaced under a client that writes all the time.
 import assert from "node:assert/strict";
-import { test } from "node:test";
+import { after, before, test } from "node:test";
 import { connect } from "node:tls";
-import { eventually } from "../../node/lib/testing/eventually.ts";
 import {
   access,
   condition,
+  endpoints,
   firstCluster,
   kubectl,
   make,
-  minutes,
   pods,
-  startLoad,
   status,
   untilReady,
-  useBed,
   verifiedLoad,
 } from "./first-cluster.ts";
 import { installOperator } from "./install.ts";
-import type { Access, ClientLoad } from "./load.ts";
+import { type Access, ClientLoad } from "./load.ts";
+import { namespace } from "./namespaces.ts";
+import { minutes, poll } from "./poll.ts";
 
 const fingerprint = /^[0-9A-F:]{95}$/;
 
 let load: ClientLoad | undefined;
 
-useBed(installOperator);
+before(() => installOperator());
+after(() => load?.stop());
 
 /** The certificate that a member shows on a port to somebody with this access; why not, otherwise. */
 function shown(
@@ -57,7 +57,7 @@ async function allShown(): Promise<string[]> {
   const found: string[] = [];
   for (const { metadata, status: at } of await pods()) {
     const { name } = metadata;
-    const peer = { ...(await access(`${name}-peer-tls`)), serverName: `${name}.first-peer.apps.svc` };
+    const peer = { ...(await access(`${name}-peer-tls`)), serverName: `${name}.first-peer.${namespace}.svc` };
     found.push(await shown(at.podIP ?? "", 2379, client), await shown(at.podIP ?? "", 2380, peer));
   }
   return found;
@@ -73,7 +73,7 @@ test("a cluster with mutual TLS between members and for clients is Ready", async
   await untilReady(t, "three members", sinceMs);
   assert.equal(await condition("CertificatesReady"), "True");
   for (const text of await allShown()) assert.match(text, fingerprint);
-  load = await startLoad(access);
+  load = await ClientLoad.start(endpoints, access);
 });
 
 test("who has no certificate of the side's own authority is refused", async () => {
@@ -86,7 +86,7 @@ test("who has no certificate of the side's own authority is refused", async () =
     await shown(host, 2379, { ...peer, caPem: client.caPem, serverName: client.serverName }),
     fingerprint,
   );
-  const name = `${pod.metadata.name}.first-peer.apps.svc`;
+  const name = `${pod.metadata.name}.first-peer.${namespace}.svc`;
   const asPeer = { ...client, caPem: peer.caPem, serverName: name };
   assert.doesNotMatch(await shown(host, 2380, asPeer), fingerprint);
 });
@@ -94,11 +94,9 @@ test("who has no certificate of the side's own authority is refused", async () =
 test("members show renewed certificates without a restart", async (t) => {
   const [before, uids] = [await allShown(), await podUids()];
   const sinceMs = performance.now();
-  await kubectl("annotate", "elc", "first", "-n", "apps", "etcdlike.io/rotate-certificates=1");
-  await eventually(
-    "every member shows another certificate on both sides",
-    async () => (await allShown()).every((now, i) => fingerprint.test(now) && now !== before[i]),
-    8 * minutes,
+  await kubectl("annotate", "elc", "first", "-n", namespace, "etcdlike.io/rotate-certificates=1");
+  await poll("every member shows another certificate on both sides", async () =>
+    (await allShown()).every((now, i) => fingerprint.test(now) && now !== before[i]),
   );
   await untilReady(t, "renewed everywhere", sinceMs);
   assert.deepEqual(await podUids(), uids);
@@ -108,7 +106,7 @@ test("a member that starts again is let in with the renewed certificates", async
   const [victim] = await pods();
   assert.ok(victim);
   const sinceMs = performance.now();
-  await kubectl("delete", "pod", victim.metadata.name, "-n", "apps", "--wait=false");
+  await kubectl("delete", "pod", victim.metadata.name, "-n", namespace, "--wait=false");
   await untilReady(t, "with another Pod", sinceMs, async () => {
     const now = (await pods()).find((pod) => pod.metadata.name === victim.metadata.name);
     return now !== undefined && now.metadata.uid !== victim.metadata.uid;
@@ -118,22 +116,18 @@ test("a member that starts again is let in with the renewed certificates", async
 test("other certificate authorities take over without a restart", async (t) => {
   const [before, uids] = [await access(), await podUids()];
   const sinceMs = performance.now();
-  await kubectl("annotate", "elc", "first", "-n", "apps", "etcdlike.io/rotate-authorities=1");
+  await kubectl("annotate", "elc", "first", "-n", namespace, "etcdlike.io/rotate-authorities=1");
   const phases = () => status("certificates[*].authorityPhase");
-  await eventually("both are being replaced", async () => (await phases()) === "Introducing Introducing");
-  await eventually("both have been", async () => (await phases()) === "Steady Steady", 25 * minutes);
+  await poll("both are being replaced", async () => (await phases()) === "Introducing Introducing");
+  await poll("both have been", async () => (await phases()) === "Steady Steady", 25 * minutes);
   await untilReady(t, "authorities replaced", sinceMs);
-  await eventually(
-    "members trust the new ones alone",
-    async () => {
-      const old = { ...before, caPem: (await access()).caPem };
-      const answers = await Promise.all(
-        (await pods()).map(({ status: at }) => shown(at.podIP ?? "", 2379, old)),
-      );
-      return answers.every((text) => !fingerprint.test(text));
-    },
-    8 * minutes,
-  );
+  await poll("members trust the new ones alone", async () => {
+    const old = { ...before, caPem: (await access()).caPem };
+    const answers = await Promise.all(
+      (await pods()).map(({ status: at }) => shown(at.podIP ?? "", 2379, old)),
+    );
+    return answers.every((text) => !fingerprint.test(text));
+  });
   assert.deepEqual(await podUids(), uids);
   for (const text of await allShown()) assert.match(text, fingerprint);
 });

@@ -1,14 +1,15 @@
-// `helm upgrade` from every released chart, and `helm rollback`, with that release's real images and a client that
+// `helm upgrade` from the last released chart, or in the full form from each, and `helm rollback`, with that release's real images and a client that
 // writes all the time. The members are updated last. From 0.2.0 on, the cluster has a continuous archive.
 import assert from "node:assert/strict";
 import { join } from "node:path";
-import { type TestContext, test } from "node:test";
-import { eventually } from "../../node/lib/testing/eventually.ts";
+import { before, type TestContext, test } from "node:test";
+import { isFull } from "../../node/lib/testing/mode.ts";
 import { scratchFolder } from "../../node/lib/testing/scratch.ts";
 import { firstRelease, isAtLeast020 } from "../../operator/model/releases.ts";
 import { checkout, packageVersion, releases } from "../release/version.ts";
 import { startMinio } from "../tools/minio.ts";
 import { gatewayOf } from "./addresses.ts";
+import { read, select } from "./api.ts";
 import { archiverPods, watchArchivers } from "./archiver.ts";
 import { importImage, nodes } from "./bed.ts";
 import {
@@ -18,30 +19,28 @@ import {
   get,
   kubectl,
   make,
-  type Pod,
   patchSpec,
   pods,
   startLoad,
   status,
   untilReady,
-  useBed,
   verifiedLoad,
 } from "./first-cluster.ts";
 import { releasedImages } from "./images.ts";
-import { chart, helm } from "./install.ts";
+import { chart, helm, operatorPods } from "./install.ts";
+import { namespace, namespaceObjects, operatorNamespace } from "./namespaces.ts";
+import { poll } from "./poll.ts";
 import { run } from "./shell.ts";
 import { Subject } from "./subject.ts";
 
-const first = new Subject("apps", "first");
+const first = new Subject(namespace, "first");
 
 const values = [
   "--set",
   "image.repository=localhost/etcdlike-operator,memberImage.repository=localhost/etcdlike",
 ];
 
-useBed(async () => {
-  for (const namespace of ["system", "apps"]) await kubectl("create", "namespace", namespace);
-});
+before(() => make(...namespaceObjects(namespace), ...namespaceObjects(operatorNamespace)));
 
 /**
  * Waits until the only operator Pod has this version, holds the Lease, and has written the cluster's status. `newCondition`
@@ -50,17 +49,8 @@ useBed(async () => {
 async function untilOperator(t: TestContext, version: string, newCondition: string): Promise<void> {
   const isCurrent = version === packageVersion();
   await untilReady(t, `operator ${version}`, performance.now(), async () => {
-    const { items } = JSON.parse(await kubectl("get", "pods", "-n", "system", "-o", "json")) as {
-      items: Pod[];
-    };
-    const holder = await kubectl(
-      "get",
-      "leases",
-      "-n",
-      "system",
-      "-o",
-      "jsonpath={.items[*].spec.holderIdentity}",
-    );
+    const items = await operatorPods();
+    const holder = select(await read(operatorNamespace, "leases"), ".items[*].spec.holderIdentity");
     const [pod] = items;
     return (
       items.length === 1 &&
@@ -93,7 +83,7 @@ async function untilArchivedBy(controller: "first-archive-" | "first-archiver-")
   );
 }
 
-for (const released of releases) {
+for (const released of isFull ? releases : releases.slice(-1)) {
   const { commit, version } = released;
   test(`the release ${commit} is upgraded and rolled back under a writer`, async (t) => {
     for (const archive of await releasedImages(released)) {
@@ -115,7 +105,7 @@ for (const released of releases) {
       await untilArchivedBy("first-archive-");
     }
     const scheduledCount = hasArchive ? await watchArchivers(t) : undefined;
-    const load = await startLoad();
+    const load = await startLoad(t);
     const running = await containers();
 
     await helm("upgrade", "one", chart, "--reuse-values");
@@ -132,19 +122,19 @@ for (const released of releases) {
     await helm("upgrade", "one", chart, ...values);
     await until(packageVersion());
     if (hasArchive) await untilArchivedBy("first-archiver-");
-    await kubectl("wait", "-n", "apps", "--for=condition=BindingsReady", "elc/first", "--timeout=5m");
-    await eventually("the volumes have their records", async () => {
+    await kubectl("wait", "-n", namespace, "--for=condition=BindingsReady", "elc/first", "--timeout=5m");
+    await poll("the volumes have their records", async () => {
       const records = await get("pvc", ".items[*].metadata.annotations.etcdlike\\.io/record");
       return records.split('"isOpen"').length - 1 === 3;
     });
     assert.deepEqual(await containers(), running, "no member was restarted");
     assert.equal(await get("elc/first", ".spec.version"), version);
     const release = commit === "82b1ff0" ? firstRelease : version;
-    assert.match(await kubectl("get", "elc", "-n", "apps"), new RegExp(`RELEASE\\n.* ${release}\\n$`));
+    assert.match(await kubectl("get", "elc", "-n", namespace), new RegExp(`RELEASE\\n.* ${release}\\n$`));
 
     if (release === firstRelease) {
       await patchSpec({ auth: { enabled: true } });
-      await eventually("it is reported", async () => (await condition("Ready", "reason")) === "MemberTooOld");
+      await poll("it is reported", async () => (await condition("Ready", "reason")) === "MemberTooOld");
       await patchSpec({ auth: null });
     }
     await patchSpec({ version: packageVersion() });
@@ -162,7 +152,8 @@ for (const released of releases) {
 
     await deleteCluster();
     await helm("uninstall", "one");
+    assert.match(await kubectl("get", "crd", "-o", "name"), /etcdlikeclusters\.etcdlike\.io/);
     await kubectl("delete", "-f", join(checkout, "crds"));
-    await kubectl("delete", "leases", "--all", "-n", "system");
+    await kubectl("delete", "leases", "--all", "-n", operatorNamespace);
   });
 }

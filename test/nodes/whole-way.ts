@@ -1,12 +1,12 @@
 // The way through the whole in other address families than IPv4 alone: members with certificates on three nodes,
 // clients of the Service, a member that is lost, a snapshot in S3, and a cluster in clear text that begins with it.
 import assert from "node:assert/strict";
-import { after, test } from "node:test";
-import { helmFor } from "../k8s/support/kubectl.ts";
+import { after, before, test } from "node:test";
+import { isFull } from "../../node/lib/testing/mode.ts";
 import { type Minio, startMinio } from "../tools/minio.ts";
 import { toolPath } from "../tools/toolchain.ts";
 import { type Addressing, families, gatewayOf, inUrl } from "./addresses.ts";
-import { adminKubeconfig, bedFolder, inside, nodes } from "./bed.ts";
+import { inside, nodes } from "./bed.ts";
 import {
   access,
   accessFiles,
@@ -22,25 +22,22 @@ import {
   startLoad,
   status,
   untilReady,
-  useBed,
   verifiedLoad,
 } from "./first-cluster.ts";
-import { installOperator } from "./install.ts";
+import { assertHelmTestPasses, installOperator } from "./install.ts";
+import { namespace } from "./namespaces.ts";
 import { run } from "./shell.ts";
 
 export function testWholeWay(addressing: Addressing): void {
   const services = { client: { ipFamilyPolicy: "PreferDualStack" } };
   let minio: Minio | undefined;
-  useBed(async () => {
+  before(async () => {
     await installOperator();
     minio = await startMinio(inUrl(gatewayOf(addressing)));
-  }, addressing);
+  });
   after(() => minio?.stop());
 
-  test("helm test passes", async () => {
-    const helm = await helmFor(adminKubeconfig, bedFolder);
-    assert.match(await helm("test", "one", "--namespace", "system", "--timeout", "3m"), /Phase:\s+Succeeded/);
-  });
+  test("helm test passes", assertHelmTestPasses);
 
   test("three members with certificates are Ready on three nodes", async (t) => {
     const sinceMs = performance.now();
@@ -60,8 +57,11 @@ export function testWholeWay(addressing: Addressing): void {
     await writeAndReadAtService("first", addressing, "https", flags);
   });
 
+  // In what follows, dual-stack nodes differ little from those with IPv4 alone.
+  if (addressing === "dual" && !isFull) return;
+
   test("a member whose process is killed runs again, and no write failed", async (t) => {
-    const load = await startLoad(access);
+    const load = await startLoad(t, access);
     const ids = await memberIds();
     const leader = await status("leader");
     const victim = (await pods()).find(({ metadata }) => metadata.name === leader);
@@ -80,17 +80,17 @@ export function testWholeWay(addressing: Addressing): void {
     const s3 = { bucket, endpoint, forcePathStyle: true, credentialsSecretRef: { name: "keys" } };
     await make(
       {
-        ...{ apiVersion: "v1", kind: "Secret", metadata: { name: "keys", namespace: "apps" } },
+        ...{ apiVersion: "v1", kind: "Secret", metadata: { name: "keys", namespace: namespace } },
         stringData: credentials,
       },
       resource("EtcdLikeSnapshot", "one", { clusterRef: { name: "first" }, destination: { s3 } }),
     );
-    await kubectl("wait", "--for=condition=Verified", "els/one", "-n", "apps", "--timeout=8m");
+    await kubectl("wait", "--for=condition=Verified", "els/one", "-n", namespace, "--timeout=8m");
     const bootstrap = { restoreFrom: { snapshotRef: { name: "one" } } };
     await make(
       resource("EtcdLikeCluster", "second", { replicas: 1, storage: { size: "1Gi" }, services, bootstrap }),
     );
-    await kubectl("wait", "--for=condition=Ready", "elc/second", "-n", "apps", "--timeout=8m");
+    await kubectl("wait", "--for=condition=Ready", "elc/second", "-n", namespace, "--timeout=8m");
     await writeAndReadAtService("second", addressing, "http", []);
   });
 }

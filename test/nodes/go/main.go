@@ -112,7 +112,12 @@ func fill(client *clientv3.Client) {
 	for lane := range 100 {
 		group.Go(func() {
 			for i := range 32 {
-				must(client.Put(context.Background(), fmt.Sprintf("fill/%d/%d", lane, i), "x"))
+				// So many writes at once can time out on a busy machine. Only their number matters.
+				for {
+					if _, err := client.Put(context.Background(), fmt.Sprintf("fill/%d/%d", lane, i), "x"); err == nil {
+						break
+					}
+				}
 			}
 		})
 	}

@@ -1,0 +1,90 @@
+// Nodes without zones are drained under a client that writes all the time, and no write fails.
+import assert from "node:assert/strict";
+import { before, test } from "node:test";
+import { isFull } from "../../node/lib/testing/mode.ts";
+import { kubectlFor, type Outcome } from "../k8s/support/kubectl.ts";
+import { adminKubeconfig, nodes } from "./bed.ts";
+import {
+  firstCluster,
+  kubectl,
+  make,
+  nodeOf,
+  pods,
+  startLoad,
+  status,
+  untilReady,
+  verifiedLoad,
+} from "./first-cluster.ts";
+import { assertReplaced } from "./healing.ts";
+import { installOperator } from "./install.ts";
+import { namespace } from "./namespaces.ts";
+import { poll } from "./poll.ts";
+
+before(async () => {
+  await kubectl("label", "nodes", "--all", "topology.kubernetes.io/zone-");
+  await installOperator();
+});
+
+async function drain(node: string, timeoutSeconds: number): Promise<Outcome> {
+  const flags = ["--ignore-daemonsets", "--delete-emptydir-data", "--force", `--timeout=${timeoutSeconds}s`];
+  return (await kubectlFor(adminKubeconfig)).attempt("drain", node, ...flags);
+}
+
+async function podOf(member: string) {
+  return (await pods()).find(({ metadata }) => metadata.name === member);
+}
+
+test("without zones, a new member also goes to a node that has no other", async (t) => {
+  await make(firstCluster());
+  await untilReady(t, "three members", performance.now());
+  await assertReplaced(t, "a deleted Pod and volume", ({ metadata: { name } }) =>
+    kubectl("delete", `pvc/data-${name}`, `pod/${name}`, "-n", namespace, "--wait=false"),
+  );
+});
+
+test("draining nodes in turn waits for the quorum, and no write fails", async (t) => {
+  const load = await startLoad(t);
+  const leader = await podOf(await status("leader"));
+  assert.ok(leader);
+  // The leader's own node comes first: later ones may have none of the members of before.
+  const ofLeader = nodeOf(leader);
+  for (const node of [ofLeader, ...(isFull ? nodes.filter((one) => one !== ofLeader) : [])]) {
+    const sinceMs = performance.now();
+    const { code, stderr } = await drain(node.name, 600);
+    assert.equal(code, 0, stderr);
+    const drainedMs = performance.now();
+    t.diagnostic(`drain of ${node.name}: ${((drainedMs - sinceMs) / 1000).toFixed(1)} s`);
+    if (node === ofLeader)
+      assert.notEqual((await podOf(leader.metadata.name))?.metadata.uid, leader.metadata.uid);
+    await kubectl("uncordon", node.name);
+    await untilReady(t, `${node.name} in use again`, drainedMs);
+  }
+  assert.equal(await verifiedLoad(t, load), 0);
+});
+
+test("while a member is down no other is evicted; once it is back the drain goes through", async (t) => {
+  const load = await startLoad(t);
+  const [down, other] = await pods();
+  assert.ok(down && other);
+  for (const node of nodes) await kubectl("cordon", node.name);
+  await kubectl("delete", "pod", down.metadata.name, "-n", namespace);
+  await poll("the member's next Pod finds no node", async () => {
+    const now = await podOf(down.metadata.name);
+    return now !== undefined && now.metadata.uid !== down.metadata.uid && now.spec.nodeName === undefined;
+  });
+  const node = nodeOf(other).name;
+  const refused = await drain(node, 4);
+  assert.notEqual(refused.code, 0);
+  assert.match(refused.stderr, /violate the pod's disruption budget/);
+  assert.equal((await podOf(other.metadata.name))?.metadata.uid, other.metadata.uid);
+
+  const sinceMs = performance.now();
+  const drained = drain(node, 600);
+  for (const one of nodes) if (one.name !== node) await kubectl("uncordon", one.name);
+  const { code, stderr } = await drained;
+  assert.equal(code, 0, stderr);
+  await kubectl("uncordon", node);
+  await untilReady(t, "both evicted and back", sinceMs);
+  assert.notEqual((await podOf(other.metadata.name))?.metadata.uid, other.metadata.uid);
+  assert.equal(await verifiedLoad(t, load), 0);
+});

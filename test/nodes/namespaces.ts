@@ -1,0 +1,21 @@
+// Test files share one Kubernetes. Each has namespaces of its own, which the runner deletes when the file has exited.
+import { basename } from "node:path";
+
+/** The name of the running test file, and of the namespace for its clusters. */
+export const namespace = basename(process.argv[1] ?? "", ".test.ts");
+export const operatorNamespace = `${namespace}-operator`;
+/** Its value names the test file that a namespace belongs to. */
+export const ownerLabel = "example.com/test-file";
+
+/** A namespace of this file, with a default CPU request: a member without one gets no CPU while a Job starts on its node. */
+export function namespaceObjects(name: string, labels: object = {}): readonly object[] {
+  const limits = [{ type: "Container", defaultRequest: { cpu: "50m" } }];
+  return [
+    {
+      apiVersion: "v1",
+      kind: "Namespace",
+      metadata: { name, labels: { [ownerLabel]: namespace, ...labels } },
+    },
+    { apiVersion: "v1", kind: "LimitRange", metadata: { name: "cpu", namespace: name }, spec: { limits } },
+  ];
+}
