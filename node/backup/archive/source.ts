@@ -312,7 +312,7 @@ export class EntrySource {
 export function isRejectedLogin(error: unknown): boolean {
   return (
     error instanceof RequestError &&
-    /authentication failed|permission denied|user name is empty/.test(error.details)
+    /authentication failed|permission denied|user name (is empty|not found)/.test(error.details)
   );
 }
 
