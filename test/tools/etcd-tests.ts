@@ -101,7 +101,8 @@ export async function buildEtcdSuite(suite: EtcdSuite, release: SuiteRelease = "
     }
     if (existsSync(program)) return;
     const unfinished = `${program}.unfinished`;
-    go(tree, ["test", "-c", "-trimpath", "-tags", "e2e", "-o", unfinished, `${testsModule}/${suite}`]);
+    const flags = ["-vet=off", "-trimpath", "-tags", "e2e"];
+    go(tree, ["test", "-c", ...flags, "-o", unfinished, `${testsModule}/${suite}`]);
     renameSync(unfinished, program);
   });
   return program;
