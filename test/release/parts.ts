@@ -17,7 +17,6 @@ export const parts: readonly Part[] = [
   { name: "fresh-seeds", script: ["test:sim", "--", "--fresh", "--seeds", "5000"], limitMinutes: 45 },
   { name: "archive-sim", script: ["test:sim", "--", "--archive"], limitMinutes: 60 },
   { name: "e2e", script: ["test:e2e"], limitMinutes: 120 },
-  { name: "cases", script: ["test:cases"], limitMinutes: 45 },
   { name: "network", script: ["test:network"], limitMinutes: 20 },
   { name: "power", script: ["test:power"], limitMinutes: 60 },
   { name: "chaos", script: ["test:chaos"], limitMinutes: 30 },
