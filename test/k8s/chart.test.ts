@@ -21,6 +21,7 @@ import { EventRecorder } from "../../operator/runtime/events.ts";
 import { ManualClock } from "../../operator/runtime/testing/manual-clock.ts";
 import { SnapshotWorld } from "../../operator/snapshots/testing/world.ts";
 import { startInBackground } from "../tools/background.ts";
+import { bundledProgram } from "../tools/bundle.ts";
 import { type ControlPlane, startControlPlane } from "./support/control-plane.ts";
 import { apply, type Cli, helmFor, kubectlFor } from "./support/kubectl.ts";
 
@@ -55,11 +56,16 @@ interface Rendered {
   readonly rules?: readonly Rule[];
 }
 
+const renderings = new Map<string, readonly Rendered[]>();
+
 async function rendered(...flags: readonly string[]): Promise<readonly Rendered[]> {
-  const text = await helm("template", "one", chart, "--namespace", "system", ...flags);
-  return parseAllDocuments(text)
-    .map((document) => document.toJS() as Rendered | null)
-    .filter((object) => object !== null);
+  const objects =
+    renderings.get(flags.join(" ")) ??
+    parseAllDocuments(await helm("template", "one", chart, "--namespace", "system", ...flags))
+      .map((document) => document.toJS() as Rendered | null)
+      .filter((object) => object !== null);
+  renderings.set(flags.join(" "), objects);
+  return objects;
 }
 
 const matrix: readonly (readonly string[])[] = [
@@ -303,7 +309,7 @@ test("every verb that is granted is used, and every verb that is used is granted
   const operator = startInBackground(
     process.execPath,
     [
-      join(root, "operator", "main.ts"),
+      bundledProgram("operator/main.js"),
       ...["--namespaces=apps", "--lease-namespace=system", "--lease-name=one-etcdlike-operator"],
       `--listen=127.0.0.1:${port}`,
     ],

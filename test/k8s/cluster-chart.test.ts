@@ -11,6 +11,9 @@ import { apply, type Cli, helmFor, installCrds, kubectlFor } from "./support/kub
 const root = join(import.meta.dirname, "..", "..");
 const chart = join(root, "charts", "etcdlike-cluster");
 
+/** Saves the seconds that Helm needs to generate an RSA key. */
+const simple = { type: "simple" };
+
 let bed: ControlPlane;
 let kubectl: Cli;
 let helm: Cli;
@@ -43,7 +46,7 @@ const secretsOf = (name: string) =>
 test("without the operator's CRDs, the installation says what is missing", async () => {
   await assert.rejects(install("early"), /the etcdlike operator is not installed/);
   assert.match(
-    await helm("template", "early", chart, "--set=requireOperator=false"),
+    await helm("template", "early", chart, "--set=requireOperator=false,auth.token.type=simple"),
     /kind: EtcdLikeCluster/,
   );
   await helm("lint", "--strict", chart, "--set=requireOperator=false");
@@ -175,13 +178,11 @@ test("what the chart cannot apply is rejected by name, all at once, unless it is
   });
   await install("gateway", {
     ...foreign,
+    auth: { token: simple },
     ignoredValues: ["image", "schedulerName", "extraEnvVars.ETCD_ENABLE_PPROF"],
   });
   assert.deepEqual((await specOf("gateway-etcd")).options, {});
 });
-
-/** Saves the seconds that Helm needs to generate an RSA key. */
-const simple = { type: "simple" };
 
 async function dataOf(kind: "configmap" | "secret", name: string): Promise<Record<string, string>> {
   return JSON.parse(await kubectl("get", kind, name, "-o", "jsonpath={.data}")) as Record<string, string>;
@@ -243,7 +244,12 @@ test("other subcharts keep the common.names.fullname of their own library, howev
     join(library, "templates", "_names.tpl"),
     '{{ define "common.names.fullname" }}theirs{{ end }}',
   );
-  const rendered = await helm("template", "shop", copy, "--set=etcd.requireOperator=false");
+  const rendered = await helm(
+    "template",
+    "shop",
+    copy,
+    "--set=etcd.requireOperator=false,etcd.auth.token.type=simple",
+  );
   assert.match(rendered, /passwordSecret: theirs$/m);
   assert.match(rendered, /^kind: EtcdLikeCluster\nmetadata:\n {2}name: "shop-etcd"$/m);
 });

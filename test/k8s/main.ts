@@ -15,6 +15,8 @@ const { values, positionals } = parseArgs({
   allowPositionals: true,
 });
 if (values.release !== undefined) process.env["KUBERNETES_RELEASE"] = values.release;
+// kubectl, helm and the servers are short-lived, and need less CPU if they collect garbage less often.
+process.env["GOGC"] ??= "400";
 const release = chosenRelease();
 await buildFamily("kubernetes");
 if (release !== "usual") await buildFamily(`kubernetes-${release}`);

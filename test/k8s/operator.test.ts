@@ -5,7 +5,7 @@ import { after, before, test } from "node:test";
 import { eventually } from "../../node/lib/testing/eventually.ts";
 import { schemaRevision, schemaRevisionAnnotation } from "../../operator/api/group.ts";
 import { type ControlPlane, startControlPlane } from "./support/control-plane.ts";
-import { apply, type Cli, installCrds, kubectlFor } from "./support/kubectl.ts";
+import { apply, type Cli, kubectlFor } from "./support/kubectl.ts";
 import { type RunningOperator, startOperator } from "./support/operator.ts";
 
 let bed: ControlPlane;
@@ -13,9 +13,8 @@ let kubectl: Cli;
 let operator: RunningOperator | undefined;
 
 before(async () => {
-  bed = await startControlPlane({ withControllers: true });
+  bed = await startControlPlane({ withCrds: true, withControllers: true });
   kubectl = await kubectlFor(bed.adminKubeconfig);
-  await installCrds(kubectl);
   for (const name of ["grows", "fixed"]) {
     const outcome = await apply(kubectl, storageClass(name, name === "grows"), volume(name), cluster(name));
     assert.equal(outcome.code, 0, outcome.stderr);

@@ -5,7 +5,7 @@ import { after, before, test } from "node:test";
 import { eventually } from "../../node/lib/testing/eventually.ts";
 import { toolPath } from "../tools/toolchain.ts";
 import { type ControlPlane, policyApiVersion, startControlPlane } from "./support/control-plane.ts";
-import { apply, type Cli, cliOf, installCrds, kubectlFor } from "./support/kubectl.ts";
+import { apply, type Cli, cliOf, kubectlFor } from "./support/kubectl.ts";
 import { startFirstMember } from "./support/kubelet.ts";
 import { type RunningOperator, startOperator } from "./support/operator.ts";
 
@@ -14,9 +14,8 @@ let kubectl: Cli;
 let operator: RunningOperator;
 
 before(async () => {
-  bed = await startControlPlane({ withControllers: true });
+  bed = await startControlPlane({ withCrds: true, withControllers: true });
   kubectl = await kubectlFor(bed.adminKubeconfig);
-  await installCrds(kubectl);
   operator = await startOperator(bed);
 });
 after(async () => {

@@ -11,7 +11,7 @@ import { after, before, test } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
 import { eventually } from "../../node/lib/testing/eventually.ts";
 import { type ControlPlane, policyApiVersion, startControlPlane } from "./support/control-plane.ts";
-import { apply, type Cli, installCrds, kubectlFor } from "./support/kubectl.ts";
+import { apply, type Cli, kubectlFor } from "./support/kubectl.ts";
 import { startFirstMember } from "./support/kubelet.ts";
 import { type RunningOperator, startOperator } from "./support/operator.ts";
 
@@ -23,9 +23,8 @@ let kubectl: Cli;
 let operator: RunningOperator;
 
 before(async () => {
-  bed = await startControlPlane({ withControllers: true });
+  bed = await startControlPlane({ withCrds: true, withControllers: true });
   kubectl = await kubectlFor(bed.adminKubeconfig);
-  await installCrds(kubectl);
   operator = await startOperator(bed, ["--pod-ids=platform", "--allow-pod-templates"]);
 });
 after(async () => {

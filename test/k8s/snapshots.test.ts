@@ -10,7 +10,7 @@ import { realClock } from "../../operator/lib/real-clock.ts";
 import { silentLogger } from "../../operator/lib/testing/silent-logger.ts";
 import { SnapshotController } from "../../operator/snapshots/controller.ts";
 import { type ControlPlane, startControlPlane } from "./support/control-plane.ts";
-import { apply, type Cli, installCrds, kubectlFor } from "./support/kubectl.ts";
+import { apply, type Cli, kubectlFor } from "./support/kubectl.ts";
 
 const stop = new AbortController();
 
@@ -19,9 +19,8 @@ let kubectl: Cli;
 let running: Promise<unknown> = Promise.resolve();
 
 before(async () => {
-  bed = await startControlPlane({ withControllers: true });
+  bed = await startControlPlane({ withCrds: true, withControllers: true });
   kubectl = await kubectlFor(bed.adminKubeconfig);
-  await installCrds(kubectl);
   await kubectl("label", "namespace", "default", "pod-security.kubernetes.io/enforce=restricted");
   const config = new KubeConfig();
   config.loadFromFile(bed.adminKubeconfig);

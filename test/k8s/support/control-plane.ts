@@ -12,6 +12,7 @@ import { freePort } from "../../../node/lib/testing/scratch.ts";
 import { type Background, startInBackground } from "../../tools/background.ts";
 import { type Member, start } from "../../tools/member.ts";
 import { kubernetesVersions, toolPath } from "../../tools/toolchain.ts";
+import { installCrds, kubectlFor } from "./kubectl.ts";
 
 export interface ControlPlane {
   readonly folder: string;
@@ -78,6 +79,8 @@ export function policyApiVersion(): string {
 export interface ControlPlaneOptions {
   /** Of kube-apiserver. */
   readonly release?: KubernetesRelease;
+  /** Installs the CRDs. The controllers start afterwards, because they look for new kinds only every 30 s. */
+  readonly withCrds?: boolean;
   readonly withControllers?: boolean;
   readonly withAudit?: boolean;
   readonly storage?: GivenStorage;
@@ -173,6 +176,7 @@ export async function startControlPlane(options: ControlPlaneOptions = {}): Prom
   try {
     await startApiServer();
     const adminKubeconfig = await kubeconfig("admin");
+    if (options.withCrds === true) await installCrds(await kubectlFor(adminKubeconfig));
     if (options.withControllers === true) {
       controllers = startInBackground(
         await toolPath("kube-controller-manager"),

@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { eventually } from "../../../node/lib/testing/eventually.ts";
 import { freePort } from "../../../node/lib/testing/scratch.ts";
 import { type Background, startInBackground } from "../../tools/background.ts";
+import { bundledProgram } from "../../tools/bundle.ts";
 import type { ControlPlane } from "./control-plane.ts";
 
 export interface RunningOperator extends Background {
@@ -10,13 +11,11 @@ export interface RunningOperator extends Background {
   readonly url: string;
 }
 
-const main = join(import.meta.dirname, "..", "..", "..", "operator", "main.ts");
-
-/** Started, and with a copy of everything it watches. Without a command it runs from its sources. */
+/** Started, and with a copy of everything it watches. Without a command it runs from the bundle. */
 export async function startOperator(
   bed: ControlPlane,
   flags: readonly string[] = [],
-  [program, ...args]: readonly [string, ...string[]] = [process.execPath, main],
+  [program, ...args]: readonly [string, ...string[]] = [process.execPath, bundledProgram("operator/main.js")],
 ): Promise<RunningOperator> {
   const port = await freePort();
   const url = `http://127.0.0.1:${port}`;

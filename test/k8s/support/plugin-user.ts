@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { createPki } from "../../../operator/pki/issuer.ts";
 import { checkout, nodePath, Running } from "../../e2e/support/command.ts";
+import { bundledProgram } from "../../tools/bundle.ts";
 import { kubernetesTool } from "../../tools/kubectl-helm.ts";
 import { toolPath } from "../../tools/toolchain.ts";
 import { startControlPlane } from "./control-plane.ts";
@@ -46,8 +47,12 @@ export async function startPluginUser() {
     "--group=system:authenticated",
   );
 
+  // The layout of the npm package: the launchers beside the bundle.
+  for (const name of ["bin.mjs", "kubectl-bin.mjs"])
+    await write(`package/node/${name}`, await readFile(join(checkout, "node", name), "utf8"));
   const programs = {
-    "bin/kubectl-etcdlike": join(checkout, "node", "kubectl-bin.mjs"),
+    "package/dist": dirname(dirname(bundledProgram())),
+    "bin/kubectl-etcdlike": join(home, "package", "node", "kubectl-bin.mjs"),
     "bin/etcdctl": await toolPath("etcdctl"),
     "bin/node": nodePath,
     "kubectl-bin/kubectl": await kubernetesTool("kubectl"),
