@@ -17,7 +17,8 @@ import { post, putRegistryKeys, registryKinds, scanned, topJson, usageJson } fro
 
 const timeoutMs = 600_000;
 const keyCount = isFull ? 1_000_000 : 200_000;
-const readCount = keyCount / 25;
+/** The hot client has to outweigh the one that writes the hog, whatever the number of keys. */
+const readCount = 40_000;
 const everything = codecs.ChildrenRequest.create({ view: ChildrenView.BY_SIZE });
 
 test(`among ${keyCount} keys, a space hog and a hot client are found, and the figures equal a scan`, async (t) => {
