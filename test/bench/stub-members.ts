@@ -1,14 +1,18 @@
-// Members of many clusters in one process, which answer what an operator at rest asks, and take new members as they
-// are told. One server; which member is meant says the address that is called. Started by operator.ts, which tells
-// it over IPC who is where.
+// Members of many clusters in one process, which respond to an operator that forms, scales and updates clusters. One
+// server tells them apart by the address that is called. operator-bed.ts starts it, and reports new Pods over IPC.
 import { create, type DescMessage, fromBinary, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
 import { Server, ServerCredentials, type ServerUnaryCall, type sendUnaryData } from "@grpc/grpc-js";
 import {
+  AuthStatusResponseSchema,
   MemberAddRequestSchema,
   MemberAddResponseSchema,
   MemberListResponseSchema,
   MemberPromoteRequestSchema,
   MemberPromoteResponseSchema,
+  MemberRemoveRequestSchema,
+  MemberRemoveResponseSchema,
+  MoveLeaderRequestSchema,
+  MoveLeaderResponseSchema,
   StatusResponseSchema,
 } from "../../proto/gen/etcdserverpb/rpc_pb.ts";
 
@@ -28,7 +32,8 @@ interface Entry {
 
 interface Cluster {
   readonly id: bigint;
-  readonly entries: Entry[];
+  /** The first is the leader. */
+  entries: Entry[];
 }
 
 const clusters = new Map<string, Cluster>();
@@ -76,6 +81,18 @@ const handlers: Readonly<Record<string, Handler>> = {
     cluster.entries.push({ ID: ids++, name: "", peerURLs, isLearner: true });
     return answer(MemberAddResponseSchema, { header: headerOf(cluster, entry), members: cluster.entries });
   },
+  "Cluster/MemberRemove": (cluster, entry, request) => {
+    const { ID } = fromBinary(MemberRemoveRequestSchema, request);
+    cluster.entries = cluster.entries.filter((one) => one.ID !== ID);
+    return answer(MemberRemoveResponseSchema, { header: headerOf(cluster, entry), members: cluster.entries });
+  },
+  "Maintenance/MoveLeader": (cluster, entry, request) => {
+    const { targetID } = fromBinary(MoveLeaderRequestSchema, request);
+    cluster.entries.sort((a, b) => Number(b.ID === targetID) - Number(a.ID === targetID));
+    return answer(MoveLeaderResponseSchema, { header: headerOf(cluster, entry) });
+  },
+  "Auth/AuthStatus": (cluster, entry) =>
+    answer(AuthStatusResponseSchema, { header: headerOf(cluster, entry) }),
   "Cluster/MemberPromote": (cluster, entry, request) => {
     const { ID } = fromBinary(MemberPromoteRequestSchema, request);
     for (const one of cluster.entries) if (one.ID === ID) one.isLearner = false;

@@ -1,4 +1,6 @@
 // The soak test of a three-member cluster. docs/reliability.md describes it.
+//
+//   node test/soak/members.ts [--minutes N]
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -7,20 +9,21 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { must } from "../../node/lib/assert.ts";
 import { SeededRandom } from "../../node/lib/random.ts";
 import { Running } from "../e2e/support/command.ts";
-import { liveMemory } from "../e2e/support/live-memory.ts";
+import { inspectorEnvironment, liveMemory } from "../e2e/support/live-memory.ts";
 import { bundledProgram, nodePath } from "../tools/bundle.ts";
 import { toolPath } from "../tools/toolchain.ts";
 import { inspectorPort, memoryLimitMib, password, SoakCluster, type SoakMember } from "./cluster.ts";
 import { faults, partition } from "./faults.ts";
 import { diskMibOf, metricsOf, resourcesOf } from "./process.ts";
+import { runSoak, type Soak, type SoakOptions } from "./run.ts";
 import { type Panel, processPanels, type Recording } from "./series.ts";
-import type { Soak, SoakOptions } from "./soak.ts";
 
 const panels = {
   ...processPanels,
   store: { title: "Store, MiB", tolerance: { share: 0.15, amount: 0 } },
-  wal: { title: "WAL, MiB", tolerance: { share: 0.15, amount: 0 } },
-  archive: { title: "Archive, MiB" },
+  // It is a sawtooth, whose peaks matter.
+  wal: { title: "WAL, MiB", tolerance: { share: 0.15, amount: 0 }, quantile: 0.95 },
+  archive: { title: "Archive, MiB", tolerance: { share: 0.15, amount: 0 }, quantile: 0.95 },
   // Other work on the machine only ever adds latency, so the quieter intervals stand for a period.
   latency: { title: "p99 between faults, ms", tolerance: { share: 0.5, amount: 0 }, quantile: 0.1 },
   rate: { title: "Requests per second" },
@@ -40,7 +43,7 @@ const loadKinds = "read write put event round lease renewal revocation connectio
 const archiverUrl = "http://127.0.0.1:9090";
 const heapSamples = 40;
 
-export const memberSoak: Soak = {
+const soak: Soak = {
   heading: `Three members with mTLS, authentication and ${memoryLimitMib} MiB each. m1 is not restarted in the first half.`,
   minutes: { short: 4, full: 120 },
   // By then, the number of keys, the history, the login tokens and the WAL have reached their steady sizes.
@@ -63,10 +66,14 @@ export const memberSoak: Soak = {
       { fromMinute, toMinute },
       { fromMinute, toMinute: toMinute / 2 },
     ];
-    const { heap, buffers, rss, descriptors, threads, timers, store, wal, latency } = panels;
+    const { heap, buffers, rss, descriptors, threads, timers, store, wal, archive, latency } = panels;
+    // It moves between two levels that are 9 MiB apart, from one base snapshot to the next.
+    const archiverRss = { ...rss, tolerance: { share: 0, amount: 12 } };
     return [
       ...[heap, buffers, rss, descriptors, threads, timers].map((panel) => [panel, "m1", firstHalf] as const),
-      ...[rss, descriptors, threads].map((panel) => [panel, "archiver", whole] as const),
+      ...[heap, archiverRss, descriptors, threads, archive].map(
+        (panel) => [panel, "archiver", whole] as const,
+      ),
       ...[store, wal].flatMap((panel) => ["m1", "m2", "m3"].map((name) => [panel, name, whole] as const)),
       ...["read", "write"].flatMap((name) =>
         [firstHalf, whole].map((period) => [latency, name, period] as const),
@@ -120,7 +127,10 @@ class MemberSoak {
     const { minutes, folder, fail } = this.#options;
     const timeoutMs = (minutes + 30) * 60_000;
     const settings = ["--window=10m", "--base-interval=10m", `--listen=${new URL(archiverUrl).host}`];
-    const archiver = new Running(this.#archiveCommand("run", ...settings), { timeoutMs });
+    const archiver = new Running(this.#archiveCommand("run", ...settings), {
+      timeoutMs,
+      env: inspectorEnvironment(inspectorPort),
+    });
     const load = await startLoad(this.#cluster, timeoutMs);
     for (const [name, running] of Object.entries({ archiver, load })) {
       this.#options.onEnd(() => writeFileSync(join(folder, `${name}.log`), running.stdout + running.stderr));
@@ -150,8 +160,8 @@ class MemberSoak {
   }
 
   async #injectFaults(): Promise<void> {
-    const { minutes, seed } = this.#options;
-    const random = new SeededRandom(seed);
+    const { minutes } = this.#options;
+    const random = new SeededRandom(1);
     const { members } = this.#cluster;
     let heapSampledAt = Number.NEGATIVE_INFINITY;
     for (let i = 0; ; i++) {
@@ -183,6 +193,7 @@ class MemberSoak {
     for (const { name, link } of this.#cluster.members) {
       this.#recording.addLiveMemory(name, await liveMemory(inspectorPort, link.address));
     }
+    this.#recording.addLiveMemory("archiver", await liveMemory(inspectorPort));
   }
 
   #recordLoad({ counts, errors, p99Ms }: Report): void {
@@ -257,3 +268,5 @@ class MemberSoak {
     if (count > 0) this.#counts.set(name, (this.#counts.get(name) ?? 0) + count);
   }
 }
+
+await runSoak(soak);

@@ -14,12 +14,14 @@ export interface Panel {
 
 /** The quantities of any process. */
 export const processPanels = {
-  heap: { title: "Live heap, MiB", tolerance: { share: 0.05, amount: 0 } },
+  heap: { title: "Live heap without code, MiB", tolerance: { share: 0.05, amount: 0 } },
+  // V8 keeps optimizing rarely used functions for most of an hour.
+  code: { title: "Compiled code, MiB" },
   buffers: { title: "Live buffers, MiB", tolerance: { share: 0.1, amount: 0 } },
-  rss: { title: "Anonymous RSS, MiB", tolerance: { share: 0.1, amount: 0 } },
-  descriptors: { title: "File descriptors", tolerance: { share: 0, amount: 5 } },
+  rss: { title: "Anonymous RSS, MiB", tolerance: { share: 0.05, amount: 0 } },
+  descriptors: { title: "File descriptors", tolerance: { share: 0.05, amount: 2 } },
   threads: { title: "Threads", tolerance: { share: 0, amount: 0 } },
-  timers: { title: "Timers", tolerance: { share: 0, amount: 5 } },
+  timers: { title: "Timers", tolerance: { share: 0.05, amount: 2 } },
   cpu: { title: "CPU, % of a core" },
 } satisfies Record<string, Panel>;
 
@@ -63,8 +65,9 @@ export class Recording {
     else line.points.push(point);
   }
 
-  addLiveMemory(name: string, { heapBytes, arrayBufferBytes }: LiveMemory): void {
-    this.add(processPanels.heap, name, heapBytes / 2 ** 20);
+  addLiveMemory(name: string, { heapBytes, codeBytes, arrayBufferBytes }: LiveMemory): void {
+    this.add(processPanels.heap, name, (heapBytes - codeBytes) / 2 ** 20);
+    this.add(processPanels.code, name, codeBytes / 2 ** 20);
     this.add(processPanels.buffers, name, arrayBufferBytes / 2 ** 20);
   }
 
@@ -85,9 +88,13 @@ export class Recording {
     this.#totals.set(key, [this.minute, total]);
   }
 
-  /** Prints a verdict, and returns true if the line is flat. A line that was never recorded is not. */
+  /**
+   * Prints a verdict, and returns true if the line is flat. A line that was never recorded is not. `panel` may be a copy
+   * with another tolerance.
+   */
   judge(panel: Panel, name: string, period: Period): boolean {
-    const points = this.lines.find((one) => one.panel === panel && one.name === name)?.points ?? [];
+    const points =
+      this.lines.find((one) => one.panel.title === panel.title && one.name === name)?.points ?? [];
     const { early, late, isFlat } = driftOf({ panel, name, points }, period);
     const minutes = `minutes ${period.fromMinute.toFixed(0)} to ${period.toMinute.toFixed(0)}`;
     const levels = `${early.toFixed(1)}, then ${late.toFixed(1)}`;

@@ -1,5 +1,6 @@
 // What is alive in a member's JavaScript heap, seen through Node's inspector: a full collection first, so that
 // garbage that nobody has collected yet does not count. The member itself needs nothing for it but NODE_OPTIONS.
+import type { HeapSpaceInfo } from "node:v8";
 
 /** For a member that is to be asked. */
 export function inspectorEnvironment(port: number, host = "127.0.0.1"): Readonly<Record<string, string>> {
@@ -8,6 +9,8 @@ export function inspectorEnvironment(port: number, host = "127.0.0.1"): Readonly
 
 export interface LiveMemory {
   readonly heapBytes: number;
+  /** The part of the heap that holds compiled code and bytecode. */
+  readonly codeBytes: number;
   readonly arrayBufferBytes: number;
 }
 
@@ -20,10 +23,15 @@ export async function liveMemory(port: number, host = "127.0.0.1"): Promise<Live
     // The second one waits for what the first one left to be swept.
     for (let i = 0; i < 2; i++) await session.call("HeapProfiler.collectGarbage", {});
     const { result } = (await session.call("Runtime.evaluate", {
-      expression: "JSON.stringify(process.memoryUsage())",
+      expression: `JSON.stringify([process.memoryUsage(), process.getBuiltinModule("v8").getHeapSpaceStatistics()])`,
     })) as { readonly result: { readonly value: string } };
-    const { heapUsed, arrayBuffers } = JSON.parse(result.value) as NodeJS.MemoryUsage;
-    return { heapBytes: heapUsed, arrayBufferBytes: arrayBuffers };
+    const [{ heapUsed, arrayBuffers }, spaces]: [NodeJS.MemoryUsage, HeapSpaceInfo[]] = JSON.parse(
+      result.value,
+    );
+    const codeBytes = spaces
+      .filter((space) => /code|trusted/.test(space.space_name))
+      .reduce((sum, space) => sum + space.space_used_size, 0);
+    return { heapBytes: heapUsed, codeBytes, arrayBufferBytes: arrayBuffers };
   } finally {
     session.close();
   }

@@ -1,0 +1,194 @@
+// The soak test of the operator. docs/reliability.md describes it.
+//
+//   node test/soak/operator.ts [--minutes N]
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { copyFileSync } from "node:fs";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { must } from "../../node/lib/assert.ts";
+import { eventually } from "../../node/lib/testing/eventually.ts";
+import { patchTypes } from "../../operator/kube/client.ts";
+import { type KubeObject, kinds, resourcePath } from "../../operator/kube/objects.ts";
+import { namespace, type OperatorBed, startOperatorBed } from "../bench/operator-bed.ts";
+import { liveMemory } from "../e2e/support/live-memory.ts";
+import { metricsOf, resourcesOf } from "./process.ts";
+import { runSoak, type Soak } from "./run.ts";
+import { type Panel, processPanels, type Recording } from "./series.ts";
+
+const panels = {
+  ...processPanels,
+  requests: { title: "API requests per second", tolerance: { share: 0.15, amount: 0 } },
+  samples: { title: "Lines in /metrics", tolerance: { share: 0.05, amount: 0 } },
+  changes: { title: "Changes per second" },
+} satisfies Record<string, Panel>;
+
+const inspectorPort = 9229;
+const changeIntervalMs = 3_000;
+const sampleIntervalMs = 20_000;
+const convergenceTimeoutMs = 600_000;
+
+/** One of the clusters, which gets a new name when it is created again. */
+interface Slot {
+  name: string;
+  replicas: number;
+  /** The annotation that every Pod must have. */
+  revision: string;
+  /** The UID of a Pod that must be gone. */
+  deletedUid: string | undefined;
+}
+
+type Change = (bed: OperatorBed, slot: Slot, step: number) => Promise<unknown>;
+
+/** Each cluster goes through these in order, from a start of its own, so that the mix is always the same. */
+const changes: readonly Change[] = [
+  (bed, slot) => applySpec(bed, Object.assign(slot, { replicas: 5 })),
+  (bed, slot) => applySpec(bed, Object.assign(slot, { replicas: 3 })),
+  (bed, slot, step) => applySpec(bed, Object.assign(slot, { revision: String(step) })),
+  (bed, slot) => deleteOne(bed, slot, "pod"),
+  // This replaces the member.
+  (bed, slot) => deleteOne(bed, slot, "member"),
+  async (bed, slot, step) => {
+    await bed.client.request({ method: "DELETE", path: pathOf("cluster", slot.name) });
+    await deleteQuarantined(bed);
+    slot.name = `again-${step}`;
+    await bed.createCluster(slot.name, specOf(slot));
+  },
+];
+
+const soak: Soak = {
+  heading: "The operator, while its clusters are scaled, updated, healed, deleted and created.",
+  minutes: { short: 1, full: 30 },
+  warmUpMinutes: 6,
+  tools: ["etcd", "kube-apiserver"],
+  async run({ minutes, folder, startRecording, fail, onEnd }) {
+    execFileSync("ip", ["link", "set", "lo", "up"]);
+    const bed = await startOperatorBed([`--inspect=127.0.0.1:${inspectorPort}`]);
+    onEnd(() => bed.stop());
+    onEnd(() => copyFileSync(bed.logFile, join(folder, "operator.log")));
+    const slots = Array.from(
+      { length: minutes < 10 ? changes.length : 50 },
+      (_, i): Slot => ({
+        name: `first-${i}`,
+        replicas: i % changes.length === 1 ? 5 : 3,
+        revision: "first",
+        deletedUid: undefined,
+      }),
+    );
+    for (const slot of slots) await bed.createCluster(slot.name, specOf(slot));
+    for (const slot of slots) await convergence(bed, slot);
+
+    const recording = startRecording();
+    let step = 0;
+    const sampling = setInterval(() => record(bed, recording, step).catch(fail), sampleIntervalMs);
+    onEnd(() => clearInterval(sampling));
+    for (; recording.minute < minutes; step++) {
+      const due = sleep(changeIntervalMs);
+      const index = step % slots.length;
+      const slot = must(slots[index], "the index is in range");
+      await convergence(bed, slot);
+      const change = changes[(index + Math.floor(step / slots.length)) % changes.length];
+      await must(change, "the index is in range")(bed, slot, step);
+      await due;
+    }
+    for (const slot of slots) await convergence(bed, slot);
+    await deleteQuarantined(bed);
+    const memberCount = slots.reduce((sum, { replicas }) => sum + replicas, 0);
+    for (const kind of ["pod", "member", "volumeClaim"] as const) {
+      await eventually(
+        `only the current members have a ${kind}`,
+        async () => (await list(bed, kind)).length === memberCount,
+      );
+    }
+    assert.ok(bed.operator.isRunning(), bed.operator.tail());
+    console.log(
+      `ok   ${slots.length} clusters converged after each of ${step} changes, and nothing was left behind`,
+    );
+  },
+  judged(fromMinute, toMinute) {
+    const { heap, buffers, rss, descriptors, threads, timers, requests, samples } = panels;
+    return [heap, buffers, rss, descriptors, threads, timers, requests, samples].map(
+      (panel) => [panel, "operator", { fromMinute, toMinute }] as const,
+    );
+  },
+};
+
+type Kind = keyof typeof kinds;
+
+function pathOf(kind: Kind, name: string): string {
+  return `${resourcePath(kinds[kind], { namespace })}/${name}`;
+}
+
+async function list(bed: OperatorBed, kind: Kind, slot?: Slot): Promise<readonly KubeObject[]> {
+  const query = slot === undefined ? {} : { labelSelector: `etcdlike.io/cluster=${slot.name}` };
+  const path = resourcePath(kinds[kind], { namespace });
+  return ((await bed.client.request({ method: "GET", path, query })) as { items: KubeObject[] }).items;
+}
+
+function specOf({ replicas, revision }: Slot): object {
+  return { replicas, storage: { reclaimPolicy: "Delete" }, template: { annotations: { revision } } };
+}
+
+function applySpec(bed: OperatorBed, slot: Slot): Promise<unknown> {
+  const path = pathOf("cluster", slot.name);
+  return bed.client.request({
+    method: "PATCH",
+    path,
+    contentType: patchTypes.merge,
+    body: { spec: specOf(slot) },
+  });
+}
+
+async function deleteOne(bed: OperatorBed, slot: Slot, kind: "pod" | "member"): Promise<void> {
+  const { metadata } = must((await list(bed, "pod", slot))[0], "the cluster has Pods");
+  slot.deletedUid = metadata.uid;
+  await bed.client.request({ method: "DELETE", path: pathOf(kind, metadata.name) });
+}
+
+/** The PVC of a replaced member stays until its user deletes it. */
+function deleteQuarantined(bed: OperatorBed): Promise<unknown> {
+  const path = resourcePath(kinds.volumeClaim, { namespace });
+  return bed.client.request({ method: "DELETE", path, query: { labelSelector: "etcdlike.io/quarantined" } });
+}
+
+type Cluster = KubeObject & {
+  readonly status?: {
+    readonly observedGeneration?: number;
+    readonly conditions?: readonly { readonly type: string; readonly status: string }[];
+  };
+};
+
+/** Resolves when the cluster is Ready, and its Pods show the last change. */
+async function convergence(bed: OperatorBed, slot: Slot): Promise<void> {
+  const hasConverged = async (): Promise<boolean> => {
+    const { metadata, status } = (await bed.client.request({
+      method: "GET",
+      path: pathOf("cluster", slot.name),
+    })) as Cluster;
+    const is = (type: string) => status?.conditions?.find((one) => one.type === type)?.status === "True";
+    if (status?.observedGeneration !== metadata.generation || !is("Ready") || is("Progressing")) return false;
+    const pods = (await list(bed, "pod", slot)).map((pod) => pod.metadata);
+    const isCurrent = ({ uid, annotations }: KubeObject["metadata"]) =>
+      uid !== slot.deletedUid && annotations?.["revision"] === slot.revision;
+    return pods.length === slot.replicas && pods.every(isCurrent);
+  };
+  await eventually(
+    `${JSON.stringify(slot)} converges`,
+    async () => (await hasConverged()) || sleep(500, false),
+    convergenceTimeoutMs,
+  );
+}
+
+async function record({ operator }: OperatorBed, recording: Recording, changeCount: number): Promise<void> {
+  const name = "operator";
+  recording.addResources(name, must(await resourcesOf(operator.pid), "the operator runs"));
+  const text = await (await fetch(`${operator.url}/metrics`)).text();
+  recording.add(panels.samples, name, text.split("\n").length);
+  const metrics = await metricsOf(operator.url);
+  recording.add(panels.timers, name, metrics?.('nodejs_active_resources{type="Timeout"'));
+  recording.addRate(panels.requests, name, metrics?.("rest_client_requests_total"));
+  recording.addRate(panels.changes, name, changeCount);
+  recording.addLiveMemory(name, await liveMemory(inspectorPort));
+}
+
+await runSoak(soak);
