@@ -6,6 +6,7 @@ import { customResourcesPage } from "./custom-resources.ts";
 import { flagsPage } from "./flags.ts";
 import { operatorMetricsPage } from "./operator-metrics.ts";
 import type { Page } from "./page.ts";
+import { testSuitesPage } from "./test-suites.ts";
 
 /** Returns the pages by their paths from the repository's root. */
 export async function referencePages(): Promise<ReadonlyMap<string, Page>> {
@@ -16,5 +17,6 @@ export async function referencePages(): Promise<ReadonlyMap<string, Page>> {
     ["docs/reference/custom-resources.md", customResourcesPage()],
     ["docs/reference/flags.md", flagsPage()],
     ["docs/reference/operator-metrics.md", operatorMetricsPage()],
+    ["docs/reference/test-suites.md", testSuitesPage()],
   ]);
 }

@@ -1,0 +1,153 @@
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { type TestContext, test } from "node:test";
+import { scratchFolder } from "../node/lib/testing/scratch.ts";
+import { checkout } from "./release/version.ts";
+import { Checkout } from "./tiers/inputs.ts";
+import { runSuites } from "./tiers/runner.ts";
+import { type Suite, suites, suitesOf } from "./tiers/table.ts";
+
+const own = new Checkout(checkout);
+const inputs = new Map(suites.map((suite) => [suite.name, own.inputsOf(suite)]));
+
+test("every test script runs a suite of the table", () => {
+  const { scripts } = JSON.parse(readFileSync(join(checkout, "package.json"), "utf8")) as {
+    scripts: Record<string, string>;
+  };
+  const words = new Set(suites.flatMap(({ command }) => command.split(" ")));
+  const missing = Object.entries(scripts)
+    .filter(
+      ([name, command]) => name.startsWith("test:") && name !== "test:release" && !command.startsWith("npm "),
+    )
+    .filter(([name, command]) => !words.has(name) && !words.has(command.split(" ")[1] ?? ""));
+  assert.deepEqual(missing, []);
+});
+
+test("the times in the table fit the budgets of the gate and the release tier", () => {
+  const minutesOf = (chosen: readonly Suite[]) => chosen.reduce((sum, { minutes }) => sum + minutes, 0);
+  assert.ok(minutesOf(suitesOf("gate")) <= 20, `the gate takes ${minutesOf(suitesOf("gate"))} minutes`);
+  assert.ok(
+    minutesOf(suitesOf("release")) <= 150,
+    `the release tier takes ${minutesOf(suitesOf("release"))} minutes`,
+  );
+});
+
+test("a suite that contains another covers all of its files", () => {
+  for (const { name, partOf } of suites.filter((suite) => suite.partOf !== undefined)) {
+    const whole = inputs.get(partOf ?? "");
+    assert.deepEqual(
+      [...(inputs.get(name) ?? [])].filter((file) => whole?.has(file) !== true),
+      [],
+      name,
+    );
+  }
+});
+
+test("a suite covers the top-level folders that its tests read", () => {
+  const named = /(?:checkout|root|"\.\."), "(docs|charts|crds|Dockerfile|README\.md)[/"]/g;
+  for (const { name, covers } of suites.filter((suite) => suite.tier === "release")) {
+    const files = [...(inputs.get(name) ?? [])].filter((file) => /^test\/.*\.ts$/.test(file));
+    for (const file of files) {
+      for (const [, folder = ""] of readFileSync(join(checkout, file), "utf8").matchAll(named)) {
+        assert.ok(
+          covers.some((start) => start.startsWith(folder)),
+          `${name} must cover ${folder}, for ${file}`,
+        );
+      }
+    }
+  }
+});
+
+test("an edit affects the suites that can see it, and no others", () => {
+  const affected = (file: string) =>
+    suitesOf("release")
+      .filter(({ name }) => inputs.get(name)?.has(file))
+      .map(({ name }) => name);
+  const always = ["format-and-lint", "types", "test"];
+  assert.deepEqual(affected("ARCHITECTURE.md"), always);
+  assert.deepEqual(affected("node/network/tls/tls.test.ts"), always);
+  assert.deepEqual(affected("docs/kubernetes/migration.md"), [...always, "k8s", "nodes"]);
+  assert.deepEqual(affected("test/chaos/faults.ts"), [...always, "chaos"]);
+  assert.ok(affected("test/e2e/support/clusters.ts").includes("chaos"));
+  assert.ok(!affected("operator/operator.ts").includes("etcd-suites"));
+  assert.ok(affected("node/main.ts").includes("etcd-suites"));
+});
+
+/** A repository with the suites `good` and `bad`, each of which appends its name to the file `ran`. */
+function repository(t: TestContext) {
+  const folder = scratchFolder(t);
+  const write = (file: string, text: string) => {
+    mkdirSync(dirname(join(folder, file)), { recursive: true });
+    writeFileSync(join(folder, file), text);
+  };
+  write(".gitignore", "ran\nresults\n");
+  write("good/run.sh", "echo good >>ran; echo all is well");
+  write("good/data", "");
+  write("bad/run.sh", "echo bad >>ran; printf 'ok one\\nfailed:\\nFAIL two\\n'; exit 3");
+  const identity = ["-c", "user.name=test", "-c", "user.email=test@example.com"];
+  for (const args of ["init -q -b main", "add .", "commit -q -m first"]) {
+    execFileSync("git", [...identity, ...args.split(" ")], { cwd: folder });
+  }
+  const two = ["good", "bad"].map(
+    (name): Suite => ({
+      name,
+      tier: "release",
+      checks: "",
+      command: `sh ${name}/run.sh`,
+      minutes: 1,
+      covers: [`${name}/`],
+    }),
+  );
+  const run = async (reusesResults: boolean) => {
+    write("ran", "");
+    const lines: string[] = [];
+    const print = (line: string) => lines.push(line);
+    const hasPassed = await runSuites(two, {
+      checkout: folder,
+      folder: join(folder, "results"),
+      reusesResults,
+      print,
+    });
+    return { hasPassed, text: lines.join("\n"), ran: readFileSync(join(folder, "ran"), "utf8") };
+  };
+  const changed = () => new Checkout(folder).affectedSince("main", two).map(({ name }) => name);
+  return { folder, write, run, changed };
+}
+
+test("a result is reused until an input changes, and the report says so", async (t) => {
+  const { write, run } = repository(t);
+  const first = await run(true);
+  assert.deepEqual([first.hasPassed, first.ran], [false, "good\nbad\n"]);
+  assert.match(first.text, /^ok +good \(\d+ s\)\n +all is well\nFAILED +bad \(exit 3, \d+ s\)\n +FAIL two\n/);
+  assert.match(first.text, /\n1 passed, 1 failed$/);
+
+  const second = await run(true);
+  assert.deepEqual([second.hasPassed, second.ran], [false, ""]);
+  assert.match(second.text, /good \(\d+ s, from an earlier run\)[\s\S]*results from earlier runs: 2/);
+
+  write("bad/run.sh", "echo bad >>ran");
+  const third = await run(true);
+  assert.deepEqual([third.hasPassed, third.ran], [true, "bad\n"]);
+  assert.equal((await run(false)).ran, "good\nbad\n");
+});
+
+test("a result is not kept if an input changed while its suite ran", async (t) => {
+  const { write, run } = repository(t);
+  write("good/run.sh", "echo good >>ran; echo edited >good/data");
+  await run(true);
+  write("good/data", "");
+  assert.equal((await run(true)).ran, "good\n");
+});
+
+test("--changed sees edited, new and deleted files", (t) => {
+  const { folder, write, changed } = repository(t);
+  assert.deepEqual(changed(), []);
+  write("notes.txt", "");
+  assert.deepEqual(changed(), []);
+  rmSync(join(folder, "good/data"));
+  assert.deepEqual(changed(), ["good"]);
+  write("bad/new", "");
+  assert.deepEqual(changed(), ["good", "bad"]);
+});

@@ -1,0 +1,125 @@
+// Runs suites one at a time, so that none is slowed down by another. It keeps the log and the result of each.
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { closeSync, existsSync, mkdirSync, openSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { delimiter, join } from "node:path";
+import { modeVariable } from "../../node/lib/testing/mode.ts";
+import { Checkout } from "./inputs.ts";
+import type { Suite } from "./table.ts";
+
+export interface RunOptions {
+  /** The folder with package.json. */
+  readonly checkout: string;
+  /** The folder for logs and results. */
+  readonly folder: string;
+  /** True if a suite does not run again while it has a result for its inputs. */
+  readonly reusesResults: boolean;
+  readonly print: (line: string) => void;
+}
+
+interface Result {
+  /** Undefined if the suite passed. */
+  readonly problem?: string;
+  readonly seconds: number;
+}
+
+/** The exit code of `timeout` for a command that it had to stop. */
+const timedOutCode = 124;
+const failureLinesMax = 60;
+
+/** main.ts sets the variable after this module was loaded. */
+const isFull = (): boolean => process.env[modeVariable] === "full";
+
+/** Ends a suite that hangs. It leaves time to build the suite's tools. */
+export function limitMinutesOf({ minutes }: Suite): number {
+  return Math.ceil(30 + minutes * (isFull() ? 30 : 3));
+}
+
+/** Resolves to true if all suites have passed. Its last line is "N passed, N failed". */
+export async function runSuites(suites: readonly Suite[], options: RunOptions): Promise<boolean> {
+  const { checkout, folder, reusesResults, print } = options;
+  mkdirSync(folder, { recursive: true });
+  const startedMs = performance.now();
+  const summaries: string[] = [];
+  let failedCount = 0;
+  let reusedCount = 0;
+  for (const suite of suites) {
+    const key = new Checkout(checkout).keyOf(suite);
+    const base = join(folder, `${suite.name}-${isFull() ? "full-" : ""}${key}`);
+    const [resultFile, logFile] = [`${base}.json`, `${base}.log`];
+    const isReused = reusesResults && existsSync(resultFile);
+    if (isReused) reusedCount++;
+    else rmSync(resultFile, { force: true });
+    const result = isReused
+      ? (JSON.parse(readFileSync(resultFile, "utf8")) as Result)
+      : await run(suite, logFile, options);
+    // After an edit during the run, the result belongs neither to the old files nor to the new ones.
+    if (new Checkout(checkout).keyOf(suite) === key) writeFileSync(resultFile, JSON.stringify(result));
+
+    const lines = readFileSync(logFile, "utf8").trimEnd().split("\n");
+    const details = [result.problem, `${result.seconds} s`, isReused ? "from an earlier run" : undefined];
+    const report = [
+      `${result.problem === undefined ? "ok     " : "FAILED "} ${suite.name} (${details.filter(Boolean).join(", ")})`,
+      ...(result.problem === undefined ? lines.slice(-1) : failuresIn(lines)).map(
+        (line) => `        ${line}`,
+      ),
+    ];
+    print(report.join("\n"));
+    if (result.problem === undefined) continue;
+    failedCount++;
+    summaries.push(...report.slice(0, 4).map((line) => line.slice(0, 200)), `        log: ${logFile}`);
+  }
+  // A CI service may keep only the end of the output.
+  for (const line of summaries) print(line);
+  const minutes = ((performance.now() - startedMs) / 60_000).toFixed(1);
+  print(`${minutes} minutes${reusedCount === 0 ? "" : `; results from earlier runs: ${reusedCount}`}`);
+  print(`${suites.length - failedCount} passed, ${failedCount} failed`);
+  return failedCount === 0;
+}
+
+/** Runs a suite with further arguments and its output on the terminal, and resolves to its exit code. */
+export async function runDirectly(suite: Suite, args: readonly string[], checkout: string): Promise<number> {
+  const [program = "", ...words] = suite.command.split(" ");
+  const all = [...words, ...(program === "npm" ? ["--"] : []), ...args];
+  const [code] = await once(spawn(program, all, { ...placeOf(checkout), stdio: "inherit" }), "exit");
+  return code ?? 1;
+}
+
+async function run(suite: Suite, logFile: string, { checkout, print }: RunOptions): Promise<Result> {
+  if (suite.minutes >= 5) print(`running ${suite.name}: ${logFile}`);
+  const startedMs = performance.now();
+  const log = openSync(logFile, "w");
+  const limitMinutes = limitMinutesOf(suite);
+  const child = spawn("timeout", ["--kill-after=30", `${limitMinutes}m`, ...suite.command.split(" ")], {
+    ...placeOf(checkout),
+    stdio: ["ignore", log, log],
+  });
+  closeSync(log);
+  // `timeout` has a process group of its own, which Ctrl-C does not reach. An interrupted suite gets no result.
+  const interrupt = (): void => {
+    child.kill("SIGTERM");
+    process.exit(130);
+  };
+  process.once("SIGINT", interrupt).once("SIGTERM", interrupt);
+  const [code, signal] = await once(child, "exit");
+  process.off("SIGINT", interrupt).off("SIGTERM", interrupt);
+  const seconds = Math.round((performance.now() - startedMs) / 1000);
+  if (code === 0) return { seconds };
+  return {
+    seconds,
+    problem: code === timedOutCode ? `stopped after ${limitMinutes} minutes` : `exit ${code ?? signal}`,
+  };
+}
+
+function placeOf(checkout: string) {
+  const path = `${join(checkout, "node_modules", ".bin")}${delimiter}${process.env["PATH"]}`;
+  return { cwd: checkout, env: { ...process.env, PATH: path } };
+}
+
+/** Most suites repeat their failures after a line "failed:", and Node's test runner after "failing tests:". */
+function failuresIn(lines: readonly string[]): readonly string[] {
+  const heading = lines.findLastIndex((line) => /^(failed|✖ failing tests):$/.test(line));
+  return heading < 0
+    ? lines.slice(-failureLinesMax)
+    : lines.slice(heading + 1, heading + 1 + failureLinesMax);
+}

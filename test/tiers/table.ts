@@ -1,0 +1,406 @@
+// Every suite of the project. `.ci/run`, `npm run test:release`, the nightly workflow, `--changed`, the keys of cached
+// results and docs/reference/test-suites.md all come from this table.
+
+/** Each tier also runs the suites of the tiers before it. The nightly tier runs their full forms. */
+export const tiers = ["gate", "release", "nightly"] as const;
+export type Tier = (typeof tiers)[number];
+
+/** What a suite cannot install or build by itself. Root is also needed for apt-get. */
+export type Need = "Go" | "Rust" | "root" | "cgroup v1" | "micromamba" | "Chromium";
+
+export interface Suite {
+  readonly name: string;
+  /** The first tier that runs it. */
+  readonly tier: Tier;
+  /** One sentence, for the manual. */
+  readonly checks: string;
+  /** Words separated by spaces. It runs in the checkout, with `node_modules/.bin` on the PATH. */
+  readonly command: string;
+  /** Its share of the tier's time on 2 cores with its tools built, in the short form. */
+  readonly minutes: number;
+  /** Beginnings of the paths that can change its result, beside those that inputs.ts adds. "" is every file. */
+  readonly covers: readonly string[];
+  readonly needs?: readonly Need[];
+  /** A suite of a later tier that contains this one, and replaces it there. */
+  readonly partOf?: string;
+}
+
+const member = ["node/", "proto/"];
+const core = ["node/core/"];
+const operator = [...member, "operator/", "crds/", "charts/"];
+const everything = [""];
+
+const gate: readonly Omit<Suite, "tier">[] = [
+  {
+    name: "format-and-lint",
+    checks: "Biome's format and lint rules.",
+    command: "npm run check:format",
+    minutes: 0.2,
+    covers: everything,
+  },
+  {
+    name: "types",
+    checks: "The types of all TypeScript code.",
+    command: "npm run check:types",
+    minutes: 0.3,
+    covers: everything,
+  },
+  {
+    name: "generated-code",
+    checks: "The code in `proto/gen` matches the `.proto` files.",
+    command: "npm run check:proto",
+    minutes: 0.1,
+    covers: ["proto/"],
+  },
+  {
+    name: "custom-resources",
+    checks: "The CRDs match the operator's schemas.",
+    command: "npm run check:crds",
+    minutes: 0.1,
+    covers: ["operator/", "crds/", "charts/"],
+  },
+  {
+    name: "test",
+    checks: "Unit and property tests, a slice of each simulator, and the manual's links and commands.",
+    command: "npm test",
+    minutes: 4,
+    covers: everything,
+  },
+  {
+    name: "sim-slice",
+    checks: "The first 600 seeds of the cluster simulator.",
+    command: "node test/sim/choose.ts --seeds 600",
+    minutes: 2,
+    covers: [...core, "test/sim/"],
+    partOf: "sim",
+  },
+  {
+    name: "sim-mutants",
+    checks: "The cluster simulator finds every injected bug.",
+    command: "node test/sim/choose.ts --mutants",
+    minutes: 1,
+    covers: [...core, "test/sim/"],
+    partOf: "sim",
+  },
+  {
+    name: "gate-tools",
+    checks: "Builds etcd, Kubernetes and actionlint, so that no test waits for a build.",
+    command: "node test/tools/build.ts etcd etcd-3.5 etcd-3.7 kubernetes actionlint",
+    minutes: 0,
+    covers: [],
+    needs: ["Go"],
+    partOf: "tools",
+  },
+  {
+    name: "workflows",
+    checks: "The GitHub workflows, with actionlint.",
+    command: "node test/tools/check-workflows.ts",
+    minutes: 0.1,
+    covers: [".github/"],
+    needs: ["Go"],
+  },
+  {
+    name: "raft-transcripts",
+    checks: "Raft against the data-driven test files of the Go module etcd-io/raft.",
+    command: "node test/transcripts/main.ts",
+    minutes: 0.1,
+    covers: ["node/core/raft/"],
+    needs: ["Go"],
+  },
+  {
+    name: "package",
+    checks: "The npm package installs locally, globally and from a git URL, and runs with Node 20.",
+    command: "node test/install/main.ts",
+    minutes: 1.5,
+    covers: [...operator, "README.md", "LICENSE", "test/install/"],
+  },
+  {
+    name: "conformance-slice",
+    checks: "Random histories, fixed cases and JSON requests get the same responses as from etcd.",
+    command: "node test/conformance/main.ts --only histories,cases,gateway",
+    minutes: 2,
+    covers: [...member, "test/conformance/"],
+    needs: ["Go"],
+    partOf: "conformance",
+  },
+  {
+    name: "e2e-slice",
+    checks:
+      "Mixed clusters, undo, an archive restore, the data of earlier releases, and the console in a browser.",
+    command:
+      "node test/e2e/main.ts mixed/mixed archive/undo archive/point-in-time released/stored console/text",
+    minutes: 3,
+    covers: [...member, "test/e2e/"],
+    needs: ["Go", "Chromium"],
+    partOf: "e2e",
+  },
+  {
+    name: "k8s-slice",
+    checks:
+      "The operator, the CRDs, the cluster chart and the objects of earlier releases, on a real API server.",
+    command: "node test/k8s/main.ts operator.test custom-resources cluster-chart released",
+    minutes: 2.5,
+    covers: [...operator, "docs/", "test/k8s/"],
+    needs: ["Go"],
+    partOf: "k8s",
+  },
+];
+
+const release: readonly Omit<Suite, "tier">[] = [
+  {
+    name: "tools",
+    checks: "Builds the Go programs that several suites use.",
+    command: "node test/tools/build.ts",
+    minutes: 0,
+    covers: [],
+    needs: ["Go"],
+  },
+  {
+    name: "h2",
+    checks:
+      "The HTTP/2 server, with all of h2spec, with Go, Python and JavaScript clients, and with a fuzzer.",
+    command: "node test/h2/main.ts",
+    minutes: 1,
+    covers: [...member, "test/h2/"],
+    needs: ["Go"],
+  },
+  {
+    name: "member-sim",
+    checks: "One member under every fault of its simulator, for 200 seeds.",
+    command: "node test/sim/main.ts --seeds 200",
+    minutes: 1,
+    covers: [...core, "test/sim/"],
+  },
+  {
+    name: "archive-sim-slice",
+    checks: "The first 2,000 seeds of the archive simulator, which also finds every injected bug.",
+    command: "node test/sim/choose.ts --archive --seeds 2000 --mutants",
+    minutes: 2,
+    covers: ["node/backup/", "test/sim/"],
+    partOf: "archive-sim",
+  },
+  {
+    name: "conformance",
+    checks: "The same request sequences get the same responses from etcdlike and etcd, also in clusters.",
+    command: "node test/conformance/main.ts",
+    minutes: 4,
+    covers: [...member, "test/conformance/"],
+    needs: ["Go"],
+  },
+  {
+    name: "requests",
+    checks: "Each field of each RPC at its limits, over gRPC and JSON, beside etcd and in mixed clusters.",
+    command: "node test/requests/main.ts",
+    minutes: 4,
+    covers: [...member, "test/requests/"],
+    needs: ["Go"],
+  },
+  {
+    name: "e2e",
+    checks:
+      "Real members, alone and with etcd members, with etcdctl, client libraries, a browser, S3 and Patroni.",
+    command: "node test/e2e/main.ts",
+    minutes: 20,
+    covers: [...operator, "Dockerfile", "test/e2e/"],
+    needs: ["Go", "root", "cgroup v1", "Chromium"],
+  },
+  {
+    name: "network",
+    checks: "Clients and members over links with latency, packet loss and low bandwidth.",
+    command: "node test/network/main.ts",
+    minutes: 3,
+    covers: [...member, "test/network/"],
+    needs: ["Go", "root"],
+  },
+  {
+    name: "power",
+    checks: "Recovery from power failures at random points of a member's recorded disk writes.",
+    command: "node test/power/main.ts",
+    minutes: 3,
+    covers: [...member, "test/power/"],
+  },
+  {
+    name: "chaos",
+    checks: "Client traffic during kills, pauses, partitions, packet loss, and full or corrupt disks.",
+    command: "node test/chaos/main.ts",
+    minutes: 4,
+    covers: [...member, "test/chaos/"],
+    needs: ["Go", "root"],
+  },
+  {
+    name: "memory-limit",
+    checks: "Three members stay within a memory limit of 128 MiB under load.",
+    command: "node test/bench/memory-limit.ts",
+    minutes: 3,
+    covers: member,
+    needs: ["Go", "root", "cgroup v1"],
+  },
+  {
+    name: "soak",
+    checks: "One cluster under load and faults, for 4 minutes or in the full form for 2 hours.",
+    command: "node test/soak/members.ts",
+    minutes: 5,
+    covers: [...member, "test/soak/go/"],
+    needs: ["Go", "root", "cgroup v1"],
+  },
+  {
+    name: "operator-soak",
+    checks:
+      "The operator under continuous changes, for a minute or in the full form with 50 clusters for 30 minutes.",
+    command: "node test/soak/operator.ts",
+    minutes: 2,
+    covers: operator,
+    needs: ["Go", "root"],
+  },
+  {
+    name: "k8s",
+    checks: "The operator, the charts, the plugin and the manual's manifests on a real kube-apiserver.",
+    command: "node test/k8s/main.ts",
+    minutes: 10,
+    covers: [...operator, "docs/", "README.md", "test/k8s/"],
+    needs: ["Go"],
+  },
+  {
+    name: "rust-client",
+    checks: "The tests of the Rust crate `etcd-client`.",
+    command: "node test/clients/rust-client.ts",
+    minutes: 1,
+    covers: member,
+    needs: ["Go", "Rust", "root"],
+  },
+  {
+    name: "kubernetes-storage",
+    checks: "The storage tests of kube-apiserver.",
+    command: "node test/clients/kubernetes-storage.ts",
+    minutes: 3,
+    covers: member,
+    needs: ["Go", "root"],
+  },
+  {
+    name: "etcd-suites",
+    checks: "The `common` and `e2e` suites of etcd 3.6.",
+    command: "node test/suites/main.ts",
+    minutes: 15,
+    covers: [...member, "test/suites/", "docs/compatibility.md"],
+    needs: ["Go", "root"],
+  },
+  {
+    name: "etcd-3.7-suites",
+    checks: "The suites of etcd 3.7, against members with `--compatible-version=3.7`.",
+    command: "node test/suites/main.ts --release 3.7",
+    minutes: 2,
+    covers: [...member, "test/suites/", "docs/compatibility.md"],
+    needs: ["Go", "root"],
+  },
+  {
+    name: "robustness",
+    checks: "Linearizability and watch guarantees under failpoints, by etcd's robustness suite.",
+    command: "node test/robustness/main.ts",
+    minutes: 3,
+    covers: member,
+    needs: ["Go", "root"],
+  },
+  {
+    name: "nodes",
+    checks: "The images, the charts and the manual's procedures on a Kubernetes cluster of three nodes.",
+    command: "node test/nodes/main.ts test",
+    minutes: 54,
+    covers: [...operator, "Dockerfile", ".dockerignore", ".ci/release/", "docs/", "README.md", "test/nodes/"],
+    needs: ["Go", "root", "cgroup v1", "micromamba"],
+  },
+];
+
+const nightly: readonly Omit<Suite, "tier">[] = [
+  {
+    name: "sim",
+    checks:
+      "Whole clusters under faults, deterministically for 2,000 seeds, and that every injected bug is found.",
+    command: "node test/sim/choose.ts",
+    minutes: 8,
+    covers: [...core, "test/sim/"],
+  },
+  {
+    name: "archive-sim",
+    checks:
+      "The archiver, retention and restores under wrong clocks, foreign clusters, lost files and kills, for 20,000 seeds.",
+    command: "node test/sim/choose.ts --archive",
+    minutes: 20,
+    covers: ["node/backup/", "test/sim/"],
+  },
+  {
+    name: "fresh-seeds",
+    checks: "The cluster simulator for 5,000 seeds from a random start.",
+    command: "node test/sim/choose.ts --fresh --seeds 5000",
+    minutes: 15,
+    covers: [...core, "test/sim/"],
+  },
+  {
+    name: "operator",
+    checks:
+      "The operator against simulated kubelets and members, with a crash at each of its writes in turn.",
+    command: "npm run test:operator",
+    minutes: 15,
+    covers: everything,
+    partOf: "test",
+  },
+  ...(["newest", "oldest"] as const).map((end) => ({
+    name: `k8s-${end}`,
+    checks: `The suite \`k8s\` on the ${end} supported kube-apiserver.`,
+    command: `node test/k8s/main.ts --release ${end}`,
+    minutes: 10,
+    covers: [...operator, "docs/", "README.md", "test/k8s/"],
+    needs: ["Go"] as const,
+  })),
+  {
+    name: "archive-revisions",
+    checks: "An archive restores each of its revisions exactly.",
+    command: "node test/e2e/main.ts --full archive/exact",
+    minutes: 10,
+    covers: [...member, "test/e2e/"],
+    needs: ["Go"],
+    partOf: "e2e",
+  },
+  {
+    name: "archive",
+    checks: "An archive of 100,000 entries in S3 keeps up and restores.",
+    command: "node test/bench/archive.ts --s3 --packed --entries 100000",
+    minutes: 10,
+    covers: member,
+    needs: ["Go"],
+  },
+  {
+    name: "range-stream",
+    checks: "Large streamed ranges, beside etcd 3.7.",
+    command: "node test/bench/main.ts --only=range-stream --rounds=1 --kinds=etcd-3.7,built",
+    minutes: 10,
+    covers: [...member, "test/bench/"],
+    needs: ["Go"],
+  },
+  {
+    name: "large-store",
+    checks: "Every step in the life of a store of 2 GB, on members with 1 GiB of memory.",
+    command: "node test/bench/large-store.ts --gigabytes 2",
+    minutes: 10,
+    covers: member,
+    needs: ["Go", "root", "cgroup v1"],
+  },
+  {
+    name: "scale",
+    checks: "Fifteen workloads that stress one dimension each, at 0.2 % of their full size.",
+    command: "node test/scale/main.ts --factor 0.002",
+    minutes: 10,
+    covers: [...member, "test/scale/"],
+    needs: ["Go", "root"],
+  },
+];
+
+/** In the order in which they run. */
+export const suites: readonly Suite[] = tiers.flatMap((tier) =>
+  ({ gate, release, nightly })[tier].map((suite) => ({ ...suite, tier })),
+);
+
+/** The suites that a tier runs. */
+export function suitesOf(tier: Tier): readonly Suite[] {
+  const reached = suites.filter((suite) => tiers.indexOf(suite.tier) <= tiers.indexOf(tier));
+  return reached.filter(({ partOf }) => !reached.some(({ name }) => name === partOf));
+}
