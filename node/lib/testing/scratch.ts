@@ -9,7 +9,8 @@ import type { TestContext } from "node:test";
 /** Makes a folder of its own (0700), which goes away with the test. */
 export function scratchFolder(t: TestContext): string {
   const folder = mkdtempSync(join(tmpdir(), "etcdlike-test-"));
-  t.after(() => rmSync(folder, { recursive: true, force: true }));
+  // A hook that a hook adds runs last, when the processes that write here have been stopped.
+  t.after(() => t.after(() => rmSync(folder, { recursive: true, force: true })));
   return folder;
 }
 

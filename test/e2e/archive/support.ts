@@ -53,7 +53,10 @@ export function startArchiver(
   env: CommandOptions["env"] = {},
 ): Running {
   const archiver = startCommand(["archive", "run", "--segment-interval=200ms", ...args], { env, timeoutMs });
-  t.after(() => archiver.child.kill("SIGKILL"));
+  t.after(() => {
+    archiver.child.kill("SIGKILL");
+    return archiver.finished;
+  });
   return archiver;
 }
 
