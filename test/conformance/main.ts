@@ -44,7 +44,9 @@ const parts = [
 const { values: args } = parseArgs({
   options: {
     seed: { type: "string", default: "1" },
-    seeds: { type: "string", default: isFull ? "20" : "3" },
+    // Selects the 20 seeds of the full form.
+    ci: { type: "boolean", default: isFull },
+    seeds: { type: "string" },
     ops: { type: "string", default: String(defaultOps) },
     only: { type: "string" },
     subject: { type: "string", default: "etcdlike" },
@@ -55,7 +57,7 @@ const { values: args } = parseArgs({
 
 const subjectKind = args.subject as MemberKind;
 const firstSeed = Number(args.seed);
-const seedCount = Number(args.seeds);
+const seedCount = Number(args.seeds ?? (args.ci ? 20 : 3));
 const ops = Number(args.ops);
 const counts = { passed: 0, failed: 0 };
 

@@ -43,6 +43,8 @@ const { values, positionals } = parseArgs({
     // The suite's own 100 requests per second and 200 ms would make the result depend on the machine's speed.
     "minimal-qps": { type: "string", default: "20" },
     "request-timeout": { type: "string", default: "2s" },
+    // Accepted for existing command lines. Members always run from the bundle.
+    built: { type: "boolean" },
     keep: { type: "string", default: join(tmpdir(), "etcdlike-robustness") },
   },
 });
