@@ -216,7 +216,12 @@ test("wrong arguments are rejected before anything is read", async () => {
     [["restore", "--to-revision=3", "--to-time=1m ago"], /exclude each other/],
     [["restore", "--out=a", "--data-dir=b"], /exclude each other/],
     [
-      ["restore", "--to-time=1m ago", "--initial-cluster=default=http://localhost:2380,b=http://localhost:2"],
+      [
+        "restore",
+        "--to-time=1m ago",
+        "--data-dir=nowhere",
+        "--initial-cluster=default=http://localhost:2380,b=http://localhost:2",
+      ],
       /is relative/,
     ],
     [["run"], /--endpoints is required/],
