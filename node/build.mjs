@@ -30,7 +30,7 @@ async function build() {
   // Loaded here, since `npm ci --omit=dev` leaves it out and needs no build.
   const { rolldown } = await import("rolldown");
   const { isolatedDeclarationSync } = await import("rolldown/experimental");
-  const { bundlePage } = await import("./console/bundle-page.ts");
+  const { bundlePage } = await import("./tools/console/bundle-page.ts");
   rmSync(dist, { recursive: true, force: true });
 
   /** Returns the chunks that came of it. An entry by itself holds what it needs and nothing of its neighbours. */

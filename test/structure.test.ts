@@ -21,6 +21,18 @@ const core = [
   "node/core/watch",
 ] as const;
 
+/** The folders that every tool may import. */
+const belowTools = [
+  "node/lib",
+  "node/wire",
+  "node/config",
+  ...core,
+  "node/storage",
+  "node/datadir",
+  "node/common/etcd-client",
+];
+const tools = (...names: readonly string[]) => names.map((name) => `node/tools/${name}`);
+
 /**
  * Every folder with source, and the folders below it whose files it may import. A file belongs to the longest name
  * that its path begins with. `lib` and `wire` may be used by all above them.
@@ -54,9 +66,8 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   "node/network/discovery": ["node/lib", "node/wire", "node/config"],
   "node/network/tls": ["node/lib", "node/config"],
   "node/observe": ["node/lib", "node/wire", "node/api"],
-  "node/migrate": ["node/lib", "node/wire", "node/config", ...core, "node/storage"],
-  "node/client": ["node/lib", "node/wire"],
-  "node/backup": ["node/lib", "node/wire", ...core, "node/storage", "node/migrate", "node/client"],
+  "node/datadir": ["node/lib", "node/wire", "node/config", ...core, "node/storage"],
+  "node/common/etcd-client": ["node/lib", "node/wire"],
   "node/member": [
     "node/lib",
     "node/wire",
@@ -70,18 +81,19 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     "node/network/discovery",
     "node/network/tls",
     "node/observe",
-    "node/migrate",
+    "node/datadir",
   ],
-  "node/console/web": [],
-  "node/console": ["node/lib", "node/wire", ...core, "node/client", "node/backup"],
+  "node/tools/datadir": belowTools,
+  "node/tools/object-store": [...belowTools, ...tools("datadir")],
+  "node/tools/snapshot": [...belowTools, ...tools("datadir", "object-store")],
+  "node/tools/archive": [...belowTools, ...tools("datadir", "object-store", "snapshot")],
+  "node/tools/undo": [...belowTools, ...tools("object-store", "archive")],
+  "node/tools/usage": belowTools,
+  "node/tools/console/web": [],
+  "node/tools/console": [...belowTools, ...tools("archive", "undo", "usage")],
   "node/commands": [
-    "node/lib",
-    "node/wire",
-    "node/config",
-    "node/migrate",
-    "node/client",
-    "node/backup",
-    "node/console",
+    ...belowTools,
+    ...tools("datadir", "object-store", "snapshot", "archive", "undo", "usage", "console"),
     "node/observe",
     "node/member",
   ],
@@ -140,7 +152,8 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
 
 /** Files that declare a port: adapters may import them wherever they stand. */
 const ports: readonly string[] = [
-  "node/console/calls.ts",
+  "node/tools/archive/format.ts",
+  "node/tools/console/calls.ts",
   "node/core/replica/log-store.ts",
   "node/api/snapshot-port.ts",
   "node/network/grpc/metrics.ts",

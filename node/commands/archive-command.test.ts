@@ -4,13 +4,13 @@ import assert from "node:assert/strict";
 import { cpSync, readdirSync, readFileSync, renameSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { decodeSegment, encodeSegment, names, type SegmentHeader } from "../backup/archive/format.ts";
 import { silentLogger } from "../lib/log.ts";
 import { isFull } from "../lib/testing/mode.ts";
 import { scratchFolder } from "../lib/testing/scratch.ts";
+import { decodeSegment, encodeSegment, names, type SegmentHeader } from "../tools/archive/format.ts";
 import { runArchiveCommand } from "./archive-command.ts";
 
-const stored = join(import.meta.dirname, "..", "backup", "archive", "testing", "format-1");
+const stored = join(import.meta.dirname, "..", "tools", "archive", "testing", "format-1");
 const baseFile = "bases/000001-0000000000000005.db.zst";
 
 async function archive(...argv: readonly string[]) {

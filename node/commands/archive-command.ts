@@ -5,10 +5,14 @@ import { createReadStream, existsSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { Archive } from "../backup/archive/archive.ts";
-import { Archiver } from "../backup/archive/archiver.ts";
-import { listChanges } from "../backup/archive/changes.ts";
-import { ArchiveError } from "../backup/archive/format.ts";
+import { MemberClient } from "../common/etcd-client/member-client.ts";
+import { keyOfText } from "../lib/text/key-text.ts";
+import { plainLine } from "../lib/text/plain-text.ts";
+import { realClock } from "../observe/real-clock.ts";
+import { Archive } from "../tools/archive/archive.ts";
+import { Archiver } from "../tools/archive/archiver.ts";
+import { listChanges } from "../tools/archive/changes.ts";
+import { ArchiveError } from "../tools/archive/format.ts";
 import {
   damageOf,
   highestRevisionOf,
@@ -17,25 +21,21 @@ import {
   overviewOf,
   rowsOf,
   timeText,
-} from "../backup/archive/overview.ts";
-import { findPoint, notHeld, type Target } from "../backup/archive/points.ts";
-import { rehearse } from "../backup/archive/rehearse.ts";
-import type { Workspace } from "../backup/archive/replay.ts";
-import { countKeys, type Reached, restoreOnTrial, restoreToSnapshot } from "../backup/archive/restore.ts";
-import { deleteRanges } from "../backup/archive/retention.ts";
-import { serveStatus } from "../backup/archive/status-server.ts";
-import { clockToleranceMs } from "../backup/archive/time.ts";
-import { checkKeys, verifyArchive } from "../backup/archive/verify.ts";
-import { digestOf } from "../backup/digest.ts";
-import { FileStore } from "../backup/file-store.ts";
-import { formFirstMember } from "../backup/first-member.ts";
-import { parseFolder, uriOf } from "../backup/location.ts";
-import { openStore } from "../backup/open-store.ts";
-import { MemberClient } from "../client/member-client.ts";
-import { keyOfText } from "../lib/text/key-text.ts";
-import { plainLine } from "../lib/text/plain-text.ts";
-import { checkRestore, nearestDirectory, restoreSnapshot } from "../migrate/snapshot-restore.ts";
-import { realClock } from "../observe/real-clock.ts";
+} from "../tools/archive/overview.ts";
+import { findPoint, notHeld, type Target } from "../tools/archive/points.ts";
+import { rehearse } from "../tools/archive/rehearse.ts";
+import type { Workspace } from "../tools/archive/replay.ts";
+import { countKeys, type Reached, restoreOnTrial, restoreToSnapshot } from "../tools/archive/restore.ts";
+import { deleteRanges } from "../tools/archive/retention.ts";
+import { serveStatus } from "../tools/archive/status-server.ts";
+import { clockToleranceMs } from "../tools/archive/time.ts";
+import { checkKeys, verifyArchive } from "../tools/archive/verify.ts";
+import { checkRestore, nearestDirectory, restoreSnapshot } from "../tools/datadir/snapshot-restore.ts";
+import { FileStore } from "../tools/object-store/file-store.ts";
+import { parseFolder, uriOf } from "../tools/object-store/location.ts";
+import { openStore } from "../tools/object-store/open-store.ts";
+import { digestOf } from "../tools/snapshot/digest.ts";
+import { formFirstMember } from "../tools/snapshot/first-member.ts";
 import {
   adoptedClusterOf,
   archiveFlags,

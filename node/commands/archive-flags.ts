@@ -1,9 +1,9 @@
 // The flags of `etcdlike archive` and `etcdlike undo`, and what they mean. The functions throw OfflineUsageError for a wrong value.
 
-import type { Target } from "../backup/archive/points.ts";
-import type { ClusterAccess } from "../client/member-client.ts";
+import type { ClusterAccess } from "../common/etcd-client/member-client.ts";
 import type { Environment } from "../config/sources.ts";
 import { hexId } from "../lib/ids.ts";
+import type { Target } from "../tools/archive/points.ts";
 import { count, loginOf, s3Flags } from "./backup-flags.ts";
 import { type OfflineArguments, type OfflineFlags, OfflineUsageError } from "./offline-flags.ts";
 import { packingFlags } from "./packing-flags.ts";

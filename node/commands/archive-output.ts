@@ -1,11 +1,11 @@
 // Formats the output of `etcdlike archive status` and `etcdlike archive log`.
 
-import type { Change } from "../backup/archive/changes.ts";
-import { lineOf } from "../backup/archive/lineage.ts";
-import { type Overview, parentTimelineOf, type Row, rowsOf, timeText } from "../backup/archive/overview.ts";
-import type { Moment } from "../backup/archive/spans.ts";
 import { keyText } from "../lib/text/key-text.ts";
 import { plainLine } from "../lib/text/plain-text.ts";
+import type { Change } from "../tools/archive/changes.ts";
+import { lineOf } from "../tools/archive/lineage.ts";
+import { type Overview, parentTimelineOf, type Row, rowsOf, timeText } from "../tools/archive/overview.ts";
+import type { Moment } from "../tools/archive/spans.ts";
 import { tableText } from "./table.ts";
 
 /** Returns the table of what can be restored, and then a line for each gap, wrong clock and timeline that retention keeps. */

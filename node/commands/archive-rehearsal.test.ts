@@ -11,7 +11,7 @@ import { codecs } from "../wire/codecs.ts";
 import { services } from "../wire/services.ts";
 import { runArchiveCommand } from "./archive-command.ts";
 
-const stored = join(import.meta.dirname, "..", "backup", "archive", "testing", "format-1");
+const stored = join(import.meta.dirname, "..", "tools", "archive", "testing", "format-1");
 const archived = { clusterId: 0xcdf818194e3a8c32n, revision: 7, hash: 1676296272 };
 
 /** Returns the endpoint of a member that reports this KV hash. */

@@ -2,21 +2,21 @@
 // with one line of JSON on standard output and in the termination log, where the operator reads it.
 
 import { existsSync, writeFileSync } from "node:fs";
-import { bootstrap } from "../backup/bootstrap.ts";
-import { earlierNamesake, latestVerified, listSnapshots, takenMsOf } from "../backup/catalog.ts";
-import { locationIn, splitLocation, uriOf } from "../backup/location.ts";
-import { removeManifest } from "../backup/manifest.ts";
-import { openStore } from "../backup/open-store.ts";
-import { type Findings, recordFindings } from "../backup/record.ts";
-import { salvage } from "../backup/salvage.ts";
-import { type ArtifactStore, isUnlistable } from "../backup/store.ts";
-import { upload } from "../backup/upload.ts";
-import { digestFault, type Expected, fetchTo, type Verdict, verify } from "../backup/verify.ts";
-import { type HashAnswer, MemberClient } from "../client/member-client.ts";
+import { type HashAnswer, MemberClient } from "../common/etcd-client/member-client.ts";
 import type { Environment } from "../config/sources.ts";
 import { newIdentity } from "../lib/age.ts";
 import type { Logger } from "../lib/log.ts";
 import { plainLine, plainText } from "../lib/text/plain-text.ts";
+import { locationIn, splitLocation, uriOf } from "../tools/object-store/location.ts";
+import { openStore } from "../tools/object-store/open-store.ts";
+import { type ArtifactStore, isUnlistable } from "../tools/object-store/store.ts";
+import { bootstrap } from "../tools/snapshot/bootstrap.ts";
+import { earlierNamesake, latestVerified, listSnapshots, takenMsOf } from "../tools/snapshot/catalog.ts";
+import { removeManifest } from "../tools/snapshot/manifest.ts";
+import { type Findings, recordFindings } from "../tools/snapshot/record.ts";
+import { salvage } from "../tools/snapshot/salvage.ts";
+import { upload } from "../tools/snapshot/upload.ts";
+import { digestFault, type Expected, fetchTo, type Verdict, verify } from "../tools/snapshot/verify.ts";
 import {
   accessOf,
   count,

@@ -1,9 +1,14 @@
 // The flags and variables of the commands in backup-command.ts, and what they mean. The functions throw
 // OfflineUsageError for a wrong value.
 
-import { type ArtifactLocation, parseFolder, parseLocation, type S3Server } from "../backup/location.ts";
-import type { Login, MemberAccess, MemberTls } from "../client/member-client.ts";
+import type { Login, MemberAccess, MemberTls } from "../common/etcd-client/member-client.ts";
 import type { Environment } from "../config/sources.ts";
+import {
+  type ArtifactLocation,
+  parseFolder,
+  parseLocation,
+  type S3Server,
+} from "../tools/object-store/location.ts";
 import {
   type OfflineArguments,
   type OfflineFlags,

@@ -4,7 +4,7 @@ import { existsSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { plainLine } from "../lib/text/plain-text.ts";
-import { type OpenedSnapshot, type SnapshotPlace, withSnapshot } from "../migrate/open-snapshot.ts";
+import { type OpenedSnapshot, type SnapshotPlace, withSnapshot } from "../tools/datadir/open-snapshot.ts";
 
 /** Returns the output of a command that prints one text about a snapshot. A stale file is described, with a warning. */
 export function describeSnapshot(

@@ -1,6 +1,6 @@
 // etcdctl's connection flags and variables, for the commands that inspect a running cluster.
 
-import { type ClusterAccess, firstResponding } from "../client/member-client.ts";
+import { type ClusterAccess, firstResponding } from "../common/etcd-client/member-client.ts";
 import type { Environment } from "../config/sources.ts";
 import { parseBoolean, parseDurationMs } from "../config/values.ts";
 import { services } from "../wire/services.ts";

@@ -3,10 +3,10 @@
 import { writeFileSync } from "node:fs";
 import type { Logger } from "../lib/log.ts";
 import { plainLine, plainText } from "../lib/text/plain-text.ts";
-import { defragmentDataDir } from "../migrate/defragment.ts";
-import { endOfLog } from "../migrate/end-of-log.ts";
-import { exportDataDir } from "../migrate/export-data-dir.ts";
-import { inspectDataDir } from "../migrate/inspect.ts";
+import { defragmentDataDir } from "../tools/datadir/defragment.ts";
+import { endOfLog } from "../tools/datadir/end-of-log.ts";
+import { exportDataDir } from "../tools/datadir/export-data-dir.ts";
+import { inspectDataDir } from "../tools/datadir/inspect.ts";
 import {
   type OfflineArguments,
   type OfflineFlags,

@@ -1,10 +1,10 @@
 // The flags for compression and encryption, which snapshots and archives share.
 
 import { readFileSync } from "node:fs";
-import { compressions, type Packing } from "../backup/packing.ts";
 import type { Environment } from "../config/sources.ts";
 import { checkRecipients, parseIdentities } from "../lib/age.ts";
 import type { Logger } from "../lib/log.ts";
+import { compressions, type Packing } from "../tools/snapshot/packing.ts";
 import { type OfflineArguments, OfflineUsageError } from "./offline-flags.ts";
 
 export const packingFlags = {

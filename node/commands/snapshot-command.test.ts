@@ -6,9 +6,9 @@ import { utf8 } from "../lib/bytes.ts";
 import { silentLogger } from "../lib/log.ts";
 import { SeededRandom } from "../lib/random.ts";
 import { scratchFolder } from "../lib/testing/scratch.ts";
-import { humanBytes } from "../migrate/snapshot-status.ts";
 import { nodeDisk } from "../storage/disk.ts";
 import { openLog } from "../storage/wal/open-log.ts";
+import { humanBytes } from "../tools/datadir/snapshot-status.ts";
 import { type CommandResult, runSnapshotCommand } from "./snapshot-command.ts";
 import { type Content, kv, small, snapshotFile } from "./testing/snapshots.ts";
 

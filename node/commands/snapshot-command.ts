@@ -4,8 +4,8 @@ import { parseInitialCluster } from "../config/member-config.ts";
 import { parseUrls } from "../config/values.ts";
 import type { Logger } from "../lib/log.ts";
 import { plainLine } from "../lib/text/plain-text.ts";
-import { type RestoreOptions, restoreSnapshot } from "../migrate/snapshot-restore.ts";
-import { formatStatus, outputFormat, snapshotStatus } from "../migrate/snapshot-status.ts";
+import { type RestoreOptions, restoreSnapshot } from "../tools/datadir/snapshot-restore.ts";
+import { formatStatus, outputFormat, snapshotStatus } from "../tools/datadir/snapshot-status.ts";
 import { describeSnapshot, refuseOwnStore } from "./bolt-file.ts";
 import {
   type OfflineArguments,

@@ -1,7 +1,7 @@
 // Formats the output of `etcdlike snapshot list`.
 
-import { type ListedSnapshot, takenMsOf } from "../backup/catalog.ts";
 import { plainText } from "../lib/text/plain-text.ts";
+import { type ListedSnapshot, takenMsOf } from "../tools/snapshot/catalog.ts";
 import { tableText } from "./table.ts";
 
 const headings = ["TAKEN", "CLUSTER", "REVISION", "BYTES", "VERSION", "VERIFIED", "SHA256", "FILE"];

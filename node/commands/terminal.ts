@@ -3,11 +3,11 @@
 import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { constants } from "node:os";
 import { join } from "node:path";
-import type { Workspace } from "../backup/archive/replay.ts";
 import type { Environment } from "../config/sources.ts";
 import { endProcess } from "../lib/end-process.ts";
 import type { Logger } from "../lib/log.ts";
 import { plainLine } from "../lib/text/plain-text.ts";
+import type { Workspace } from "../tools/archive/replay.ts";
 import { OfflineUsageError, usageWith } from "./offline-flags.ts";
 import type { CommandResult } from "./snapshot-command.ts";
 

@@ -2,8 +2,8 @@
 
 import { plainLine } from "../lib/text/plain-text.ts";
 import { buildVersion, compatibleVersion } from "../lib/version.ts";
-import { formatHash, hashOfFile } from "../migrate/file-hash.ts";
-import { outputFormat } from "../migrate/snapshot-status.ts";
+import { formatHash, hashOfFile } from "../tools/datadir/file-hash.ts";
+import { outputFormat } from "../tools/datadir/snapshot-status.ts";
 import { describeSnapshot, migrateRefusal } from "./bolt-file.ts";
 import { completionScript, shells } from "./completion.ts";
 import { OfflineUsageError, readOfflineArguments, usageWith } from "./offline-flags.ts";

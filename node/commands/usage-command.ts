@@ -1,13 +1,13 @@
 // The commands `etcdlike usage` and `etcdlike top`, which print the responses of the Usage service. They are tested against
 // real members in test/e2e/usage.
 
-import { firstResponding, MemberClient, RequestError } from "../client/member-client.ts";
-import { clusterTop } from "../client/usage.ts";
+import { firstResponding, MemberClient, RequestError } from "../common/etcd-client/member-client.ts";
 import type { Environment } from "../config/sources.ts";
 import { emptyBytes } from "../lib/bytes.ts";
 import { bytesOfString } from "../lib/text/go-string.ts";
 import { keyOfText } from "../lib/text/key-text.ts";
 import { plainLine } from "../lib/text/plain-text.ts";
+import { clusterTop } from "../tools/usage/cluster-top.ts";
 import { ChildrenView } from "../wire/rpc.ts";
 import { services } from "../wire/services.ts";
 import { topLimits } from "../wire/top-lists.ts";

@@ -1,11 +1,11 @@
 // Formats the output of `etcdlike usage` and `etcdlike top`. Keys are escaped in the same way in tables and in JSON.
 
-import type { ClusterTop } from "../client/usage.ts";
 import { formatDuration } from "../lib/text/duration.ts";
 import { humanBytes } from "../lib/text/human-bytes.ts";
 import { keyText } from "../lib/text/key-text.ts";
 import { plainText } from "../lib/text/plain-text.ts";
 import { noTraffic, type Traffic } from "../lib/traffic.ts";
+import type { ClusterTop } from "../tools/usage/cluster-top.ts";
 import type { ChildrenResponse, KeyLoad } from "../wire/rpc.ts";
 import { tableText } from "./table.ts";
 

@@ -3,15 +3,15 @@
 
 import type { MemberConfig } from "../config/member-config.ts";
 import type { Member } from "../core/membership/member.ts";
+import { checkDataDir } from "../datadir/check-data-dir.ts";
+import { etcdStorePath } from "../datadir/etcd-store.ts";
+import { forceNewCluster } from "../datadir/force-new-cluster.ts";
+import { planTakeover, takeOver } from "../datadir/import-store.ts";
+import { noteStaleStore } from "../datadir/stale-store.ts";
+import { storedState } from "../datadir/stored-state.ts";
+import { checkV2Entries, checkV2Snapshot } from "../datadir/v2-content.ts";
 import { FatalError } from "../lib/fatal.ts";
 import type { Logger } from "../lib/log.ts";
-import { checkDataDir } from "../migrate/check-data-dir.ts";
-import { etcdStorePath } from "../migrate/etcd-store.ts";
-import { forceNewCluster } from "../migrate/force-new-cluster.ts";
-import { planTakeover, takeOver } from "../migrate/import-store.ts";
-import { noteStaleStore } from "../migrate/stale-store.ts";
-import { storedState } from "../migrate/stored-state.ts";
-import { checkV2Entries, checkV2Snapshot } from "../migrate/v2-content.ts";
 import type { Connect } from "../network/peer/dialer.ts";
 import type { DataDir } from "../storage/data-dir.ts";
 import { nodeDisk, withoutSyncs } from "../storage/disk.ts";

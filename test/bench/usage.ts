@@ -12,7 +12,7 @@ import { once } from "node:events";
 import type { Profiler } from "node:inspector";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
-import { MemberClient } from "../../node/client/member-client.ts";
+import { MemberClient } from "../../node/common/etcd-client/member-client.ts";
 import { utf8 } from "../../node/lib/bytes.ts";
 import { endProcess } from "../../node/lib/end-process.ts";
 import { codecs } from "../../node/wire/codecs.ts";

@@ -176,7 +176,7 @@ const release: readonly Omit<Suite, "tier">[] = [
     checks: "The first 2,000 seeds of the archive simulator, which also finds every injected bug.",
     command: "node test/sim/choose.ts --archive --seeds 2000 --mutants",
     minutes: 2,
-    covers: ["node/backup/", "test/sim/"],
+    covers: ["node/tools/archive/", "node/tools/object-store/", "node/tools/snapshot/", "test/sim/"],
     partOf: "archive-sim",
   },
   {
@@ -325,7 +325,7 @@ const nightly: readonly Omit<Suite, "tier">[] = [
       "The archiver, retention and restores under wrong clocks, foreign clusters, lost files and kills, for 20,000 seeds.",
     command: "node test/sim/choose.ts --archive",
     minutes: 20,
-    covers: ["node/backup/", "test/sim/"],
+    covers: ["node/tools/archive/", "node/tools/object-store/", "node/tools/snapshot/", "test/sim/"],
   },
   {
     name: "fresh-seeds",

@@ -11,15 +11,15 @@ import { readDurableState } from "../../core/replica/durable-state.ts";
 import type { Replica } from "../../core/replica/replica.ts";
 import type { SnapshotSource } from "../../core/replica/snapshot/snapshot-source.ts";
 import type { AppliedState } from "../../core/replica/snapshot/snapshotter.ts";
+import { checkReceived } from "../../datadir/etcd-store.ts";
+import { buildReceivedStore } from "../../datadir/load/received-store.ts";
+import { checkV2Snapshot, type V2Policy } from "../../datadir/v2-content.ts";
 import { must } from "../../lib/assert.ts";
 import type { BackendReader, Bucket, StoreGeneration } from "../../lib/backend.ts";
 import { textOf, utf8 } from "../../lib/bytes.ts";
 import { failpoints } from "../../lib/failpoints.ts";
 import { FatalError } from "../../lib/fatal.ts";
 import type { Metrics } from "../../lib/metrics.ts";
-import { checkReceived } from "../../migrate/etcd-store.ts";
-import { buildReceivedStore } from "../../migrate/load/received-store.ts";
-import { checkV2Snapshot, type V2Policy } from "../../migrate/v2-content.ts";
 import type {
   IncomingSnapshot,
   OutgoingSnapshot,

@@ -12,10 +12,10 @@ import { FatalError } from "../../lib/fatal.ts";
 import { type Logger, silentLogger } from "../../lib/log.ts";
 import { eventually } from "../../lib/testing/eventually.ts";
 import { freePort } from "../../lib/testing/scratch.ts";
-import { defragmentDataDir } from "../../migrate/defragment.ts";
-import { exportDataDir } from "../../migrate/export-data-dir.ts";
 import { connectWith } from "../../network/tls/connect.ts";
 import { openDataDir } from "../../storage/data-dir.ts";
+import { defragmentDataDir } from "../../tools/datadir/defragment.ts";
+import { exportDataDir } from "../../tools/datadir/export-data-dir.ts";
 import { openData } from "../open-data.ts";
 import { startMember } from "../start-member.ts";
 

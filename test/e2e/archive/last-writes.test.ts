@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
-import type { MemberClient } from "../../../node/client/member-client.ts";
+import type { MemberClient } from "../../../node/common/etcd-client/member-client.ts";
 import { eventually } from "../../../node/lib/testing/eventually.ts";
 import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
 import { services } from "../../../node/wire/services.ts";

@@ -5,12 +5,12 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { Archive } from "../../../node/backup/archive/archive.ts";
-import { findPoint } from "../../../node/backup/archive/points.ts";
-import { restoreOnTrial } from "../../../node/backup/archive/restore.ts";
-import { parseFolder } from "../../../node/backup/location.ts";
-import { openStore } from "../../../node/backup/open-store.ts";
 import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
+import { Archive } from "../../../node/tools/archive/archive.ts";
+import { findPoint } from "../../../node/tools/archive/points.ts";
+import { restoreOnTrial } from "../../../node/tools/archive/restore.ts";
+import { parseFolder } from "../../../node/tools/object-store/location.ts";
+import { openStore } from "../../../node/tools/object-store/open-store.ts";
 import { startMember } from "../../tools/member.ts";
 import { startMinio } from "../../tools/minio.ts";
 import {

@@ -3,13 +3,13 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import type { TestContext } from "node:test";
-import { type MemberAccess, MemberClient } from "../../../node/client/member-client.ts";
 import { runArchiveCommand } from "../../../node/commands/archive-command.ts";
+import { type MemberAccess, MemberClient } from "../../../node/common/etcd-client/member-client.ts";
 import { textOf, utf8 } from "../../../node/lib/bytes.ts";
 import { silentLogger } from "../../../node/lib/log.ts";
 import { eventually } from "../../../node/lib/testing/eventually.ts";
-import { withSnapshot } from "../../../node/migrate/open-snapshot.ts";
 import { BoltReader } from "../../../node/storage/bbolt/reader.ts";
+import { withSnapshot } from "../../../node/tools/datadir/open-snapshot.ts";
 import { codecs } from "../../../node/wire/codecs.ts";
 import type { PutRequest } from "../../../node/wire/rpc.ts";
 import { services } from "../../../node/wire/services.ts";

@@ -10,14 +10,18 @@ import {
   ListMultipartUploadsCommand,
   PutBucketLifecycleConfigurationCommand,
 } from "@aws-sdk/client-s3";
-import { parseFolder, type S3Server } from "../../../node/backup/location.ts";
-import { openStore } from "../../../node/backup/open-store.ts";
-import { type ArtifactStore, isRejectedCredentials, MissingArtifact } from "../../../node/backup/store.ts";
 import { runBackupCommand } from "../../../node/commands/backup-command.ts";
 import { newIdentity } from "../../../node/lib/age.ts";
 import { utf8 } from "../../../node/lib/bytes.ts";
 import { silentLogger as log } from "../../../node/lib/log.ts";
 import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
+import { parseFolder, type S3Server } from "../../../node/tools/object-store/location.ts";
+import { openStore } from "../../../node/tools/object-store/open-store.ts";
+import {
+  type ArtifactStore,
+  isRejectedCredentials,
+  MissingArtifact,
+} from "../../../node/tools/object-store/store.ts";
 import { startMember } from "../../tools/member.ts";
 import { type Minio, minioKmsKeyId, startMinio } from "../../tools/minio.ts";
 

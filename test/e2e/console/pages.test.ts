@@ -5,7 +5,7 @@ import { readdir } from "node:fs/promises";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { MemberClient } from "../../../node/client/member-client.ts";
+import type { MemberClient } from "../../../node/common/etcd-client/member-client.ts";
 import { utf8 } from "../../../node/lib/bytes.ts";
 import { leaseId } from "../../../node/lib/ids.ts";
 import { scratchFolder } from "../../../node/lib/testing/scratch.ts";

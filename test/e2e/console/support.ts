@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { after, type TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Browser, chromium, type Locator, type Page } from "playwright-core";
-import type { CallName, Line, RequestOf, ResultOf } from "../../../node/console/calls.ts";
+import type { CallName, Line, RequestOf, ResultOf } from "../../../node/tools/console/calls.ts";
 import { debianTool } from "../../tools/debian.ts";
 import { type CommandOptions, type Running, startCommand } from "../support/command.ts";
 

@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { runInspect } from "../../../node/commands/data-dir-command.ts";
 import { runSnapshotCommand } from "../../../node/commands/snapshot-command.ts";
+import { staleStoreMessage } from "../../../node/datadir/stale-store.ts";
 import { concatBytes } from "../../../node/lib/bytes.ts";
 import { type Logger, silentLogger } from "../../../node/lib/log.ts";
 import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
@@ -19,7 +20,6 @@ import {
   rejectionOf,
   withMember,
 } from "../../../node/member/testing/data-dirs.ts";
-import { staleStoreMessage } from "../../../node/migrate/stale-store.ts";
 import { BoltWriter } from "../../../node/storage/bbolt/writer.ts";
 
 const ours: Combination = {

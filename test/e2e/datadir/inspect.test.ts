@@ -5,7 +5,7 @@ import { open, readdir, readFile, rm, truncate } from "node:fs/promises";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
-import type { Inspection } from "../../../node/migrate/inspect.ts";
+import type { Inspection } from "../../../node/tools/datadir/inspect.ts";
 import { etcdctl, tool } from "../../tools/etcdctl.ts";
 import { startMember } from "../../tools/member.ts";
 import { etcdlike } from "../support/command.ts";

@@ -3,9 +3,9 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
+import { staleStoreMessage } from "../../../node/datadir/stale-store.ts";
 import { eventually } from "../../../node/lib/testing/eventually.ts";
 import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
-import { staleStoreMessage } from "../../../node/migrate/stale-store.ts";
 import { etcdctl } from "../../tools/etcdctl.ts";
 import { type Member, type MemberKind, startMember } from "../../tools/member.ts";
 import { freePorts } from "../../tools/ports.ts";

@@ -7,7 +7,7 @@ import { readFileSync } from "node:fs";
 import { createServer } from "node:https";
 import type { AddressInfo } from "node:net";
 import { test } from "node:test";
-import { MemberClient } from "../../../node/client/member-client.ts";
+import { MemberClient } from "../../../node/common/etcd-client/member-client.ts";
 import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
 import { RegistryClient } from "../../../node/network/discovery/registry-client.ts";
 import { Authority } from "../../../node/network/tls/testing/authority.ts";

@@ -7,7 +7,7 @@ import { connect as connectHttp2 } from "node:http2";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, type TestContext, test } from "node:test";
-import type { MemberClient, MemberTls } from "../../../node/client/member-client.ts";
+import type { MemberClient, MemberTls } from "../../../node/common/etcd-client/member-client.ts";
 import { emptyBytes, prefixEnd, utf8 } from "../../../node/lib/bytes.ts";
 import { eventually } from "../../../node/lib/testing/eventually.ts";
 import { Authority } from "../../../node/network/tls/testing/authority.ts";

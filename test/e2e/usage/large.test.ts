@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { RequestError } from "../../../node/client/member-client.ts";
+import type { RequestError } from "../../../node/common/etcd-client/member-client.ts";
 import { utf8 } from "../../../node/lib/bytes.ts";
 import { eventually } from "../../../node/lib/testing/eventually.ts";
 import { isFull } from "../../../node/lib/testing/mode.ts";

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { type TestContext, test } from "node:test";
-import { RequestError } from "../../../node/client/member-client.ts";
+import { RequestError } from "../../../node/common/etcd-client/member-client.ts";
 import { emptyBytes, utf8 } from "../../../node/lib/bytes.ts";
 import { codecs } from "../../../node/wire/codecs.ts";
 import { ChildrenView } from "../../../node/wire/rpc.ts";

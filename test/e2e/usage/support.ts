@@ -2,8 +2,8 @@
 
 import { once } from "node:events";
 import { type IncomingMessage, request } from "node:http";
-import { pagesOf, spanOfPrefix } from "../../../node/client/key-pages.ts";
-import type { MemberClient } from "../../../node/client/member-client.ts";
+import { pagesOf, spanOfPrefix } from "../../../node/common/etcd-client/key-pages.ts";
+import type { MemberClient } from "../../../node/common/etcd-client/member-client.ts";
 import { utf8 } from "../../../node/lib/bytes.ts";
 import type { Traffic } from "../../../node/lib/traffic.ts";
 import { codecs } from "../../../node/wire/codecs.ts";

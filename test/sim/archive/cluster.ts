@@ -1,13 +1,13 @@
 // A model of clusters, and of the Archive service that their members serve. It knows what was written when, by the true time.
 // The members' time marks are the real ones.
 
-import type { Connection } from "../../../node/backup/archive/source.ts";
-import { sleep, type Time } from "../../../node/backup/archive/time.ts";
-import { RequestError } from "../../../node/client/member-client.ts";
+import { RequestError } from "../../../node/common/etcd-client/member-client.ts";
 import { TimeMarks } from "../../../node/core/replica/time-marks.ts";
 import { emptyBytes, utf8 } from "../../../node/lib/bytes.ts";
 import { hexId, nodeId } from "../../../node/lib/ids.ts";
 import type { Random } from "../../../node/lib/random.ts";
+import type { Connection } from "../../../node/tools/archive/source.ts";
+import { sleep, type Time } from "../../../node/tools/archive/time.ts";
 import { codecs } from "../../../node/wire/codecs.ts";
 import { packEntries } from "../../../node/wire/packed-entries.ts";
 import type { Entry } from "../../../node/wire/raft.ts";

@@ -1,7 +1,7 @@
 // What the world does to clusters, clocks, archivers and storage. Each seed uses a random choice of these.
 
-import { rangeNumberOf } from "../../../node/backup/archive/format.ts";
 import { hexId } from "../../../node/lib/ids.ts";
+import { rangeNumberOf } from "../../../node/tools/archive/format.ts";
 import type { History, Member } from "./cluster.ts";
 import { lifecycleMsOf, type Scene } from "./rules.ts";
 import type { Host } from "./world.ts";

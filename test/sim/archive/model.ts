@@ -1,16 +1,16 @@
 // Knows which history each file of the archive belongs to and when it was written, and checks each change that an archiver
 // makes against that (rules 2 and 3).
 
-import { type Archive, entriesOf } from "../../../node/backup/archive/archive.ts";
+import { textOf } from "../../../node/lib/bytes.ts";
+import { type Archive, entriesOf } from "../../../node/tools/archive/archive.ts";
 import {
   decodeBase,
   decodeRange,
   decodeSegment,
   names,
   rangeNumberOf,
-} from "../../../node/backup/archive/format.ts";
-import type { Point } from "../../../node/backup/archive/points.ts";
-import { textOf } from "../../../node/lib/bytes.ts";
+} from "../../../node/tools/archive/format.ts";
+import type { Point } from "../../../node/tools/archive/points.ts";
 import { unpackEntries } from "../../../node/wire/packed-entries.ts";
 import type { Committed, History } from "./cluster.ts";
 import type { File } from "./storage.ts";

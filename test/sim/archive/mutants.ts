@@ -1,4 +1,4 @@
-// Bugs that the simulator has to find. Each replaces a text in a source file of node/backup/archive while it is loaded.
+// Bugs that the simulator has to find. Each replaces a text in a source file of node/tools/archive while it is loaded.
 
 export interface Edit {
   readonly file: string;

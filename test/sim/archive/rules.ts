@@ -1,15 +1,15 @@
 // Asks the real commands' code what an archive can restore, and holds the results against the model (rules 1, 4 and 5).
 
-import { Archive, faultOf } from "../../../node/backup/archive/archive.ts";
-import { ArchiveError, rangeNumberOf } from "../../../node/backup/archive/format.ts";
+import { Archive, faultOf } from "../../../node/tools/archive/archive.ts";
+import { ArchiveError, rangeNumberOf } from "../../../node/tools/archive/format.ts";
 import {
   damageOf,
   type Overview,
   overviewOf,
   type Row,
   rowsOf,
-} from "../../../node/backup/archive/overview.ts";
-import { findPoint, type Target } from "../../../node/backup/archive/points.ts";
+} from "../../../node/tools/archive/overview.ts";
+import { findPoint, type Target } from "../../../node/tools/archive/points.ts";
 import type { History } from "./cluster.ts";
 import type { Model, State } from "./model.ts";
 import { type File, MemoryStore } from "./storage.ts";

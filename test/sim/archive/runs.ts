@@ -35,7 +35,7 @@ async function work({ first, seeds, mutant: name, isTraced }: Task): Promise<Res
     load(url, context, next) {
       const loaded = next(url, context);
       let source: string | undefined;
-      for (const edit of [...pending].filter(({ file }) => url.endsWith(`/node/backup/archive/${file}`))) {
+      for (const edit of [...pending].filter(({ file }) => url.endsWith(`/node/tools/archive/${file}`))) {
         source ??= Buffer.from(loaded.source as string).toString();
         if (source.split(edit.from).length === 2) pending.delete(edit);
         source = source.replace(edit.from, edit.to);

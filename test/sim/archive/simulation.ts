@@ -7,8 +7,8 @@
 // 4. Damage stays local, and no file has to live longer than the window plus one base interval.
 // 5. What is reported as restorable can be restored, and damage is reported and healed.
 
-import { ArchiveError } from "../../../node/backup/archive/format.ts";
-import { verifyArchive } from "../../../node/backup/archive/verify.ts";
+import { ArchiveError } from "../../../node/tools/archive/format.ts";
+import { verifyArchive } from "../../../node/tools/archive/verify.ts";
 import { consent, faults, type Stage } from "./faults.ts";
 import { Model } from "./model.ts";
 import {

@@ -5,7 +5,7 @@ import {
   MissingArtifact,
   type Pieces,
   type StoredFile,
-} from "../../../node/backup/store.ts";
+} from "../../../node/tools/object-store/store.ts";
 
 export interface File {
   readonly bytes: Uint8Array;

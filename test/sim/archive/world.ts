@@ -1,12 +1,12 @@
 // The world of one seed: clusters, endpoints, a bucket, and processes that run the real archiver on virtual time.
 
 import { setImmediate } from "node:timers/promises";
-import { Archive } from "../../../node/backup/archive/archive.ts";
-import { Archiver } from "../../../node/backup/archive/archiver.ts";
-import { sleep, type Time } from "../../../node/backup/archive/time.ts";
 import { hexId } from "../../../node/lib/ids.ts";
 import type { Logger } from "../../../node/lib/log.ts";
 import { SeededRandom } from "../../../node/lib/random.ts";
+import { Archive } from "../../../node/tools/archive/archive.ts";
+import { Archiver } from "../../../node/tools/archive/archiver.ts";
+import { sleep, type Time } from "../../../node/tools/archive/time.ts";
 import { Scheduler } from "../scheduler.ts";
 import { type Birth, connectionTo, History, type Member } from "./cluster.ts";
 import { type Bucket, MemoryStore } from "./storage.ts";

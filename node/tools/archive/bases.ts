@@ -1,0 +1,119 @@
+// Decides when a range needs a base snapshot, and takes one.
+
+import { jumpMsMin } from "../../core/replica/time-marks.ts";
+import { GarbageLimit } from "../../lib/memory/garbage.ts";
+import { services } from "../../wire/services.ts";
+import { DigestOf } from "../snapshot/digest.ts";
+import { type Packing, pack, packedBy } from "../snapshot/packing.ts";
+import type { Archive, Tail } from "./archive.ts";
+import { type BaseRecord, encodeRecord, names, type RangeRecord } from "./format.ts";
+import { isUnhealed } from "./overview.ts";
+import type { RangeWriter } from "./range-writer.ts";
+import { type EntrySource, membersOf } from "./source.ts";
+import type { RangeState } from "./spans.ts";
+
+/** A base is also taken when the entries since the last one are this large, so that a replay stays short. */
+const replayBytes = { least: 1 << 30, perSnapshotByte: 4 };
+/** The second confirmation after a snapshot has begun is certain to include its entries. */
+const flushesMax = 3;
+
+/** An idle cluster gets new bases too, so that no file has to outlive the window by more than one interval. */
+export function isBaseDue(range: RangeState, tail: Tail, intervalMs: number): boolean {
+  const last = range.bases.at(-1);
+  if (last === undefined || range.damage.some((one) => one.sequence !== undefined && isUnhealed(range, one)))
+    return true;
+  const bytesMax = Math.max(replayBytes.least, replayBytes.perSnapshotByte * last.snapshotBytes);
+  const ageMs = Math.max(tail.completeMs - last.mark.timeMs, tail.coveredMs - last.coveredMs);
+  return ageMs >= intervalMs || tail.totalBytes - last.totalBytes >= bytesMax;
+}
+
+export interface BaseOptions {
+  readonly archive: Archive;
+  readonly range: RangeRecord;
+  readonly previous: BaseRecord | undefined;
+  readonly writer: RangeWriter;
+  readonly source: EntrySource;
+  readonly packing: Packing;
+  readonly windowMs: number;
+  readonly stop: AbortSignal;
+}
+
+/** Streams a snapshot into the archive. Rejects with an Error; the base then has no record and does not count. */
+export async function takeBase(options: BaseOptions): Promise<BaseRecord> {
+  const { archive, range, previous, writer, source, packing, windowMs, stop } = options;
+  const before = await writer.flush();
+  const { client, hello } = await source.connect({ ...range, ...before }, stop);
+  const responses = client.stream(services.archive.base, {}, stop);
+  try {
+    const first = await responses.next();
+    if (first.done === true || first.value.mark === undefined)
+      throw new Error(`${client.endpoint} sent no snapshot`);
+    const { mark, minLeaseTtlSeconds, blob } = first.value;
+    if (mark.index < before.lastIndex) throw new Error(`${client.endpoint} is behind the archive`);
+    const reached = untilReached(writer, before, mark);
+    reached.catch(() => {});
+    let snapshotBytes = blob.length;
+    const garbage = new GarbageLimit();
+    const blobs = async function* () {
+      yield blob;
+      for await (const response of responses) {
+        snapshotBytes += response.blob.length;
+        garbage.check();
+        yield response.blob;
+      }
+    };
+    const packed = packedBy(packing);
+    // An idle cluster keeps its index. A file of an earlier attempt is not reused, because it may be about to expire.
+    const plain = { mark, copy: 0, ...packed };
+    const isTaken =
+      previous?.mark.index === mark.index ||
+      (await archive.at(names.base(range.number, plain)).exists()) ||
+      (await archive.at(names.snapshot(range.number, plain)).exists());
+    const named = { ...plain, copy: isTaken ? before.sequence + 1 : 0 };
+    const digest = new DigestOf();
+    const name = names.snapshot(range.number, named);
+    if (!(await archive.at(name).write(digest.through(pack(blobs(), packing)))))
+      throw new Error(`${name} exists`);
+    const { sha256, sizeBytes } = digest.result();
+    const { period, coveredMs } = await reached;
+    const ids = hello.greeting?.members;
+    const known = range.members.filter((one) => ids?.includes(one.split(":")[0] as string) ?? true);
+    const base: BaseRecord = {
+      rangeId: range.id,
+      ...named,
+      sha256,
+      snapshotBytes: Math.max(snapshotBytes, sizeBytes),
+      storedBytes: sizeBytes,
+      sequence: before.sequence + 1,
+      previous: before.checksum,
+      totalBytes: before.totalBytes,
+      minLeaseTtlSeconds,
+      ...{ period, coveredMs, windowMs, recipients: packing.recipients },
+      previousBase: previous === undefined ? null : names.base(range.number, previous),
+      range: { ...range, members: [...new Set([...known, ...membersOf(hello)])] },
+    };
+    await archive.at(names.base(range.number, base)).write([encodeRecord(base)]);
+    return base;
+  } finally {
+    // This is not awaited, because a read that a failed write has left behind comes first.
+    responses.return(undefined).catch(() => {});
+    client.close();
+  }
+}
+
+/** Resolves when the segments reach the snapshot, which shows that it belongs to their history and to their clock. */
+async function untilReached(writer: RangeWriter, before: Tail, mark: BaseRecord["mark"]) {
+  for (let count = 0; count < flushesMax; count++) {
+    const { period, lastIndex, completeMs, coveredMs } = await writer.flush();
+    if (
+      period === undefined ||
+      period.sequence !== before.period?.sequence ||
+      mark.timeMs < before.completeMs - jumpMsMin
+    )
+      break;
+    if (lastIndex >= mark.index && completeMs >= mark.timeMs - jumpMsMin) return { period, coveredMs };
+  }
+  throw new Error(
+    "the snapshot's time does not fit the entries: a clock has jumped, or the members' clocks differ",
+  );
+}

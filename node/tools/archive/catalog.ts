@@ -1,0 +1,205 @@
+// Reads the records of an archive. A record that is missing or damaged affects only its own range, and as little of it as possible.
+
+import type { StoredFile } from "../object-store/store.ts";
+import { type Archive, faultOf } from "./archive.ts";
+import {
+  ArchiveError,
+  type BaseRecord,
+  decodeBase,
+  decodeHead,
+  decodeRange,
+  type HeadRecord,
+  LaterFormatError,
+  names,
+  type RangeRecord,
+  rangeNumberOf,
+  stemOf,
+} from "./format.ts";
+
+const filesMax = 100_000;
+const recordPattern = /^bases\/\d{6}-\d{16}(\.\d+)?\.json$/;
+const filePattern = /^(ranges\/\d{6}(\.head)?\.json|bases\/\d{6}-\d{16}\.[\w.]+)$/;
+
+/** The cluster ID of a range of 0.2.0 whose record is lost. */
+export const unknownCluster = "unknown";
+
+/** A file that is missing or damaged. */
+export interface Damage {
+  readonly text: string;
+  /** It affects the range from this segment on, up to the next intact base. Without it, no data are affected. */
+  readonly sequence?: number | undefined;
+}
+
+export interface Range {
+  /** If the file is lost, this is the copy in a base's record, or a guess with `unknownCluster`. */
+  readonly record: RangeRecord;
+  readonly hasRecord: boolean;
+  /** An ArchiveError if it is damaged. */
+  readonly head: HeadRecord | ArchiveError | undefined;
+  /** The bases that have both of their files, oldest first. */
+  readonly bases: readonly BaseRecord[];
+  /** The last segment that any record mentions, or 0. */
+  readonly lastSequence: number;
+  /** The range's files in bases/, with or without a record. */
+  readonly baseFiles: readonly StoredFile[];
+  /** Whether another archive has written bases with this range's number. */
+  readonly isShared: boolean;
+  readonly damage: readonly Damage[];
+}
+
+export interface Catalog {
+  /** In the order of their numbers. */
+  readonly ranges: readonly Range[];
+  /** The ranges of which no record can be used, and why. */
+  readonly unreadable: readonly { readonly number: number; readonly text: string }[];
+  /** The highest number that any record has. */
+  readonly lastNumber: number;
+}
+
+/** Records of bases that are unchanged since `before` are not read again. Rejects if the archive cannot be reached. */
+export async function catalogOf(archive: Archive, before: readonly Range[] = []): Promise<Catalog> {
+  const byNumber = new Map<number, StoredFile[]>();
+  let count = 0;
+  // A range is written before its bases and deleted after them, so a listed base has its range.
+  for (const folder of ["bases/", "ranges/"]) {
+    for await (const file of archive.files(folder)) {
+      if (++count > filesMax) throw new ArchiveError(`the archive has more than ${filesMax} records`);
+      if (!filePattern.test(file.name)) continue;
+      const number = rangeNumberOf(file.name);
+      if (byNumber.get(number)?.push(file) === undefined) byNumber.set(number, [file]);
+    }
+  }
+  const lastNumber = Math.max(0, ...byNumber.keys());
+  const ranges: Range[] = [];
+  const unreadable: { number: number; text: string }[] = [];
+  for (const [number, files] of [...byNumber].sort(([a], [b]) => a - b)) {
+    const range = await readRange(
+      archive,
+      { number, files },
+      before.find(({ record }) => record.number === number),
+    );
+    if (typeof range !== "string") ranges.push(range);
+    // The head is the last file that a lifecycle rule leaves of an old range.
+    else if (number === lastNumber || files.some(({ name }) => name !== names.head(number)))
+      unreadable.push({ number, text: range });
+  }
+  return { ranges: withGuessedTimelines(ranges), unreadable, lastNumber };
+}
+
+async function readRange(
+  archive: Archive,
+  { number, files }: { readonly number: number; readonly files: readonly StoredFile[] },
+  before: Range | undefined,
+): Promise<Range | string> {
+  const read = <T>(name: string, decode: (bytes: Uint8Array, name: string) => T) =>
+    archive
+      .read(name)
+      .then((bytes) => bytes && decode(bytes, name))
+      .catch(faultOf);
+  // The head comes first. Retention never deletes the base that it names, and a listing may be older than the head.
+  const anyHead = await read(names.head(number), decodeHead);
+  const recorded = new Map<string, BaseRecord | ArchiveError>();
+  const known = new Map(before?.bases.map((base) => [names.base(number, base), base]));
+  const knownMs = new Map(before?.baseFiles.map(({ name, modifiedMs }) => [name, modifiedMs]));
+  for (const { name, modifiedMs } of files.filter((file) => recordPattern.test(file.name))) {
+    // Retention may have deleted it since the listing.
+    const base = (knownMs.get(name) === modifiedMs && known.get(name)) || (await read(name, decodeBase));
+    if (base !== undefined) recorded.set(name, base);
+  }
+  const intact = [...recorded.values()]
+    .filter((one): one is BaseRecord => !(one instanceof ArchiveError))
+    .sort((a, b) => a.sequence - b.sequence || a.mark.index - b.mark.index || a.copy - b.copy);
+  const stored = await read(names.range(number), (bytes, name) => {
+    const one = decodeRange(bytes, name);
+    if (one.number === number) return one;
+    throw new ArchiveError(`${name} is misplaced: it is range ${one.number}`);
+  });
+  const loss = stored instanceof ArchiveError ? stored.message : `${names.range(number)} is missing`;
+  const hasRecord = stored !== undefined && !(stored instanceof ArchiveError);
+  const own = hasRecord ? stored : standInFor(number, intact);
+  if (own === undefined || stored instanceof LaterFormatError) return loss;
+
+  const head = anyHead instanceof ArchiveError || anyHead?.rangeId === own.id ? anyHead : undefined;
+  const damage: Damage[] = hasRecord ? [] : [{ text: loss }];
+  if (head instanceof ArchiveError) damage.push({ text: head.message });
+  const sizes = new Map(files.map(({ name, sizeBytes }) => [name, sizeBytes]));
+  const ofRange = intact.filter(({ rangeId }) => rangeId === own.id);
+  const bases: BaseRecord[] = [];
+  for (const [name, base] of recorded) {
+    const text = base instanceof ArchiveError ? base.message : faultOfBase(base, { name, range: own, sizes });
+    const sequence = base instanceof ArchiveError ? sequenceBefore(name, number, ofRange) : base.sequence;
+    if (text === undefined) bases.push(base as BaseRecord);
+    else damage.push({ text, sequence });
+  }
+  const named = head instanceof ArchiveError ? undefined : head;
+  for (const name of new Set([...ofRange.map(({ previousBase }) => previousBase), named?.base])) {
+    if (typeof name !== "string" || recorded.has(name)) continue;
+    if (name === named?.base && (await archive.at(name).exists())) continue;
+    damage.push({ text: `${name} is missing`, sequence: sequenceBefore(name, number, ofRange) });
+  }
+  const members = new Set([own, ...ofRange.map(({ range }) => range)].flatMap((one) => one?.members ?? []));
+  return {
+    record: { ...own, members: [...members] },
+    hasRecord,
+    head,
+    damage,
+    isShared: ofRange.length < intact.length,
+    bases: intact.filter((base) => bases.includes(base)),
+    // From 0.3.0 on, a base's record is written after its first segment.
+    lastSequence: Math.max(
+      named?.sequence ?? 0,
+      ...ofRange.map((base) => base.sequence - (base.range ? 0 : 1)),
+    ),
+    baseFiles: files.filter(({ name }) => name.startsWith("bases/")),
+  };
+}
+
+function faultOfBase(
+  base: BaseRecord,
+  { name, range, sizes }: { name: string; range: RangeRecord; sizes: ReadonlyMap<string, number> },
+): string | undefined {
+  if (base.rangeId !== range.id) return `${name} belongs to another archive or range`;
+  if (names.base(range.number, base) !== name)
+    return `${name} is misplaced: it describes the snapshot at index ${base.mark.index}`;
+  const snapshot = names.snapshot(range.number, base);
+  const bytes = sizes.get(snapshot);
+  if (bytes === undefined) return `${snapshot} is missing`;
+  return bytes === (base.storedBytes ?? bytes)
+    ? undefined
+    : `${snapshot} is truncated: it has ${bytes} bytes`;
+}
+
+/** Places a base whose record is lost right before its successor, or at the end of the range. */
+function sequenceBefore(name: string, range: number, bases: readonly BaseRecord[]): number {
+  const next = bases.find((base) => stemOf(names.base(range, base)) > stemOf(name));
+  return (next?.sequence ?? Number.POSITIVE_INFINITY) - 1;
+}
+
+function standInFor(number: number, bases: readonly BaseRecord[]): RangeRecord | undefined {
+  const copy = bases.findLast(({ range }) => range?.number === number)?.range;
+  const [first] = bases;
+  if (copy || first === undefined) return copy ?? undefined;
+  return {
+    ...{ number, id: first.rangeId, timeline: 0, clusterId: unknownCluster, startedMs: first.mark.timeMs },
+    reason: "restore",
+    parent: "unknown",
+    members: [],
+    lastIndex: first.mark.index,
+    anchor: null,
+  };
+}
+
+/** A range that follows a gap continues the timeline of the range before it. */
+function withGuessedTimelines(ranges: readonly Range[]): readonly Range[] {
+  let highest = 0;
+  return ranges.map((range, i) => {
+    const next = ranges[i + 1]?.record;
+    const guess =
+      next?.reason === "gap"
+        ? { timeline: next.timeline, clusterId: next.clusterId }
+        : { timeline: highest + 1 };
+    const record = range.record.timeline === 0 ? { ...range.record, ...guess } : range.record;
+    highest = Math.max(highest, record.timeline);
+    return { ...range, record };
+  });
+}

@@ -1,0 +1,332 @@
+// The files of a continuous archive: their names, their fields and their checks. This is a stored format:
+// docs/archive-format.md defines it.
+
+import { createHash } from "node:crypto";
+import { concatBytes, equalBytes, textOf, utf8 } from "../../lib/bytes.ts";
+import type { TimeMark } from "../../wire/rpc.ts";
+import { compressions, type Packed } from "../snapshot/packing.ts";
+
+const format = 1;
+const checksumBytes = 32;
+/** A folder of segments fits into one page of an S3 listing. */
+export const segmentsPerFolder = 1_000;
+
+/** The last archived entry that holds a request. Request ids are unique, so it tells one history from another. */
+export interface Anchor {
+  readonly index: number;
+  readonly term: number;
+  /** In hexadecimal. */
+  readonly requestId: string;
+}
+
+/** How far the Raft log is archived. */
+export interface LogPosition {
+  readonly lastIndex: number;
+  readonly anchor: Anchor | null;
+}
+
+const rangeReasons = ["first", "gap", "restore"] as const;
+
+/** The timeline that a cluster was restored from, and how far it was archived when the restored cluster was first seen. */
+export interface Parent {
+  readonly timeline: number;
+  /** Of its last range. */
+  readonly rangeId: string;
+  readonly coveredMs: number;
+}
+
+/** An unbroken sequence of entries, which begins after `lastIndex`. */
+export interface RangeRecord extends LogPosition {
+  readonly number: number;
+  /** Random. Every other file of the range repeats it. */
+  readonly id: string;
+  /** Ranges of one history have the same timeline. */
+  readonly timeline: number;
+  readonly clusterId: string;
+  readonly reason: (typeof rangeReasons)[number];
+  readonly startedMs: number;
+  /** Of the first range of a timeline. Null if no descent was proven; "unknown" in files of 0.2.0. */
+  readonly parent: Parent | null | "unknown";
+  /** Each is a member ID, or MEMBER:DIRECTORY with the ID of its data directory. */
+  readonly members: readonly string[];
+}
+
+/** A part of a range in which the times come from a clock that ran without a jump. */
+export interface Period {
+  /** Its first segment, and the last index before that. */
+  readonly sequence: number;
+  readonly index: number;
+  /** It is not known when the entries before this moment were committed. */
+  readonly sinceMs: number;
+  readonly revision: number;
+  /** How far the clock was ahead of the archiver's. It is 0 if the archiver's or the storage's clock agreed with it. */
+  readonly skewMs: number;
+  /** When the period before ended. */
+  readonly previousUntilMs: number;
+}
+
+export interface SegmentHeader extends LogPosition, Packed {
+  readonly rangeId: string;
+  /** From 1 on. */
+  readonly sequence: number;
+  /** The checksum of the segment before, or the range's id. */
+  readonly previous: string;
+  readonly firstIndex: number;
+  /** The size of the entries before compression, and that of all segments of the range up to this one. */
+  readonly entryBytes: number;
+  readonly totalBytes: number;
+  /** Each is a TimeMark: time, index, revision. */
+  readonly marks: readonly (readonly [number, number, number])[];
+  /** The last mark of the range so far. */
+  readonly lastMark: TimeMark | null;
+  /** The range can be restored up to this time. It never decreases within a period. */
+  readonly completeMs: number;
+  readonly period: Period;
+  /** How long the range has been archived so far, by monotonic clocks and without outages. */
+  readonly coveredMs: number;
+  /** After `lastIndex`, if known. */
+  readonly keyCount: number | null;
+}
+
+export interface Segment {
+  readonly header: SegmentHeader;
+  readonly body: Uint8Array;
+  /** In hexadecimal. */
+  readonly checksum: string;
+}
+
+export interface BaseRecord extends Packed {
+  readonly rangeId: string;
+  /** The state in the snapshot. */
+  readonly mark: TimeMark;
+  /** A replay starts with this segment, and `previous` is as in its header. */
+  readonly sequence: number;
+  readonly previous: string;
+  /** As in the header of the segment before that one. */
+  readonly totalBytes: number;
+  readonly minLeaseTtlSeconds: number;
+  /** Of the stored file, and of the snapshot in it. */
+  readonly sha256: string;
+  readonly snapshotBytes: number;
+  readonly storedBytes: number | null;
+  /** Tells bases with the same index apart, as an idle cluster has them. It is 0 for the first. */
+  readonly copy: number;
+  /** A copy of the range's record, which is older than any lifecycle rule may allow. */
+  readonly range: RangeRecord | null;
+  /** The period that the mark's time belongs to, and the range's `coveredMs` at about that time. */
+  readonly period: Period;
+  readonly coveredMs: number;
+  /** The name of the record of the base before, by which its loss is noticed. */
+  readonly previousBase: string | null;
+  /** The archiver's settings. */
+  readonly windowMs: number | null;
+  readonly recipients: readonly string[];
+}
+
+/** Says where to look for the last segment, and how long nothing has followed it. */
+export interface HeadRecord {
+  readonly rangeId: string;
+  readonly sequence: number;
+  readonly completeMs: number;
+  readonly coveredMs: number;
+  /** Without conditional writes, another archiver may have replaced the segment by a shorter one. */
+  readonly endIndex: number | null;
+  /** The name of the record of the newest base. */
+  readonly base: string | null;
+}
+
+export function headIntervalMsOf(windowMs: number): number {
+  return Math.min(60_000, windowMs / 4);
+}
+
+/** A file of the archive is missing, damaged or misplaced, or cannot be decrypted. The message names it. */
+export class ArchiveError extends Error {
+  override readonly name = "ArchiveError";
+}
+
+/** The file is intact, but of a later release. */
+export class LaterFormatError extends ArchiveError {}
+
+type BaseName = Pick<BaseRecord, "mark" | "copy">;
+
+const padded = (value: number, digits: number) => String(value).padStart(digits, "0");
+
+export const names = {
+  range: (range: number) => `ranges/${padded(range, 6)}.json`,
+  head: (range: number) => `ranges/${padded(range, 6)}.head.json`,
+  base: (range: number, { mark, copy }: BaseName) =>
+    `bases/${padded(range, 6)}-${padded(mark.index, 16)}${copy === 0 ? "" : `.${padded(copy, 10)}`}.json`,
+  snapshot: (range: number, base: BaseName & Packed) =>
+    names.base(range, base).replace(/json$/, "db") +
+    (base.compression === "zstd" ? ".zst" : "") +
+    (base.encryption === "age" ? ".age" : ""),
+  segments: (range: number) => `segments/${padded(range, 6)}/`,
+  folder: (range: number, sequence: number) =>
+    `${names.segments(range)}${padded(Math.floor(sequence / segmentsPerFolder), 7)}/`,
+  segment: (range: number, sequence: number) => `${names.folder(range, sequence)}${padded(sequence, 10)}.seg`,
+} as const;
+
+export function isArchiveFile(name: string): boolean {
+  return /(?:^|\/)(?:ranges\/(?:\d{6}\.|probe-)|bases\/\d{6}-\d{16}\.|segments\/\d{6}\/\d{7}\/)[^/]+$/.test(
+    name,
+  );
+}
+
+/** Returns the part of the name that a base's record and snapshot share. It sorts as the bases were taken. */
+export function stemOf(name: string): string {
+  return name.replace(/\.(json|db.*)$/, "");
+}
+
+/** Returns the number of the range that a file belongs to. */
+export function rangeNumberOf(name: string): number {
+  return Number(/\d+/.exec(name)?.[0]);
+}
+
+/** Returns the sequence number in the name of a segment, or undefined for another file. */
+export function sequenceOf(name: string): number | undefined {
+  const digits = /(?:^|\/)(\d{10})\.seg$/.exec(name)?.[1];
+  return digits === undefined ? undefined : Number(digits);
+}
+
+export function marksOf({ marks }: SegmentHeader): readonly TimeMark[] {
+  return marks.map(([timeMs, index, revision]) => ({ timeMs, index, revision }));
+}
+
+type Check = (value: unknown) => boolean;
+type Checks<T> = Readonly<Record<keyof T, Check>>;
+
+const isCount: Check = (value) => Number.isSafeInteger(value) && (value as number) >= 0;
+/** A Date cannot hold more. */
+const isTime: Check = (value) => isCount(value) && (value as number) <= 8.64e15;
+const isHex: Check = (value) => typeof value === "string" && /^[0-9a-f]{1,64}$/.test(value);
+const oneOf =
+  (values: readonly unknown[]): Check =>
+  (value) =>
+    values.includes(value);
+const orNull =
+  (check: Check): Check =>
+  (value) =>
+    value === null || check(value);
+const having =
+  <T>(checks: Checks<T>): Check =>
+  (value) =>
+    invalidField(Object(value), checks) === undefined;
+
+const listOf =
+  (pattern: RegExp): Check =>
+  (value) =>
+    Array.isArray(value) && value.every((one) => typeof one === "string" && pattern.test(one));
+const isBaseName: Check = (value) => listOf(/^bases\/[\d.-]+\.json$/)([value]);
+const isParent = having<Parent>({ timeline: isCount, rangeId: isHex, coveredMs: isCount });
+const isPeriod = having<Period>({
+  ...{ sequence: isCount, index: isCount, sinceMs: isTime, revision: isCount },
+  ...{ skewMs: Number.isSafeInteger, previousUntilMs: isTime },
+});
+const isMark = having<TimeMark>({ timeMs: isTime, index: isCount, revision: isCount });
+const position = {
+  lastIndex: isCount,
+  anchor: orNull(having<Anchor>({ index: isCount, term: isCount, requestId: isHex })),
+};
+const packed = { compression: oneOf(compressions), encryption: oneOf(["none", "age"]) };
+
+const rangeChecks: Checks<RangeRecord> = {
+  ...position,
+  ...{ number: isCount, id: isHex, timeline: isCount, clusterId: isHex },
+  ...{ reason: oneOf(rangeReasons), startedMs: isTime },
+  parent: (parent) => parent === null || parent === "unknown" || isParent(parent),
+  members: listOf(/^[0-9a-f:]{1,64}$/),
+};
+const headChecks: Checks<HeadRecord> = {
+  ...{ rangeId: isHex, sequence: isCount, completeMs: isTime },
+  ...{ coveredMs: isCount, endIndex: orNull(isCount), base: orNull(isBaseName) },
+};
+const baseChecks: Checks<BaseRecord> = {
+  ...packed,
+  ...{ rangeId: isHex, mark: isMark, sequence: isCount, previous: isHex, totalBytes: isCount },
+  ...{ minLeaseTtlSeconds: isCount, sha256: isHex, snapshotBytes: isCount },
+  ...{ storedBytes: orNull(isCount), copy: isCount, range: orNull(having(rangeChecks)) },
+  ...{ period: isPeriod, coveredMs: isCount, previousBase: orNull(isBaseName) },
+  ...{ windowMs: orNull(isCount), recipients: listOf(/^age1/i) },
+};
+const segmentChecks: Checks<SegmentHeader> = {
+  ...position,
+  ...packed,
+  ...{ rangeId: isHex, sequence: isCount, previous: isHex, firstIndex: isCount },
+  ...{ entryBytes: isCount, totalBytes: isCount, lastMark: orNull(isMark), completeMs: isTime },
+  ...{ period: isPeriod, coveredMs: isCount, keyCount: orNull(isCount) },
+  marks: (marks) =>
+    Array.isArray(marks) &&
+    marks.every((mark) => Array.isArray(mark) && mark.length === 3 && mark.every(isTime)),
+};
+
+/** The values of the fields that 0.2.0 did not write. */
+export const absentFields = {
+  ...{
+    parent: "unknown",
+    members: [],
+    coveredMs: 0,
+    keyCount: null,
+    base: null,
+    endIndex: null,
+    storedBytes: null,
+  },
+  ...{ copy: 0, range: null, previousBase: null, windowMs: null, recipients: [] },
+  period: { sequence: 1, index: 0, sinceMs: 0, revision: 0, skewMs: 0, previousUntilMs: 0 },
+} as const;
+
+/** Returns one line of JSON. */
+export function encodeRecord(record: RangeRecord | HeadRecord | BaseRecord | SegmentHeader): Uint8Array {
+  return utf8(`${JSON.stringify({ format, ...record })}\n`);
+}
+
+// The decoders throw an ArchiveError that begins with `name`.
+
+export const decodeRange = (bytes: Uint8Array, name: string) => decodeRecord(bytes, name, rangeChecks);
+export const decodeHead = (bytes: Uint8Array, name: string) => decodeRecord(bytes, name, headChecks);
+export const decodeBase = (bytes: Uint8Array, name: string) => decodeRecord(bytes, name, baseChecks);
+
+export function encodeSegment(
+  header: SegmentHeader,
+  body: readonly Uint8Array[],
+): { readonly bytes: Uint8Array; readonly checksum: string } {
+  const pieces = [encodeRecord(header), ...body];
+  const checksum = pieces.reduce((sha, piece) => sha.update(piece), createHash("sha256")).digest();
+  return { bytes: concatBytes([...pieces, checksum]), checksum: checksum.toString("hex") };
+}
+
+export function decodeSegment(bytes: Uint8Array, name: string): Segment {
+  const content = bytes.subarray(0, Math.max(0, bytes.length - checksumBytes));
+  const checksum = createHash("sha256").update(content).digest();
+  if (!equalBytes(checksum, bytes.subarray(content.length))) {
+    throw new ArchiveError(`${name} is truncated or damaged: its checksum does not match`);
+  }
+  const bodyStart = content.indexOf(0x0a) + 1;
+  const header = decodeRecord(content.subarray(0, bodyStart), name, segmentChecks);
+  return { header, body: content.subarray(bodyStart), checksum: checksum.toString("hex") };
+}
+
+/** Ignores unknown fields, which later releases may add. */
+function decodeRecord<T>(bytes: Uint8Array, name: string, checks: Checks<T>): T {
+  let fields: Record<string, unknown>;
+  try {
+    fields = Object(JSON.parse(textOf(bytes)));
+  } catch (cause) {
+    throw new ArchiveError(`${name} is damaged: it is not JSON`, { cause });
+  }
+  const shown = (field: string) => String(JSON.stringify(fields[field])).slice(0, 100);
+  if (fields["format"] !== format) {
+    const kind = Number(fields["format"]) > format ? LaterFormatError : ArchiveError;
+    throw new kind(`${name} has format ${shown("format")}, expected ${format}`);
+  }
+  for (const field in checks) if (!(field in fields)) fields[field] = Object(absentFields)[field];
+  const invalid = invalidField(fields, checks);
+  if (invalid !== undefined) throw new ArchiveError(`${name} has an invalid ${invalid}: ${shown(invalid)}`);
+  const record: Record<string, unknown> = {};
+  for (const field in checks) record[field] = fields[field];
+  return record as T;
+}
+
+function invalidField<T>(fields: Readonly<Record<string, unknown>>, checks: Checks<T>): string | undefined {
+  for (const field in checks) if (!checks[field](fields[field])) return field;
+  return undefined;
+}

@@ -1,0 +1,123 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { setImmediate, setTimeout as sleep } from "node:timers/promises";
+import { SeededRandom } from "../../lib/random.ts";
+import { scratchFolder } from "../../lib/testing/scratch.ts";
+import { realClock } from "../../observe/real-clock.ts";
+import { packEntries, unpackEntries } from "../../wire/packed-entries.ts";
+import type { Entry } from "../../wire/raft.ts";
+import { FileStore } from "../object-store/file-store.ts";
+import { Archive, checkFollows, emptyTailOf, entriesOf } from "./archive.ts";
+import { names, type RangeRecord } from "./format.ts";
+import { RangeWriter, type RangeWriterOptions } from "./range-writer.ts";
+import type { Batch } from "./source.ts";
+
+const range: RangeRecord = {
+  number: 1,
+  id: "a",
+  timeline: 1,
+  clusterId: "c",
+  reason: "first",
+  startedMs: 0,
+  lastIndex: 0,
+  anchor: null,
+  parent: null,
+  members: [],
+};
+
+function batchOf(entries: readonly Entry[]): Batch {
+  const lastIndex = entries.at(-1)?.index ?? 0;
+  const marks = [{ timeMs: lastIndex, index: lastIndex, revision: lastIndex }];
+  const clock = { sent: { timeMs: 0, revision: 0 }, skewMs: 0, isAfterJump: false, oldestMark: undefined };
+  return {
+    entries: packEntries(entries),
+    marks,
+    completeMs: 0,
+    lastIndex,
+    anchor: null,
+    coveredMs: 0,
+    keyCount: null,
+    ...clock,
+  };
+}
+
+function writerOn(archive: Archive, retrying: RangeWriterOptions["retrying"]): RangeWriter {
+  const packing = { compression: "none", recipients: [] } as const;
+  return new RangeWriter({
+    archive,
+    range,
+    tail: emptyTailOf(range),
+    packing,
+    segmentIntervalMs: 0,
+    headIntervalMs: 60_000,
+    isExclusive: true,
+    time: { ...realClock, wallMs: Date.now },
+    newestBase: () => null,
+    onFork: assert.fail,
+    retrying,
+  });
+}
+
+async function storedEntries(archive: Archive): Promise<readonly Entry[]> {
+  const entries: Entry[] = [];
+  for (
+    let sequence = 1, previous = range.id;
+    await archive.at(names.segment(1, sequence)).exists();
+    sequence++
+  ) {
+    const segment = await archive.segment(range, sequence);
+    checkFollows(range, segment, previous);
+    previous = segment.checksum;
+    assert.equal(segment.header.firstIndex, entries.length + 1);
+    entries.push(...unpackEntries(await entriesOf(range, segment, [])));
+    assert.equal(segment.header.lastIndex, entries.length);
+  }
+  return entries;
+}
+
+test("writers with other batches and with lost responses store each entry once", async (t) => {
+  const archive = new Archive(new FileStore(`${scratchFolder(t)}/`));
+  const log = Array.from(
+    { length: 200 },
+    (_, i): Entry => ({ type: "EntryNormal", term: 1, index: i + 1, data: Uint8Array.of(i) }),
+  );
+  const write = async (seed: number) => {
+    const random = new SeededRandom(seed);
+    const writer = writerOn(archive, async (request) => {
+      for (let attempt = 0; ; attempt++) {
+        const [outcome] = await Promise.allSettled([request()]);
+        if (outcome.status === "fulfilled" && random.below(3) > 0) return outcome.value;
+        assert.ok(attempt < 100);
+      }
+    });
+    const running = writer.run();
+    for (let at = 0; at < log.length; await sleep(random.below(30))) {
+      const entries = log.slice(at, at + 1 + random.below(12));
+      await writer.add(batchOf(entries));
+      at += entries.length;
+    }
+    writer.end();
+    await running;
+  };
+  await Promise.all([1, 2, 3].map(write));
+  assert.deepEqual(await storedEntries(archive), log);
+});
+
+test("while the storage is unreachable, a writer takes a bounded amount, and loses none of it", async (t) => {
+  const archive = new Archive(new FileStore(`${scratchFolder(t)}/`));
+  const outage = Promise.withResolvers<void>();
+  const writer = writerOn(archive, (request) => outage.promise.then(request));
+  const running = writer.run();
+  const data = new Uint8Array(1 << 20);
+  let count = 0;
+  const isTaken = (adding: Promise<void>) => Promise.race([adding.then(() => true), setImmediate(false)]);
+  while (
+    ++count < 100 &&
+    (await isTaken(writer.add(batchOf([{ type: "EntryNormal", term: 1, index: count, data }]))))
+  );
+  assert.ok(count >= 8 && count <= 64, `${count} MiB`);
+  outage.resolve();
+  writer.end();
+  await running;
+  assert.equal((await storedEntries(archive)).length, count);
+});

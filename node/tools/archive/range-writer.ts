@@ -1,0 +1,334 @@
+// Collects entries and writes them as the segments of one range.
+//
+// A segment is named by its sequence number and is created only if no such file exists. So of two archivers, exactly one
+// writes each segment, and the other reads it and goes on after it. On storage that ignores that condition, the later write
+// wins, so each archiver reads its last segment back before it writes the next.
+
+import { GarbageLimit } from "../../lib/memory/garbage.ts";
+import { fitToMemory, mebibyte } from "../../lib/memory-limit.ts";
+import { packedBytesOf, unpackEntries } from "../../wire/packed-entries.ts";
+import { type Packing, pack, packedBy } from "../snapshot/packing.ts";
+import { type Archive, faultOf, type Tail, tailAfter } from "./archive.ts";
+import {
+  ArchiveError,
+  encodeRecord,
+  encodeSegment,
+  names,
+  type Period,
+  type RangeRecord,
+  type Segment,
+  type SegmentHeader,
+} from "./format.ts";
+import type { Batch } from "./source.ts";
+import { clockToleranceMs, sleep, type Time } from "./time.ts";
+
+const segmentBytesMax = 8 * mebibyte;
+/** While the storage is unreachable, this much waits in memory. After that, the entries wait in the members' WALs. */
+const queueBytesMax = Math.min(64 * mebibyte, fitToMemory(128 * mebibyte));
+const queueCountMax = 100_000;
+/** Without conditional writes, a competing write is expected to arrive within this time. */
+export const settleMs = 1_000;
+
+export interface RangeWriterOptions {
+  readonly archive: Archive;
+  readonly range: RangeRecord;
+  readonly tail: Tail;
+  readonly packing: Packing;
+  readonly segmentIntervalMs: number;
+  readonly headIntervalMs: number;
+  /** As in Probe. */
+  readonly isExclusive: boolean;
+  readonly time: Time;
+  /** Returns the value of HeadRecord.base. */
+  readonly newestBase: () => string | null;
+  /** Two archivers have written different versions of a segment, as after its loss. The chain may be broken there. */
+  readonly onFork: (text: string) => void;
+  /** Runs a request to the storage until it succeeds. */
+  readonly retrying: <T>(request: () => Promise<T>) => Promise<T>;
+}
+
+/** A batch stays queued until its segment is stored. An urgent one is stored at once, even without entries. */
+type Queued = Batch & { readonly arrivedMs: number; readonly isUrgent: boolean };
+
+export class RangeWriter {
+  readonly #options: RangeWriterOptions;
+  readonly #garbage = new GarbageLimit();
+  #queue: Queued[] = [];
+  #queueBytes = 0;
+  #tail: Tail;
+  /** As of the last confirmation without entries, which only the head record stores. */
+  #idle = { completeMs: 0, coveredMs: 0 };
+  #headMs = Number.NEGATIVE_INFINITY;
+  #headBase: string | null = null;
+  #writtenMs: number;
+  #isOwnTail = false;
+  #isNextUrgent = false;
+  #isEnding = false;
+  #changed = Promise.withResolvers<void>();
+
+  constructor(options: RangeWriterOptions) {
+    this.#options = options;
+    this.#tail = options.tail;
+    this.#writtenMs = options.time.nowMs();
+  }
+
+  /** The end of the range. Everything that was committed before its `completeMs` is stored. */
+  get tail(): Tail {
+    const completeMs = Math.max(this.#tail.completeMs, this.#idle.completeMs);
+    const coveredMs = coveredAfter(this.#tail, this.#idle.coveredMs, completeMs - this.#tail.completeMs);
+    return { ...this.#tail, completeMs, coveredMs };
+  }
+
+  get isIdle(): boolean {
+    return this.#queue.length === 0;
+  }
+
+  /** Resolves when there is space for the next batch. Rejects after `end`. */
+  async add(batch: Batch): Promise<void> {
+    const last = this.#queue.at(-1);
+    const rest = after(batch, this.#tail.lastIndex);
+    const { completeMs, coveredMs } = batch;
+    const isForced = this.#isNextUrgent && completeMs > 0;
+    const isBreak =
+      last === undefined
+        ? periodOf(this.tail, rest, this.#isOwnTail) !== this.#tail.period
+        : last.skewMs !== rest.skewMs || rest.isAfterJump;
+    // Another archiver may have stored more.
+    if (batch.lastIndex < this.#tail.lastIndex) return;
+    if (isForced) this.#isNextUrgent = false;
+    if (rest.entries.length > 0 || isForced || isBreak)
+      this.#queue.push({ ...rest, arrivedMs: this.#options.time.nowMs(), isUrgent: isForced || isBreak });
+    else if (last !== undefined)
+      this.#queue[this.#queue.length - 1] = {
+        ...last,
+        completeMs: Math.max(last.completeMs, completeMs),
+        sent: last.isAfterJump ? last.sent : batch.sent,
+        coveredMs,
+      };
+    else if (completeMs > 0) this.#idle = { completeMs, coveredMs };
+    this.#queueBytes += rest.entries.length;
+    this.#notify();
+    await this.#until(() => this.#queueBytes <= queueBytesMax && this.#queue.length <= queueCountMax);
+  }
+
+  /** Waits for the next confirmation, and stores it in a segment. Resolves with the tail. Rejects after `end`. */
+  async flush(): Promise<Tail> {
+    this.#isNextUrgent = true;
+    await this.#until(() => !this.#isNextUrgent && !this.#queue.some(({ isUrgent }) => isUrgent));
+    return this.tail;
+  }
+
+  /** Makes `run` store what is left, and return. */
+  end(): void {
+    this.#isEnding = true;
+    this.#notify();
+  }
+
+  /** Returns early if the storage has another version of the tail, or a next segment that does not follow it. */
+  async run(): Promise<void> {
+    const { time, segmentIntervalMs, headIntervalMs, newestBase } = this.#options;
+    for (;;) {
+      const [first] = this.#queue;
+      const isPressing =
+        this.#isEnding || this.#queueBytes >= segmentBytesMax || this.#queue.some(({ isUrgent }) => isUrgent);
+      const waitMs =
+        first && (isPressing ? 0 : Math.round(first.arrivedMs + segmentIntervalMs - time.nowMs()));
+      const isDue = waitMs !== undefined && waitMs <= 0;
+      if (isDue && !(await this.#writeSegment())) return;
+      if (isDue) this.#notify();
+      this.#garbage.check();
+      const isLast = this.#isEnding && this.#queue.length === 0;
+      const isNews = isDue || this.#idle.completeMs > this.#tail.completeMs;
+      const isHeadDue =
+        newestBase() !== this.#headBase || (isNews && time.nowMs() - this.#headMs >= headIntervalMs);
+      if (isLast || isHeadDue) await this.#writeHead();
+      else if (!isDue) {
+        const timer = waitMs === undefined ? undefined : time.after(waitMs, () => this.#notify());
+        await this.#changed.promise;
+        timer?.cancel();
+      }
+      if (isLast) return;
+    }
+  }
+
+  #notify(): void {
+    this.#changed.resolve();
+    this.#changed = Promise.withResolvers();
+  }
+
+  async #until(isReached: () => boolean): Promise<void> {
+    while (!isReached()) {
+      if (this.#isEnding) throw new Error("the range is no longer written");
+      await this.#changed.promise;
+    }
+  }
+
+  async #writeSegment(): Promise<boolean> {
+    const { archive, range, retrying, time, isExclusive } = this.#options;
+    if (!isExclusive && this.#tail.sequence > 0) {
+      await sleep(time, this.#writtenMs + settleMs - time.nowMs());
+      const { sequence, checksum } = this.#tail;
+      // A lost segment is healed by the next base.
+      const isThere = () => retrying(() => archive.at(names.segment(range.number, sequence)).exists());
+      if ((await this.#read(sequence))?.checksum !== checksum && (await isThere())) return false;
+    }
+    // After an outage, the segment is built again with all that has arrived meanwhile.
+    const { header, count, checksum, isWritten } = await retrying(() => this.#createSegment());
+    // The file that is there may also be from an earlier attempt whose response was lost.
+    const stored = isWritten ? { header, checksum } : await this.#read(header.sequence);
+    if (stored?.header.previous !== this.#tail.checksum) {
+      if (stored !== undefined)
+        this.#options.onFork(
+          `${names.segment(range.number, header.sequence)} does not follow the segment before it`,
+        );
+      return false;
+    }
+    this.#writtenMs = time.nowMs();
+    this.#tail = tailAfter(stored);
+    this.#isOwnTail = stored.checksum === checksum;
+    this.#idle = { completeMs: 0, coveredMs: 0 };
+    this.#queue = this.#queue
+      .slice(this.#isOwnTail ? count : 0)
+      .map((batch) => after(batch, this.#tail.lastIndex))
+      .filter(
+        (batch) => batch.entries.length > 0 || (batch.isUrgent && batch.lastIndex >= this.#tail.lastIndex),
+      );
+    this.#queueBytes = this.#queue.reduce((sum, batch) => sum + batch.entries.length, 0);
+    return true;
+  }
+
+  async #createSegment() {
+    const { archive, range, packing } = this.#options;
+    const { header, count } = this.#nextHeader();
+    const body: Uint8Array[] = [];
+    const entries = this.#queue.slice(0, count).map((batch) => batch.entries);
+    for await (const piece of pack(entries, packing)) body.push(piece);
+    const { bytes, checksum } = encodeSegment(header, body);
+    const isWritten = await archive.at(names.segment(range.number, header.sequence)).write([bytes]);
+    return { header, count, checksum, isWritten };
+  }
+
+  async #read(sequence: number): Promise<Segment | undefined> {
+    const { archive, range, retrying } = this.#options;
+    const segment = await retrying(() => archive.segment(range, sequence).catch(faultOf));
+    return segment instanceof ArchiveError ? undefined : segment;
+  }
+
+  /** Returns the header of the next segment, and how many batches it holds. A new period begins with a new segment. */
+  #nextHeader(): { readonly header: SegmentHeader; readonly count: number } {
+    const { range, packing } = this.#options;
+    const before = this.tail;
+    const period = periodOf(before, this.#queue[0] as Batch, this.#isOwnTail);
+    let tail = { ...before, period, completeMs: period === before.period ? before.completeMs : 0 };
+    const marks: SegmentHeader["marks"][number][] = [];
+    let count = 0;
+    for (const batch of this.#queue) {
+      if (
+        count > 0 &&
+        (tail.totalBytes - before.totalBytes >= segmentBytesMax || periodOf(tail, batch, true) !== period)
+      )
+        break;
+      count++;
+      for (const { timeMs, index, revision } of batch.marks) marks.push([timeMs, index, revision]);
+      tail = {
+        ...{ ...tail, lastIndex: batch.lastIndex, anchor: batch.anchor, keyCount: batch.keyCount },
+        totalBytes: tail.totalBytes + batch.entries.length,
+        lastMark: batch.marks.at(-1) ?? tail.lastMark,
+        completeMs: batch.marks.reduce(
+          (most, { timeMs }) => Math.max(most, timeMs),
+          Math.max(tail.completeMs, batch.completeMs),
+        ),
+        coveredMs: batch.coveredMs,
+      };
+    }
+    const { lastIndex, anchor, totalBytes, completeMs, keyCount, lastMark } = tail;
+    const coveredMs = coveredAfter(
+      before,
+      tail.coveredMs,
+      period === before.period ? completeMs - before.completeMs : 0,
+    );
+    const header = {
+      rangeId: range.id,
+      sequence: before.sequence + 1,
+      previous: before.checksum,
+      firstIndex: before.lastIndex + 1,
+      ...{ lastIndex, anchor, ...packedBy(packing), entryBytes: totalBytes - before.totalBytes, totalBytes },
+      ...{ completeMs, period, coveredMs, keyCount, lastMark, marks },
+    };
+    return { header, count };
+  }
+
+  async #writeHead(): Promise<void> {
+    const { archive, range, time, newestBase } = this.#options;
+    const { tail } = this;
+    const { sequence, completeMs, coveredMs, lastIndex: endIndex } = tail;
+    this.#headBase = newestBase();
+    const head = encodeRecord({
+      rangeId: range.id,
+      sequence,
+      completeMs,
+      coveredMs,
+      endIndex,
+      base: this.#headBase,
+    });
+    this.#headMs = time.nowMs();
+    await archive
+      .at(names.head(range.number))
+      .replace(head)
+      // Some bucket locks forbid overwriting. A segment without entries says the same, and its failure is reported.
+      .catch(() => {
+        this.#isNextUrgent ||= completeMs > this.#tail.completeMs;
+      });
+  }
+}
+
+/** Two archivers count separately, so one's count must not raise the other's by more than the time that has passed. */
+function coveredAfter({ coveredMs }: Tail, countedMs: number, passedMs: number): number {
+  return Math.max(coveredMs, Math.min(countedMs, coveredMs + passedMs));
+}
+
+/**
+ * Returns the period that a batch after `tail` belongs to: the tail's own, or a new one. If another process has written the
+ * tail, only a member that remembers the tail's time shows that no clock has jumped since.
+ */
+function periodOf(tail: Tail, { sent, skewMs, isAfterJump, oldestMark }: Batch, isOwnTail: boolean): Period {
+  const { period, lastIndex, lastMark } = tail;
+  const isUntimed =
+    oldestMark !== undefined &&
+    oldestMark.index > lastIndex &&
+    oldestMark.revision > (lastMark?.revision ?? period?.revision ?? 0) &&
+    oldestMark.timeMs > (period?.sinceMs ?? 0);
+  const isRemembered =
+    (oldestMark?.timeMs ?? 0) - clockToleranceMs <= tail.completeMs &&
+    tail.completeMs <= sent.timeMs + clockToleranceMs;
+  const isSameClock =
+    (isOwnTail || isRemembered) &&
+    period !== undefined &&
+    !isAfterJump &&
+    Math.abs(skewMs - period.skewMs) <= clockToleranceMs;
+  if (isSameClock && !isUntimed) return period;
+  const { timeMs, revision } = isUntimed ? oldestMark : sent;
+  return {
+    sequence: tail.sequence + 1,
+    index: lastIndex,
+    sinceMs: timeMs,
+    revision,
+    skewMs,
+    previousUntilMs: tail.completeMs,
+  };
+}
+
+/** Returns the batch without the entries up to `index`. */
+function after<T extends Batch>(batch: T, index: number): T {
+  let start = batch.lastIndex <= index ? batch.entries.length : 0;
+  for (const entry of unpackEntries(batch.entries.subarray(start))) {
+    if (entry.index > index) break;
+    start += packedBytesOf(entry);
+  }
+  if (start === 0) return batch;
+  return {
+    ...batch,
+    entries: batch.entries.subarray(start),
+    marks: batch.marks.filter((mark) => mark.index > index),
+  };
+}

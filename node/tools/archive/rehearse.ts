@@ -1,0 +1,74 @@
+// Proves that an archive restores what a running cluster has: it takes the cluster's KV hash, waits until the archive has
+// that revision, restores it aside, and compares the hashes.
+
+import { setTimeout as sleep } from "node:timers/promises";
+import {
+  type ClusterAccess,
+  firstResponding,
+  wholeStoreTimeoutMs,
+} from "../../common/etcd-client/member-client.ts";
+import { hexId } from "../../lib/ids.ts";
+import { services } from "../../wire/services.ts";
+import type { Content } from "../snapshot/verify.ts";
+import type { Archive } from "./archive.ts";
+import { ArchiveError } from "./format.ts";
+import { overviewOf } from "./overview.ts";
+import { findPoint } from "./points.ts";
+import type { Workspace } from "./replay.ts";
+import { type Reached, restoreOnTrial } from "./restore.ts";
+
+const waitSecondsMax = 120;
+
+/** Rejects with an ArchiveError if the archive is at fault, and with another Error if there can be no comparison. */
+export async function rehearse(
+  archive: Archive,
+  cluster: ClusterAccess,
+  workspace: Workspace,
+): Promise<Reached & Content> {
+  workspace.onProgress("asking the cluster for its KV hash");
+  const { client, result: live } = await firstResponding(cluster, (one) =>
+    one.call(services.maintenance.hashKV, { revision: 0 }, wholeStoreTimeoutMs),
+  );
+  client.close();
+  const revision = live.hashRevision;
+  const timeline = await untilArchived(
+    archive,
+    { clusterId: hexId(live.header?.clusterId ?? 0n), revision },
+    workspace,
+  );
+  const point = await findPoint(archive, { kind: "revision", revision, timeline });
+  const restored = await restoreOnTrial(
+    { archive, point, workspace },
+    { compactRevision: live.compactRevision },
+  );
+  if (restored.compactRevision !== live.compactRevision) {
+    throw new Error("the cluster was compacted at the moment of the rehearsal: run it again");
+  }
+  if (restored.hash === live.hash) return restored;
+  throw new ArchiveError(
+    `the hash of the restored store at revision ${revision} is ${restored.hash}, but that of the cluster is ${live.hash}`,
+  );
+}
+
+/** Returns the timeline on which the cluster is archived. */
+async function untilArchived(
+  archive: Archive,
+  { clusterId, revision }: { readonly clusterId: string; readonly revision: number },
+  { onProgress }: Workspace,
+): Promise<number> {
+  for (let seconds = 0; ; seconds += 2) {
+    const range = (await overviewOf(archive, "end")).ranges.findLast(
+      ({ record }) => record.clusterId === clusterId,
+    );
+    const last = range?.spans.at(-1)?.lastRevision;
+    if (range !== undefined && (last ?? 0) >= revision) return range.record.timeline;
+    if (seconds >= waitSecondsMax) {
+      const has = last === undefined ? "nothing" : `revision ${last}`;
+      throw new ArchiveError(
+        `cluster ${clusterId} was at revision ${revision} ${seconds} s ago, but the archive has ${has} of it: is the archiver running?`,
+      );
+    }
+    onProgress(`waiting until the archive has revision ${revision}`);
+    await sleep(2_000);
+  }
+}

@@ -1,0 +1,252 @@
+// Rebuilds a cluster's store from an archive, in a temporary directory. It loads a base snapshot and applies the archived
+// entries with the code of a member, so keys, leases, users, alarms and compactions come out exactly as they were.
+
+import { createWriteStream } from "node:fs";
+import { mkdir, rm } from "node:fs/promises";
+import { join } from "node:path";
+import { pipeline } from "node:stream/promises";
+import { Applier } from "../../core/apply/applier.ts";
+import { type ReadEntry, readEntry } from "../../core/apply/entry.ts";
+import { refuseForeignState } from "../../core/apply/foreign-state.ts";
+import { Lessor } from "../../core/lease/lessor.ts";
+import { Members } from "../../core/membership/members.ts";
+import { Overlay } from "../../core/mvcc/overlay/overlay.ts";
+import { Store } from "../../core/mvcc/store.ts";
+import { type DurableState, readDurableState, writeDurableState } from "../../core/replica/durable-state.ts";
+import { WatchHub } from "../../core/watch/watch-hub.ts";
+import { loadStore } from "../../datadir/load/load-store.ts";
+import type { Engine } from "../../lib/backend.ts";
+import { GarbageLimit } from "../../lib/memory/garbage.ts";
+import { fitToMemory, mebibyte } from "../../lib/memory-limit.ts";
+import { SeededRandom } from "../../lib/random.ts";
+import { silentMetrics } from "../../lib/silent-metrics.ts";
+import { BoltReader } from "../../storage/bbolt/reader.ts";
+import { withGeneration } from "../../storage/lmdb/build-generation.ts";
+import { unpackEntries } from "../../wire/packed-entries.ts";
+import type { Entry } from "../../wire/raft.ts";
+import { refuseStale, withSnapshot } from "../datadir/open-snapshot.ts";
+import { type Archive, entriesOf } from "./archive.ts";
+import { ArchiveError, marksOf, names, type Segment } from "./format.ts";
+import type { Point } from "./points.ts";
+
+const flushBytes = fitToMemory(16 * mebibyte);
+const compactionSlice = { recordsMax: 1_000, bytesMax: 4 * mebibyte };
+
+/** Where a temporary store is built, and how. */
+export interface Workspace {
+  /** An empty directory. The caller removes it. */
+  readonly directory: string;
+  /** The private keys of age. */
+  readonly identities: readonly string[];
+  /** Called often with what is being done. */
+  readonly onProgress: (text: string) => void;
+}
+
+/** An entry has created a revision. */
+export interface Replayed {
+  readonly request: ReadEntry;
+  readonly store: Store;
+  /** The entry was applied no later than this; undefined if the archive does not say. */
+  readonly timeMs: number | undefined;
+}
+
+/**
+ * Calls `use` with the store at the point. Rejects with an ArchiveError for a fault of the archive. `onRevision` ends the
+ * replay early by returning true.
+ */
+export async function withReplay<T>(
+  {
+    archive,
+    point,
+    workspace,
+  }: { readonly archive: Archive; readonly point: Point; readonly workspace: Workspace },
+  use: (replay: Replay) => T | Promise<T>,
+  onRevision?: (replayed: Replayed) => boolean,
+): Promise<T> {
+  const { range, base, lastSequence, end } = point;
+  const { identities, onProgress } = workspace;
+  const path = join(workspace.directory, "base.db");
+  onProgress(`downloading the base snapshot of revision ${base.mark.revision}`);
+  await pipeline(archive.snapshot(range, base, identities), createWriteStream(path, { mode: 0o600 }));
+  return withStoreOf({ path, workspace, minTtlSeconds: base.minLeaseTtlSeconds }, async (replay) => {
+    await rm(path);
+    if (replay.index !== base.mark.index) {
+      const name = names.snapshot(range.number, base);
+      throw new ArchiveError(`${name} is misplaced: it holds the snapshot at index ${replay.index}`);
+    }
+    const isAtEnd = () =>
+      end.index === undefined ? replay.store.currentRevision >= end.revision : replay.index >= end.index;
+    let isDone = isAtEnd();
+    for await (const segment of isDone ? [] : archive.segmentsAfter(range, base, lastSequence)) {
+      if (segment.header.lastIndex <= replay.index) continue;
+      const name = names.segment(range.number, segment.header.sequence);
+      const entries = await entriesOf(range, segment, identities);
+      isDone = await replay.applySegment({ name, segment, entries }, { isAtEnd, onRevision });
+      onProgress(
+        `replayed ${replay.index - base.mark.index} entries, up to revision ${replay.store.currentRevision}`,
+      );
+      if (isDone) break;
+    }
+    if (!isDone) throw new ArchiveError(`${names.segment(range.number, lastSequence + 1)} is missing`);
+    return use(replay);
+  });
+}
+
+/** Calls `use` with a temporary store that is loaded from a snapshot file. Rejects as `withSnapshot` does. */
+export async function withStoreOf<T>(
+  {
+    path,
+    workspace,
+    minTtlSeconds = 0,
+  }: { readonly path: string; readonly workspace: Workspace; readonly minTtlSeconds?: number },
+  use: (replay: Replay) => T | Promise<T>,
+): Promise<T> {
+  const { directory, identities, onProgress } = workspace;
+  const generation = join(directory, "store");
+  await mkdir(generation, { mode: 0o700 });
+  onProgress("loading the snapshot");
+  await withSnapshot({ path, scratchDir: directory, identities }, (snapshot) => {
+    refuseStale(snapshot);
+    if (snapshot.file.hasDigest) snapshot.file.verifyDigest();
+    return loadStore(generation, new BoltReader(snapshot.file), { complete() {} });
+  });
+  let result: T | undefined;
+  const work = async (engine: Engine) => {
+    const replay = new Replay(engine, minTtlSeconds);
+    try {
+      result = await use(replay);
+    } finally {
+      await replay.flushed;
+    }
+  };
+  // The store is never opened again, so it need not survive a crash.
+  await withGeneration(generation, work, { syncs: false });
+  await rm(generation, { recursive: true });
+  return result as T;
+}
+
+/** The state machines of a member, without Raft, clients or a clock. No lease expires unless an entry says so. */
+export class Replay {
+  readonly backend: Overlay;
+  readonly store: Store;
+  readonly #applier: Applier;
+  readonly #garbage = new GarbageLimit();
+  readonly #base: DurableState | undefined;
+  #index: number;
+  #term: number;
+  #flushed: Promise<void> = Promise.resolve();
+
+  constructor(engine: Engine, minTtlSeconds: number) {
+    const backend = new Overlay(engine, { changesMin: 1000, roundBytes: 4 * flushBytes });
+    refuseForeignState(backend);
+    const lessor = new Lessor(backend, { minTtlSeconds });
+    const store = new Store(backend, { leases: lessor, hashesCompactions: false });
+    const hub = new WatchHub({ history: store.history, random: new SeededRandom(0), onSyncWanted() {} });
+    const members = new Members(backend);
+    this.#applier = new Applier({
+      store,
+      lessor,
+      members,
+      hub,
+      backend,
+      nowMs: () => 0,
+      metrics: silentMetrics,
+    });
+    this.backend = backend;
+    this.store = store;
+    this.#base = readDurableState(backend);
+    this.#index = this.#base?.index ?? 0;
+    this.#term = this.#base?.term ?? 0;
+  }
+
+  /** The last entry that was applied. */
+  get index(): number {
+    return this.#index;
+  }
+
+  get storageVersion(): string {
+    return this.#applier.storageVersion;
+  }
+
+  /** Resolves when no flush is under way. */
+  get flushed(): Promise<void> {
+    return this.#flushed;
+  }
+
+  /** Applies the entries after `index`. Resolves with true if the replay has reached its end. */
+  async applySegment(
+    {
+      name,
+      segment,
+      entries,
+    }: { readonly name: string; readonly segment: Segment; readonly entries: Uint8Array },
+    {
+      isAtEnd,
+      onRevision,
+    }: {
+      readonly isAtEnd: () => boolean;
+      readonly onRevision: ((replayed: Replayed) => boolean) | undefined;
+    },
+  ): Promise<boolean> {
+    const { store, backend } = this;
+    const marks = marksOf(segment.header);
+    let next = 0;
+    for (const entry of unpackEntries(entries)) {
+      const { index } = entry;
+      if (index <= this.#index) continue;
+      if (index !== this.#index + 1)
+        throw new ArchiveError(`${name} has entry ${index}, expected ${this.#index + 1}`);
+      const before = store.currentRevision;
+      const request = requestOf(entry, name);
+      const begun = request && this.#applier.begin(request, index, isNeverAwaited);
+      if (begun !== undefined && !("ok" in begun)) {
+        for (this.#applier.budget.begin(); begun.next().done !== true; this.#applier.budget.begin()) {
+          if (backend.activeBytes >= flushBytes) await this.#flush();
+        }
+      }
+      this.#index = index;
+      this.#term = entry.term;
+      while ((marks[next]?.index ?? index) < index) next++;
+      const mark = marks[next];
+      if (mark?.index === index && mark.revision !== store.currentRevision) {
+        const revisions = `revision ${store.currentRevision}, but the cluster had ${mark.revision}`;
+        throw new ArchiveError(`${name} does not fit the base snapshot: entry ${index} gives ${revisions}`);
+      }
+      const isNew = request !== undefined && store.currentRevision > before;
+      if ((isNew && onRevision?.({ request, store, timeMs: mark?.timeMs })) || isAtEnd()) return true;
+      if (request?.compaction !== undefined) await this.#finishCompaction();
+      if (backend.activeBytes >= flushBytes) await this.#flush();
+    }
+    return false;
+  }
+
+  /** Makes the backend what a snapshot of this moment has. Membership changes are not replayed: a restore replaces them. */
+  async complete(): Promise<void> {
+    await this.#finishCompaction();
+    if (this.#base !== undefined)
+      writeDurableState(this.backend, { ...this.#base, index: this.#index, term: this.#term });
+  }
+
+  async #finishCompaction(): Promise<void> {
+    while (this.store.compaction.step(compactionSlice) !== "idle") {
+      if (this.backend.activeBytes >= flushBytes) await this.#flush();
+    }
+  }
+
+  /** Starts a flush. It runs in the store's thread while the next entries are applied. */
+  async #flush(): Promise<void> {
+    await this.#flushed;
+    this.#flushed = new Promise((done) => this.backend.flush(done));
+    this.#garbage.check();
+  }
+}
+
+const isNeverAwaited = () => false;
+
+function requestOf(entry: Entry, name: string): ReadEntry | undefined {
+  try {
+    return entry.type === "EntryNormal" && entry.data.length > 0 ? readEntry(entry) : undefined;
+  } catch (cause) {
+    throw new Error(`${name} needs a newer version of etcdlike: ${(cause as Error).message}`, { cause });
+  }
+}

@@ -1,0 +1,109 @@
+// Deletes files. Retention deletes only what lies before a whole window of the current range and its ancestors (lineage.ts); any
+// other history needs `deleteRanges`. Records go before the files that they describe, so an interrupted run promises nothing
+// that is gone, and the next run removes the rest.
+
+import { unfinishedMsMax } from "../object-store/store.ts";
+import type { Archive } from "./archive.ts";
+import { type BaseRecord, names, segmentsPerFolder, sequenceOf, stemOf } from "./format.ts";
+import { windowStartOf } from "./lineage.ts";
+import type { Overview } from "./overview.ts";
+import type { RangeState } from "./spans.ts";
+
+/** Returns the number of deleted files. Deletes nothing while the newest state of `current` cannot be restored. Rejects with an Error. */
+export async function prune(
+  archive: Archive,
+  { ranges }: Overview,
+  {
+    current,
+    windowMs,
+    stop,
+  }: { readonly current: RangeState; readonly windowMs: number; readonly stop: AbortSignal },
+): Promise<number> {
+  if (!current.isRestorable) return 0;
+  const start = windowStartOf(ranges, current, windowMs);
+  const shared = [start?.range, ...(start?.expired ?? [])].find((range) => range?.isShared);
+  if (shared !== undefined)
+    throw new Error(
+      `range ${shared.record.number} has base snapshots of another archive: move them away, so that retention can go on`,
+    );
+  let count = await deleteRanges(archive, start?.expired ?? [], stop);
+  if (start !== undefined) count += await deleteBefore(archive, start.range, start.base, stop);
+  // A snapshot without a record may be one that another archiver is about to complete. Only the storage's clock is compared.
+  const newestMs = Math.max(...current.baseFiles.map(({ modifiedMs }) => modifiedMs));
+  const stems = new Set(
+    current.baseFiles
+      .map(({ name }) => name)
+      .filter(isRecord)
+      .map(stemOf),
+  );
+  const unrecorded = current.baseFiles.filter(
+    ({ name, modifiedMs }) => !stems.has(stemOf(name)) && modifiedMs < newestMs - unfinishedMsMax,
+  );
+  for (const { name } of unrecorded) await archive.at(name).remove();
+  return count + unrecorded.length;
+}
+
+/** Deletes whole ranges in the given order. Returns the number of deleted files. */
+export async function deleteRanges(
+  archive: Archive,
+  ranges: readonly RangeState[],
+  stop?: AbortSignal,
+): Promise<number> {
+  let count = 0;
+  for (const range of ranges) {
+    const { number } = range.record;
+    count += (await deleteBefore(archive, range, undefined, stop)) + 2;
+    for (const name of [names.segments(number), names.head(number), names.range(number)])
+      await archive.at(name).remove();
+  }
+  return count;
+}
+
+const isRecord = (name: string) => name.endsWith(".json");
+
+/** Deletes what a range has before a base, or all of its bases and segments. */
+async function deleteBefore(
+  archive: Archive,
+  { record: { number }, bases, baseFiles }: RangeState,
+  first: BaseRecord | undefined,
+  stop: AbortSignal | undefined,
+): Promise<number> {
+  let count = 0;
+  const remove = async (name: string): Promise<void> => {
+    stop?.throwIfAborted();
+    await archive.at(name).remove();
+    count++;
+  };
+  const stemOfBase = (base: BaseRecord) => stemOf(names.base(number, base));
+  const isKept = new Map(
+    bases.map((base, i) => [stemOfBase(base), first !== undefined && i >= bases.indexOf(first)]),
+  );
+  const older = baseFiles
+    .map(({ name }) => name)
+    .filter((name) => first === undefined || !(isKept.get(stemOf(name)) ?? stemOf(name) > stemOfBase(first)))
+    .sort((a, b) => (stemOf(a) < stemOf(b) ? -1 : 1));
+  for (const name of [...older.filter(isRecord), ...older.filter((one) => !isRecord(one))])
+    await remove(name);
+  // Most runs find no older base, and a listing of all segments is expensive.
+  if (
+    first !== undefined &&
+    older.length === 0 &&
+    !(await archive.at(names.segment(number, first.sequence - 2)).exists())
+  )
+    return count;
+  // The segment before the first needed one stays, because it may be the end of the range.
+  const firstKept = first === undefined ? Number.POSITIVE_INFINITY : first.sequence - 1;
+  const sequences: number[] = [];
+  for await (const { name } of archive.files(names.segments(number))) {
+    const sequence = sequenceOf(name) ?? firstKept;
+    if (sequence < firstKept) sequences.push(sequence);
+  }
+  const folders = new Set<string>();
+  for (const sequence of sequences.sort((a, b) => a - b)) {
+    await remove(names.segment(number, sequence));
+    if (sequence - (sequence % segmentsPerFolder) + segmentsPerFolder <= firstKept)
+      folders.add(names.folder(number, sequence));
+  }
+  for (const folder of folders) await archive.at(folder).remove();
+  return count;
+}

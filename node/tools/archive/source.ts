@@ -1,0 +1,392 @@
+// Gets a cluster's committed entries from whichever member can send them. It changes members when one fails or falls silent,
+// and checks at each change that the new member continues the same history, and whether its clock can be trusted.
+
+import { type MemberClient, RequestError } from "../../common/etcd-client/member-client.ts";
+import { jumpMsMin } from "../../core/replica/time-marks.ts";
+import { hexId } from "../../lib/ids.ts";
+import { codecs } from "../../wire/codecs.ts";
+import { WireError } from "../../wire/error.ts";
+import { packedBytesOf, unpackEntries } from "../../wire/packed-entries.ts";
+import type { Entry } from "../../wire/raft.ts";
+import type { EntriesResponse, Greeting, TimeMark } from "../../wire/rpc.ts";
+import { services } from "../../wire/services.ts";
+import { unknownCluster } from "./catalog.ts";
+import type { Anchor, LogPosition, RangeRecord } from "./format.ts";
+import { clockToleranceMs, leadMs, type Offset, offsetOf, sleep, type Time } from "./time.ts";
+
+/** A member responds every second while it has a quorum. The timeout grows with each failure, for slow links. */
+const silenceMs = { first: 3_000, most: 30_000 };
+/** Single requests are not repeated at once, so they get the timeout of this many failures. */
+const slowFailures = 6;
+const retryMs = { first: 50, most: 2_000 };
+/** A member with a wrong clock, or without the times of the next entries, is passed over this often. */
+const passesMax = 3;
+/** A longer wait for a confirmation is an outage, and does not count as covered. */
+const confirmationMsMax = 5_000;
+
+export type Connection = Pick<MemberClient, "endpoint" | "stream" | "close">;
+
+/** A member, and where its log is. */
+export interface Hello extends LogPosition {
+  readonly endpoint: string;
+  readonly clusterId: string;
+  readonly memberId: string;
+  readonly revision: number;
+  /** These are undefined for 0.2.0. */
+  readonly directory: string | undefined;
+  readonly greeting: Greeting | undefined;
+}
+
+/** The end of what is archived. */
+export type Archived = LogPosition & Pick<RangeRecord, "clusterId" | "members">;
+
+/** New entries. It may have none, and only say that there are no more. */
+export interface Batch extends LogPosition {
+  /** In the form of wire/packed-entries.ts. */
+  readonly entries: Uint8Array;
+  readonly marks: readonly TimeMark[];
+  /** As in EntriesResponse. */
+  readonly completeMs: number;
+  /** As in SegmentHeader. */
+  readonly coveredMs: number;
+  readonly keyCount: number | null;
+  /** The member's clock and revision when it sent the batch. */
+  readonly sent: { readonly timeMs: number; readonly revision: number };
+  /** As in Period. */
+  readonly skewMs: number;
+  /** The times do not continue those of the batch before. */
+  readonly isAfterJump: boolean;
+  /** As in Greeting. */
+  readonly oldestMark: TimeMark | undefined;
+}
+
+/** A member cannot continue a range. "gap": it no longer has the next entry. "history": it has another history. */
+export class Mismatch extends Error {
+  readonly reason: "gap" | "history";
+
+  constructor(reason: Mismatch["reason"], endpoint: string, text: string) {
+    super(`${endpoint} does not continue the archive: ${text}`);
+    this.reason = reason;
+  }
+}
+
+export interface SourceOptions {
+  readonly endpoints: readonly string[];
+  /** Returns a new client, which may reach another member behind the same endpoint. */
+  readonly connect: (endpoint: string) => Connection;
+  readonly time: Time;
+  /** Returns the offset of the storage's clock. */
+  readonly storageClock: () => Offset | undefined;
+  /** Called with undefined after each batch. */
+  readonly onFailure: (error: Error | undefined) => void;
+}
+
+export class EntrySource {
+  readonly #options: SourceOptions;
+  #turn = 0;
+  /** Of the member that has sent the last batch. */
+  #clock: Offset | undefined;
+
+  constructor(options: SourceOptions) {
+    this.#options = options;
+  }
+
+  /** The member's clock, which the archive's times are compared with. */
+  get nowMs(): number {
+    const { time } = this.#options;
+    return this.#clock === undefined ? time.wallMs() : Math.round(time.nowMs() + this.#clock[0]);
+  }
+
+  /** Asks the member at an endpoint who it is. Rejects with an Error. */
+  async hello(endpoint: string, stop: AbortSignal): Promise<Hello> {
+    const client = this.#options.connect(endpoint);
+    try {
+      for await (const response of this.#responses(client, { startIndex: 0, failures: slowFailures }, stop)) {
+        const { lastIndex, anchor } = newPartOf(
+          response,
+          { lastIndex: response.startIndex - 1, anchor: null },
+          endpoint,
+        );
+        return { ...identityOf(response), endpoint, lastIndex, anchor };
+      }
+      throw new Error("the responses never end without an error");
+    } finally {
+      client.close();
+    }
+  }
+
+  /**
+   * Returns a client of a member that continues the range; the caller closes it. Without an endpoint, tries each, beginning with
+   * the one in use. Rejects with a Mismatch or another Error.
+   */
+  async connect(
+    from: Archived,
+    stop: AbortSignal,
+    endpoint?: string,
+  ): Promise<{ readonly client: Connection; readonly hello: Hello }> {
+    const attemptsMax = endpoint === undefined ? this.#options.endpoints.length : 1;
+    for (let attempt = 0; ; attempt++) {
+      const client = this.#options.connect(endpoint ?? this.#endpointAt(this.#turn + attempt));
+      try {
+        for await (const { hello } of this.#continuing(client, from, slowFailures, stop))
+          return { client, hello };
+      } catch (error) {
+        client.close();
+        if (attempt + 1 >= attemptsMax) throw error;
+      }
+    }
+  }
+
+  /**
+   * Passes on everything after `from`, and waits for `take` each time. Resolves when members respond, but none continues the
+   * range. Rejects when `stop` is aborted.
+   */
+  async follow(
+    from: Archived & Pick<Batch, "completeMs" | "coveredMs"> & { readonly endpoint: string },
+    take: (batch: Batch) => Promise<void>,
+    stop: AbortSignal,
+  ): Promise<void> {
+    const { endpoints, connect, time, onFailure } = this.#options;
+    const progress = { ...from, lastMs: from.completeMs, passes: 0 };
+    this.#turn = endpoints.indexOf(from.endpoint);
+    for (let failures = 0, rejections = 0; rejections < Math.max(3, endpoints.length); failures++) {
+      const client = connect(this.#endpointAt(this.#turn));
+      try {
+        for await (const batch of this.#batches(client, progress, failures, stop)) {
+          [failures, rejections] = [0, 0];
+          onFailure(undefined);
+          await take(batch);
+        }
+        rejections = 0;
+      } catch (error) {
+        stop.throwIfAborted();
+        onFailure(error as Error);
+        if (error instanceof Mismatch || isRejectedLogin(error)) rejections++;
+      } finally {
+        client.close();
+      }
+      this.#turn++;
+      await sleep(time, Math.min(retryMs.first * 1.5 ** failures, retryMs.most), stop);
+    }
+  }
+
+  #endpointAt(turn: number): string {
+    const { endpoints } = this.#options;
+    return endpoints[turn % endpoints.length] as string;
+  }
+
+  /** Yields the batches of one stream, and advances `progress`. Returns when the clocks have to be compared again. */
+  async *#batches(
+    client: Connection,
+    progress: { -readonly [K in keyof Archived]: Archived[K] } & {
+      coveredMs: number;
+      lastMs: number;
+      passes: number;
+    },
+    failures: number,
+    stop: AbortSignal,
+  ): AsyncGenerator<Batch> {
+    const { time } = this.#options;
+    const wallClock = () => offsetOf(time, time.wallMs());
+    let stream: { readonly clock: Offset; readonly leadMs: number; readonly skewMs: number } | undefined;
+    let confirmedMs: number | undefined;
+    for await (const { hello, clock: stated, response, part } of this.#continuing(
+      client,
+      progress,
+      failures,
+      stop,
+    )) {
+      const { oldestMark, members = [] } = hello.greeting ?? {};
+      let isAfterJump = false;
+      if (stream === undefined) {
+        const clock = stated ?? this.#clock ?? wallClock();
+        const witnesses = [wallClock(), this.#options.storageClock() ?? wallClock()];
+        const isTrusted = witnesses.some((one) => Math.abs(leadMs(clock, one)) <= clockToleranceMs);
+        const hasForgotten =
+          (oldestMark?.index ?? 0) > progress.lastIndex ||
+          (progress.lastMs > 0 && (oldestMark?.timeMs ?? 0) > progress.lastMs + clockToleranceMs);
+        const isWorse = !isTrusted || hasForgotten;
+        if (isWorse && members.length > 1 && progress.passes++ < passesMax) return;
+        isAfterJump =
+          Math.abs(leadMs(clock, this.#clock ?? clock)) >= jumpMsMin ||
+          time.nowMs() + clock[1] <= progress.lastMs - jumpMsMin;
+        const lead = leadMs(clock, wallClock());
+        stream = { clock, leadMs: lead, skewMs: isTrusted ? 0 : lead };
+        this.#clock = clock;
+        progress.passes = 0;
+      }
+      const { completeMs, header, totals } = response;
+      if (completeMs > 0) {
+        if (
+          Math.abs(completeMs - time.wallMs() - stream.leadMs) > 2 * clockToleranceMs &&
+          confirmedMs !== undefined
+        )
+          return;
+        progress.coveredMs += Math.min(time.nowMs() - (confirmedMs ?? time.nowMs()), confirmationMsMax);
+        confirmedMs = time.nowMs();
+      }
+      // A member of 0.2.0 keeps the marks from while its clock was wrong.
+      const marks = part.marks.filter((mark) => mark.timeMs <= this.nowMs + clockToleranceMs);
+      isAfterJump ||= marks.length < part.marks.length;
+      for (const timeMs of [...marks.map((mark) => mark.timeMs), ...(completeMs > 0 ? [completeMs] : [])]) {
+        isAfterJump ||= timeMs < progress.lastMs - 2 * clockToleranceMs;
+        progress.lastMs = timeMs;
+      }
+      Object.assign(progress, { lastIndex: part.lastIndex, anchor: part.anchor });
+      yield {
+        ...part,
+        marks,
+        completeMs,
+        coveredMs: Math.floor(progress.coveredMs),
+        keyCount: totals?.keyCount ?? null,
+        sent: { timeMs: this.nowMs, revision: header?.revision ?? 0 },
+        skewMs: stream.skewMs,
+        isAfterJump,
+        oldestMark,
+      };
+    }
+  }
+
+  /** Yields the responses from the first one on that proves that the member continues `from`. Never returns. */
+  async *#continuing(client: Connection, from: Archived, failures: number, stop: AbortSignal) {
+    const { endpoint } = client;
+    const { time } = this.#options;
+    const askedMs = time.nowMs();
+    let position: LogPosition = { lastIndex: from.lastIndex, anchor: from.anchor };
+    let first: { readonly hello: Hello; readonly clock: Offset | undefined } | undefined;
+    const startIndex = from.anchor?.index ?? from.lastIndex + 1;
+    for await (const response of this.#responses(client, { startIndex, failures }, stop)) {
+      if (first === undefined) {
+        const hello = { ...identityOf(response), ...position, endpoint };
+        const difference = differenceOf(hello, from);
+        if (difference !== undefined) throw new Mismatch("history", endpoint, difference);
+        const timeMs = response.greeting?.nowMs ?? response.completeMs;
+        first = { hello, clock: timeMs > 0 ? offsetOf(time, timeMs, askedMs) : undefined };
+      }
+      const part = newPartOf(response, position, endpoint);
+      position = part;
+      // A member that is still searching its WAL may not find the entry.
+      if (part.entries.length > 0 || response.completeMs > 0) yield { ...first, response, part };
+    }
+  }
+
+  async *#responses(
+    client: Connection,
+    { startIndex, failures }: { readonly startIndex: number; readonly failures: number },
+    stop: AbortSignal,
+  ): AsyncGenerator<EntriesResponse> {
+    const timeoutMs = Math.min(silenceMs.first + 1_000 * Math.floor(failures / 3), silenceMs.most);
+    const ending = new AbortController();
+    const end = () => ending.abort(stop.reason);
+    const arm = () =>
+      this.#options.time.after(timeoutMs, () =>
+        ending.abort(new Error(`no response for ${timeoutMs / 1000} s`)),
+      );
+    stop.throwIfAborted();
+    stop.addEventListener("abort", end);
+    let timer = arm();
+    try {
+      for await (const response of client.stream(services.archive.entries, { startIndex }, ending.signal)) {
+        timer.cancel();
+        yield response;
+        timer = arm();
+      }
+      throw new Error(`${client.endpoint} ended the stream of entries`);
+    } catch (error) {
+      if (!(error instanceof RequestError)) throw error;
+      const { status, details, message } = error;
+      if (status === "OUT_OF_RANGE") throw new Mismatch("gap", client.endpoint, details);
+      if (status === "FAILED_PRECONDITION" && details.includes("start_index"))
+        throw new Mismatch("history", client.endpoint, details);
+      throw status === "UNIMPLEMENTED"
+        ? new Error(`${message}: an archive needs members of etcdlike 0.2.0 or newer`)
+        : error;
+    } finally {
+      timer.cancel();
+      stop.removeEventListener("abort", end);
+    }
+  }
+}
+
+/** A stream that was opened before `auth enable` also ends with such an error, so only that of a new connection is final. */
+export function isRejectedLogin(error: unknown): boolean {
+  return (
+    error instanceof RequestError &&
+    /authentication failed|permission denied|user name (is empty|not found)/.test(error.details)
+  );
+}
+
+/** Returns a member's entries in `RangeRecord.members`. */
+export function membersOf({ memberId, directory, greeting }: Hello): readonly string[] {
+  return [
+    ...(greeting?.members ?? [memberId]),
+    ...(directory === undefined ? [] : [`${memberId}:${directory}`]),
+  ];
+}
+
+/** Says why a member cannot be of the archived cluster. A member that has lost its data never returns under the same ID. */
+export function differenceOf(
+  member: Pick<Hello, "clusterId" | "memberId" | "directory">,
+  { clusterId, members }: Pick<Archived, "clusterId" | "members">,
+): string | undefined {
+  const { memberId, directory } = member;
+  if (![member.clusterId, unknownCluster].includes(clusterId))
+    return `it belongs to cluster ${member.clusterId}, not ${clusterId}`;
+  const known = members.filter((one) => one.startsWith(`${memberId}:`));
+  const isOther = directory !== undefined && known.length > 0 && !known.includes(`${memberId}:${directory}`);
+  return isOther ? `member ${memberId} has a new data directory` : undefined;
+}
+
+function identityOf({ header, greeting }: EntriesResponse) {
+  const { clusterId = 0n, memberId = 0n, revision = 0 } = header ?? {};
+  return {
+    clusterId: hexId(clusterId),
+    memberId: hexId(memberId),
+    directory: greeting?.origin?.directory,
+    revision,
+    greeting,
+  };
+}
+
+/** Returns what the response has after `position`. A new stream repeats the anchor. Throws a Mismatch if the history differs. */
+function newPartOf(response: EntriesResponse, position: LogPosition, endpoint: string) {
+  const { entries, marks, completeMs } = response;
+  let next = Math.min(response.startIndex, position.lastIndex + 1);
+  let newStart = 0;
+  let lastRequest: Entry | undefined;
+  for (const entry of unpackEntries(entries)) {
+    if (entry.index !== next) throw new Error(`the member sent entry ${entry.index}, expected ${next}`);
+    next++;
+    const isRequest = entry.type === "EntryNormal" && entry.data.length > 0;
+    if (entry.index > position.lastIndex) {
+      if (isRequest) lastRequest = entry;
+      continue;
+    }
+    const [known, sent] = [
+      entry.index === position.anchor?.index ? position.anchor : null,
+      isRequest ? anchorOf(entry) : null,
+    ];
+    if (known?.term !== sent?.term || known?.requestId !== sent?.requestId)
+      throw new Mismatch("history", endpoint, `its entry ${entry.index} differs from the archived one`);
+    newStart += packedBytesOf(entry);
+  }
+  if (completeMs > 0 && next <= position.lastIndex)
+    throw new Mismatch("history", endpoint, `its Raft log ends at ${next - 1}, before the archive`);
+  return {
+    entries: entries.subarray(newStart),
+    marks: marks.filter(({ index }) => index > position.lastIndex),
+    lastIndex: Math.max(position.lastIndex, next - 1),
+    anchor: lastRequest === undefined ? position.anchor : anchorOf(lastRequest),
+  };
+}
+
+function anchorOf({ index, term, data }: Entry): Anchor {
+  try {
+    const { header, ID } = codecs.InternalRaftRequest.decode(data);
+    return { index, term, requestId: hexId(BigInt.asUintN(64, header?.ID ?? ID)) };
+  } catch (error) {
+    // A request of etcd's v2 API.
+    if (error instanceof WireError) return { index, term, requestId: "0" };
+    throw error;
+  }
+}

@@ -1,0 +1,127 @@
+// Lists and searches keys. A server without the Usage service, and any past revision, is read with ordinary range requests.
+
+import { pagesOf, rangeOf, type Span, spanOfPrefix } from "../../common/etcd-client/key-pages.ts";
+import { KeyPattern } from "../../core/mvcc/usage/key-pattern.ts";
+import { compareBytes, emptyBytes, successor } from "../../lib/bytes.ts";
+import { keyText } from "../../lib/text/key-text.ts";
+import { codecs } from "../../wire/codecs.ts";
+import { ChildrenView, type KeyValue, type RangeRequest, type SearchRequest } from "../../wire/rpc.ts";
+import type { Name, Page } from "./calls.ts";
+import type { Work } from "./source.ts";
+
+export const separator = "/".charCodeAt(0);
+const pageItems = 200;
+/** A page that is not full after this time is returned as it is. */
+const listingMs = 1_500;
+const searchingMs = 10_000;
+
+/** Yields the readable keys of a span, page by page at one revision. `onProgress` gets a sentence after each page. */
+export async function* scan(
+  span: Span,
+  { source, stop }: Work,
+  { keysOnly, onProgress }: { readonly keysOnly: boolean; readonly onProgress?: (text: string) => void },
+): AsyncGenerator<readonly KeyValue[]> {
+  let [revision, scanned] = [0, 0];
+  const read = async (request: RangeRequest) => {
+    const page = await source.range({ ...request, revision }, stop);
+    revision ||= page.revision;
+    return page;
+  };
+  for (const part of await source.readable(span)) {
+    for await (const { kvs, count } of pagesOf(read, part, { keysOnly })) {
+      const total = scanned + count;
+      scanned += kvs.length;
+      yield kvs;
+      onProgress?.(`Scanned ${scanned.toLocaleString("en")} of ${total.toLocaleString("en")} keys`);
+    }
+  }
+}
+
+export async function names(
+  {
+    prefix,
+    start,
+    revision,
+  }: { readonly prefix: Uint8Array; readonly start: Uint8Array; readonly revision: number },
+  { source, stop }: Work,
+): Promise<Page<Name>> {
+  const request = codecs.ChildrenRequest.create({
+    prefix,
+    startKey: start,
+    view: ChildrenView.NAMES,
+    limit: pageItems,
+  });
+  const response = revision === 0 ? await source.children(request, stop) : undefined;
+  if (response !== undefined) {
+    const items = response.children.map(({ key, isPrefix }) => ({ key: keyText(key), isPrefix }));
+    return { items, next: keyText(response.nextKey) };
+  }
+  const items: Name[] = [];
+  const deadline = performance.now() + listingMs;
+  // All keys before `next` belong to listed children. It is undefined after the last key.
+  let next: Uint8Array | undefined = start;
+  for (const span of await source.readable(spanOfPrefix(prefix))) {
+    while (next !== undefined && (span.end === undefined || compareBytes(next, span.end) < 0)) {
+      const from = compareBytes(next, span.start) > 0 ? next : span.start;
+      const range = {
+        ...rangeOf({ start: from, end: span.end }),
+        revision,
+        keysOnly: true,
+        limit: 5 * pageItems,
+      };
+      const { kvs, more } = await source.range(codecs.RangeRequest.create(range), stop);
+      for (const { key } of kvs) {
+        if (next === undefined || compareBytes(key, next) < 0) continue;
+        const isFull =
+          items.length === pageItems ||
+          (items.length > 0 && key === kvs[0]?.key && performance.now() > deadline);
+        if (isFull) return { items, next: keyText(key) };
+        const at = key.indexOf(separator, prefix.length);
+        const child = at < 0 ? key : key.subarray(0, at + 1);
+        items.push({ key: keyText(child), isPrefix: at >= 0 });
+        next = at < 0 ? successor(key) : spanOfPrefix(child).end;
+      }
+      if (!more) break;
+    }
+  }
+  return { items, next: "" };
+}
+
+/** A pattern with * or ? is a glob for the whole key, and any other is a substring. */
+export async function search(
+  { pattern, start }: { readonly pattern: Uint8Array; readonly start: Uint8Array },
+  work: Work,
+  onProgress: (text: string) => void,
+): Promise<Page<string>> {
+  const isGlob = /[*?]/.test(Buffer.from(pattern).toString("latin1"));
+  const items: string[] = [];
+  const deadline = performance.now() + searchingMs;
+  const isEnough = () => items.length >= pageItems || performance.now() > deadline;
+  let [startKey, examined] = [start, 0];
+  for (;;) {
+    const request = { prefix: emptyBytes, pattern, isGlob, startKey, limit: pageItems - items.length };
+    const response = await work.source.search(request, work.stop);
+    if (response === undefined) break;
+    items.push(...response.keys.map(keyText));
+    startKey = response.nextKey;
+    if (startKey.length === 0 || isEnough()) return { items, next: keyText(startKey) };
+    examined += response.examinedCount;
+    onProgress(`Searched ${examined.toLocaleString("en")} keys`);
+  }
+  const matcher = patternOf({ pattern, isGlob });
+  for await (const kvs of scan({ start: startKey, end: undefined }, work, { keysOnly: true, onProgress })) {
+    for (const { key } of kvs) {
+      if (isEnough()) return { items, next: keyText(key) };
+      if (matcher.matches(key)) items.push(keyText(key));
+    }
+  }
+  return { items, next: "" };
+}
+
+/** Throws an Error for a malformed glob. */
+export function patternOf({ pattern, isGlob }: Pick<SearchRequest, "pattern" | "isGlob">): KeyPattern {
+  const parsed = isGlob ? KeyPattern.glob(pattern) : KeyPattern.substring(pattern);
+  if (parsed === undefined)
+    throw new Error("The pattern ends with a backslash. Expected a character after it.");
+  return parsed;
+}

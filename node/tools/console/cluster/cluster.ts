@@ -1,0 +1,93 @@
+// One user's connections to the members of a cluster. Requests go to one member, and reads move on to the next when it fails.
+
+import {
+  type ClusterAccess,
+  MemberClient,
+  type MethodOf,
+  RequestError,
+} from "../../../common/etcd-client/member-client.ts";
+
+export interface ClusterOptions extends ClusterAccess {
+  /** The deadline of a request that does not scan keys. */
+  readonly commandTimeoutMs: number;
+  /** A member that does not report its status within this time counts as not responding. */
+  readonly dialTimeoutMs: number;
+}
+
+export class Cluster {
+  readonly options: ClusterOptions;
+  readonly clients: readonly MemberClient[];
+  #current: MemberClient;
+
+  /** Throws an Error for a malformed endpoint or an unusable certificate. */
+  constructor(options: ClusterOptions) {
+    this.options = options;
+    this.clients = options.endpoints.map((endpoint) => new MemberClient(endpoint, options.access));
+    this.#current = this.clients[0] as MemberClient;
+  }
+
+  /** Writes and streams use this client, so that later reads see what was written. */
+  get current(): MemberClient {
+    return this.#current;
+  }
+
+  /** Moves to one of these members, unless the current one is among them. */
+  prefer(healthy: readonly MemberClient[]): void {
+    if (!healthy.includes(this.#current)) this.#current = healthy[0] ?? this.#current;
+  }
+
+  /** Moves to the first member that responds to this request without an error. Resolves with false if none does. */
+  async moveToAnyWith<Request, Response>(
+    method: MethodOf<Request, Response>,
+    request: Request,
+    stop: AbortSignal,
+  ): Promise<boolean> {
+    const asked = this.clients.map(async (client) => {
+      await client.call(method, request, this.options.dialTimeoutMs, stop);
+      return client;
+    });
+    const found = await Promise.any(asked).catch(() => undefined);
+    this.#current = found ?? this.#current;
+    return found !== undefined;
+  }
+
+  /** Sends a request that is safe to repeat, to each member at most once. Rejects with the last RequestError. */
+  async read<Request, Response>(
+    method: MethodOf<Request, Response>,
+    request: Request,
+    {
+      stop,
+      timeoutMs = this.options.commandTimeoutMs,
+    }: { stop?: AbortSignal | undefined; timeoutMs?: number } = {},
+  ): Promise<Response> {
+    const first = this.clients.indexOf(this.#current);
+    for (let attempt = 1; ; attempt++) {
+      const client = this.clients[(first + attempt - 1) % this.clients.length] as MemberClient;
+      try {
+        const response = await client.call(method, request, timeoutMs, stop);
+        if (attempt > 1) this.#current = client;
+        return response;
+      } catch (error) {
+        if (attempt === this.clients.length || !isMemberFault(error)) throw error;
+      }
+    }
+  }
+
+  close(): void {
+    for (const client of this.clients) client.close();
+  }
+}
+
+export function hasStatus(error: unknown, status: string): error is RequestError {
+  return error instanceof RequestError && error.status === status;
+}
+
+/** Returns why a request failed, without the gRPC library's remarks. */
+export function reasonOf({ details }: RequestError): string {
+  return details.replace(/^No connection established. Last error: (Error: )?|\. Resolution note.*/g, "");
+}
+
+function isMemberFault(error: unknown): boolean {
+  if (!(error instanceof RequestError)) return false;
+  return ["UNAVAILABLE", "DEADLINE_EXCEEDED"].includes(error.status) || error.details.includes("learner");
+}

@@ -1,0 +1,88 @@
+// Reads the few figures that the charts need from a member's /metrics. etcd and etcdlike use the same names.
+
+import type { IncomingMessage } from "node:http";
+import { contextOf, type MemberTls } from "../../../common/etcd-client/member-client.ts";
+
+const textBytesMax = 16 << 20;
+
+/** Counters since the member's start. */
+export interface MemberMetrics {
+  readonly timeMs: number;
+  readonly reads: number;
+  readonly writes: number;
+  /** The number of WAL syncs that took at most so many seconds, in ascending order of the bound. */
+  readonly walSyncs: readonly (readonly [boundSeconds: number, count: number])[];
+  /** etcd 3.5 has its quota only here, and not in its status. */
+  readonly quotaBytes: number;
+}
+
+/** Rejects with an Error if the member does not serve its metrics at its client URL. */
+export async function fetchMetrics(
+  endpoint: string,
+  tls: MemberTls | undefined,
+  timeoutMs: number,
+): Promise<MemberMetrics> {
+  const isSecure = endpoint.startsWith("https:");
+  const { get } = isSecure ? process.getBuiltinModule("node:https") : process.getBuiltinModule("node:http");
+  const secure = isSecure
+    ? { secureContext: contextOf(tls), rejectUnauthorized: tls?.skipsVerification !== true }
+    : {};
+  const response = await new Promise<IncomingMessage>((resolve, reject) => {
+    get(
+      `${endpoint}/metrics`,
+      { ...secure, agent: false, signal: AbortSignal.timeout(timeoutMs) },
+      resolve,
+    ).on("error", reject);
+  });
+  let text = "";
+  for await (const chunk of response.setEncoding("utf8")) {
+    text += chunk;
+    if (text.length > textBytesMax) throw new Error(`the metrics are larger than ${textBytesMax} bytes`);
+  }
+  if (response.statusCode !== 200) throw new Error(`the status is ${response.statusCode}`);
+  const samples = (pattern: RegExp) =>
+    [...text.matchAll(pattern)].map(([, label = "", value]) => [label, Number(value)] as const);
+  const requests = samples(/^grpc_server_started_total\{[^}]*grpc_method="(\w+)"[^}]*\} (\S+)/gm);
+  const sum = (methods: readonly string[]) =>
+    requests.reduce((all, [method, count]) => all + (methods.includes(method) ? count : 0), 0);
+  return {
+    timeMs: performance.now(),
+    reads: sum(["Range", "RangeStream"]),
+    writes: sum(["Put", "Txn", "DeleteRange"]),
+    walSyncs: samples(/^etcd_disk_wal_fsync_duration_seconds_bucket\{le="([^"]+)"\} (\S+)/gm).map(
+      ([bound, count]) => [bound === "+Inf" ? Number.POSITIVE_INFINITY : Number(bound), count],
+    ),
+    quotaBytes: samples(/^etcd_server_quota_backend_bytes() (\S+)/gm)[0]?.[1] ?? 0,
+  };
+}
+
+export interface Rates {
+  readonly readsPerSecond: number;
+  readonly writesPerSecond: number;
+  /** The 99th percentile; undefined if the WAL was not synced. */
+  readonly walSyncMs: number | undefined;
+}
+
+/** Returns undefined if the member has restarted in between. */
+export function ratesBetween(before: MemberMetrics, after: MemberMetrics): Rates | undefined {
+  const seconds = (after.timeMs - before.timeMs) / 1000;
+  const syncs = after.walSyncs.map(
+    ([bound, count], i) => [bound, count - (before.walSyncs[i]?.[1] ?? 0)] as const,
+  );
+  if (after.reads < before.reads || after.writes < before.writes || syncs.some(([, count]) => count < 0))
+    return undefined;
+  return {
+    readsPerSecond: (after.reads - before.reads) / seconds,
+    writesPerSecond: (after.writes - before.writes) / seconds,
+    walSyncMs: percentile99Ms(syncs),
+  };
+}
+
+/** Interpolates within the bucket, as Prometheus does. */
+function percentile99Ms(buckets: MemberMetrics["walSyncs"]): number | undefined {
+  const rank = 0.99 * (buckets.at(-1)?.[1] ?? 0);
+  if (rank === 0) return undefined;
+  const at = buckets.findIndex(([, count]) => count >= rank);
+  const [[low, below], [high, upTo]] = [buckets[at - 1] ?? [0, 0], buckets[at] ?? [0, 0]];
+  return 1000 * (Number.isFinite(high) ? low + ((high - low) * (rank - below)) / (upTo - below) : low);
+}

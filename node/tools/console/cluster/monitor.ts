@@ -1,0 +1,244 @@
+// Asks the members for their status and metrics, and keeps the last minutes for the charts. It asks only while a page does.
+
+import { rangeOf } from "../../../common/etcd-client/key-pages.ts";
+import { type MemberClient, RequestError } from "../../../common/etcd-client/member-client.ts";
+import { emptyBytes } from "../../../lib/bytes.ts";
+import { hexId } from "../../../lib/ids.ts";
+import { codecs } from "../../../wire/codecs.ts";
+import type { MemberListResponse, StatusResponse } from "../../../wire/rpc.ts";
+import { services } from "../../../wire/services.ts";
+import { nameText } from "../accounts.ts";
+import type { MemberRow, Overview, Sample } from "../calls.ts";
+import { problemsOf } from "../problems.ts";
+import { type Cluster, reasonOf } from "./cluster.ts";
+import type { Identity } from "./identity.ts";
+import { fetchMetrics, type MemberMetrics, type Rates, ratesBetween } from "./member-metrics.ts";
+
+/** Pages that ask within this time share one result. */
+const freshMs = 1_500;
+const chartMs = 5 * 60_000;
+
+interface Probe {
+  readonly client: MemberClient;
+  readonly status: StatusResponse | undefined;
+  /** Empty if the member responded, even with a rejection. */
+  readonly error: string;
+  readonly rates: Rates | undefined;
+  readonly note: string | undefined;
+}
+
+export class Monitor {
+  readonly #cluster: Cluster;
+  readonly #identity: Identity;
+  // These are kept so that a member that stops responding keeps its name.
+  #members: MemberListResponse["members"] = [];
+  readonly #idsByEndpoint = new Map<string, bigint>();
+  readonly #metrics = new Map<string, MemberMetrics>();
+  #samples: Sample[] = [];
+  #latest: Promise<Overview> | undefined;
+  #staleMs = 0;
+
+  constructor(cluster: Cluster, identity: Identity) {
+    this.#cluster = cluster;
+    this.#identity = identity;
+  }
+
+  overview(): Promise<Overview> {
+    if (this.#latest === undefined || performance.now() > this.#staleMs) {
+      this.#staleMs = Number.POSITIVE_INFINITY;
+      this.#latest = this.#observe().finally(() => {
+        this.#staleMs = performance.now() + freshMs;
+      });
+    }
+    return this.#latest;
+  }
+
+  async #observe(): Promise<Overview> {
+    const { isUnlimited } = await this.#identity.permissions();
+    const probes = await Promise.all(this.#cluster.clients.map((client) => this.#probe(client, isUnlimited)));
+    const healthy = probes
+      .filter(({ status }) => status?.leader && !status.isLearner)
+      .map(({ client }) => client);
+    this.#cluster.prefer(healthy);
+    const [readMs] = await Promise.all([
+      healthy.length > 0 ? this.#timeRead() : null,
+      this.#listMembers(probes),
+    ]);
+    const members = this.#rows(probes);
+    const nameOf = (id: bigint | undefined) =>
+      members.find((row) => row.id === hexId(id ?? 0n))?.name ?? hexId(id ?? 0n);
+    const alarms = alarmsOf(probes).map(({ memberId, alarm }) => ({ member: nameOf(memberId), alarm }));
+    const walSyncMs = new Map(
+      probes.map(({ status, rates }) => [nameOf(status?.header?.memberId), rates?.walSyncMs ?? 0]),
+    );
+    this.#addSample(probes, readMs);
+    const unasked = members
+      .filter(({ status, error }) => status === undefined && error === "")
+      .map(({ name }) => name);
+    const notes = [
+      ...probes.flatMap(({ note }) => note ?? []),
+      ...(isUnlimited ? [] : ["Throughput and WAL latency are shown to the root role only."]),
+      ...(unasked.length > 0
+        ? [
+            `No status or load is shown for ${unasked.join(", ")}. Add the members to --endpoints, or pass --cluster.`,
+          ]
+        : []),
+    ];
+    const revision = Math.max(0, ...probes.map(({ status }) => status?.header?.revision ?? 0));
+    return {
+      revision,
+      members,
+      alarms,
+      problems: problemsOf({ members, alarms, walSyncMs }),
+      samples: this.#samples,
+      notes,
+    };
+  }
+
+  async #probe(client: MemberClient, withMetrics: boolean): Promise<Probe> {
+    const { endpoint } = client;
+    const { dialTimeoutMs, access } = this.#cluster.options;
+    const failed = { client, status: undefined, rates: undefined };
+    let status: StatusResponse;
+    try {
+      status = await client.call(
+        services.maintenance.status,
+        {},
+        dialTimeoutMs,
+        AbortSignal.timeout(dialTimeoutMs + 100),
+      );
+    } catch (error) {
+      if (!(error instanceof RequestError)) throw error;
+      if (error.status === "PERMISSION_DENIED")
+        return { ...failed, error: "", note: `${endpoint} shows its status to the root role only.` };
+      return {
+        ...failed,
+        error: nameText(reasonOf(error)),
+        note: undefined,
+      };
+    }
+    this.#idsByEndpoint.set(endpoint, status.header?.memberId ?? 0n);
+    if (!withMetrics) return { ...failed, status, error: "", note: undefined };
+    try {
+      const [before, after] = [
+        this.#metrics.get(endpoint),
+        await fetchMetrics(endpoint, access.tls, dialTimeoutMs),
+      ];
+      this.#metrics.set(endpoint, after);
+      const dbSizeQuota = status.dbSizeQuota || after.quotaBytes;
+      return {
+        client,
+        status: { ...status, dbSizeQuota },
+        error: "",
+        rates: before && ratesBetween(before, after),
+        note: undefined,
+      };
+    } catch (error) {
+      return {
+        ...failed,
+        status,
+        error: "",
+        note: `The charts lack ${endpoint}, whose metrics cannot be read: ${(error as Error).message}`,
+      };
+    }
+  }
+
+  async #listMembers(probes: readonly Probe[]): Promise<void> {
+    const responding = probes.filter(({ error, status }) => error === "" && status?.isLearner !== true);
+    const client =
+      responding.find((probe) => probe.client === this.#cluster.current)?.client ?? responding[0]?.client;
+    const list = client?.call(
+      services.cluster.memberList,
+      { linearizable: false },
+      this.#cluster.options.dialTimeoutMs,
+    );
+    // The last list stays in use if the member has just failed. The next probe reports that.
+    this.#members = (await list?.catch(() => undefined))?.members ?? this.#members;
+  }
+
+  /** Returns null if the read fails, which leaves a gap in the chart. */
+  async #timeRead(): Promise<number | null> {
+    const [span] = await this.#identity.readable({ start: emptyBytes, end: undefined });
+    if (span === undefined) return null;
+    const request = codecs.RangeRequest.create({ key: rangeOf(span).key, countOnly: true });
+    const began = performance.now();
+    return this.#cluster.current.call(services.kv.range, request, this.#cluster.options.dialTimeoutMs).then(
+      () => performance.now() - began,
+      () => null,
+    );
+  }
+
+  #rows(probes: readonly Probe[]): MemberRow[] {
+    const newest = Math.max(...probes.map(({ status }) => status?.raftIndex ?? 0));
+    const leader = probes
+      .toSorted((a, b) => (b.status?.raftTerm ?? 0) - (a.status?.raftTerm ?? 0))
+      .find(({ status }) => status?.leader)?.status?.leader;
+    const rowOf = (probe: Probe | undefined): Pick<MemberRow, "status" | "error"> => ({
+      error: probe?.error ?? "",
+      status: probe?.status && {
+        version: nameText(probe.status.version),
+        hasLeader: probe.status.leader !== 0n,
+        lag: Math.max(0, newest - probe.status.raftAppliedIndex),
+        sizeBytes: probe.status.dbSize,
+        sizeInUseBytes: probe.status.dbSizeInUse,
+        quotaBytes: probe.status.dbSizeQuota,
+      },
+    });
+    const unmatched = new Set(probes);
+    const rows = this.#members.map(({ ID, name, clientURLs, isLearner }): MemberRow => {
+      const own = probes.filter(
+        ({ client: { endpoint } }) =>
+          this.#idsByEndpoint.get(endpoint) === ID || clientURLs.includes(endpoint),
+      );
+      for (const probe of own) unmatched.delete(probe);
+      const probe = own.find(({ status }) => status !== undefined) ?? own[0];
+      const role = isLearner
+        ? "learner"
+        : ID === leader
+          ? "leader"
+          : leader === undefined
+            ? "unknown"
+            : "follower";
+      return {
+        id: hexId(ID),
+        name: nameText(name) || hexId(ID),
+        url: nameText(clientURLs[0] ?? ""),
+        role,
+        ...rowOf(probe),
+      };
+    });
+    for (const probe of unmatched)
+      rows.push({ id: "", name: probe.client.endpoint, url: "", role: "unknown", ...rowOf(probe) });
+    return rows.sort((a, b) => a.name.localeCompare(b.name));
+  }
+
+  #addSample(probes: readonly Probe[], readMs: number | null): void {
+    // Several endpoints can lead to the same member.
+    const rates = [
+      ...new Map(probes.map((probe) => [probe.status?.header?.memberId, probe.rates])).values(),
+    ].flatMap((one) => one ?? []);
+    const sum = (name: "readsPerSecond" | "writesPerSecond") =>
+      rates.length === 0 ? null : rates.reduce((all, one) => all + one[name], 0);
+    const syncs = rates.flatMap(({ walSyncMs }) => walSyncMs ?? []);
+    const timeMs = Date.now();
+    this.#samples = [
+      ...this.#samples.filter((sample) => sample.timeMs > timeMs - chartMs && sample.timeMs < timeMs),
+      {
+        timeMs,
+        readsPerSecond: sum("readsPerSecond"),
+        writesPerSecond: sum("writesPerSecond"),
+        readMs,
+        walSyncMs: syncs.length === 0 ? null : Math.max(...syncs),
+      },
+    ];
+  }
+}
+
+/** Takes the alarms from the members' statuses, because the Alarm request goes through the Raft log and needs a quorum. */
+function alarmsOf(probes: readonly Probe[]): { readonly memberId: bigint; readonly alarm: string }[] {
+  const texts = new Set(probes.flatMap(({ status }) => status?.errors ?? []));
+  return [...texts].flatMap((text) => {
+    const [, id, alarm] = /memberID:\s*(\d+)\s+alarm:\s*(\w+)/.exec(text) ?? [];
+    return id === undefined || alarm === undefined ? [] : [{ memberId: BigInt(id), alarm }];
+  });
+}

@@ -1,0 +1,169 @@
+// Changes keys. Every write is conditional on what the user saw, so it never overwrites a change that the user has not seen.
+
+import { rangeOf, spanOfPrefix } from "../../common/etcd-client/key-pages.ts";
+import type { MemberClient } from "../../common/etcd-client/member-client.ts";
+import { emptyBytes } from "../../lib/bytes.ts";
+import { keyText } from "../../lib/text/key-text.ts";
+import { codecs } from "../../wire/codecs.ts";
+import { type Compare, CompareResult, CompareTarget, type RequestOp } from "../../wire/rpc.ts";
+import { services } from "../../wire/services.ts";
+import { applyUndo, keysInCluster, planUndo, type Step } from "../undo/undo.ts";
+import type { UndoPreview } from "./calls.ts";
+import type { Cluster } from "./cluster/cluster.ts";
+import type { Work } from "./source.ts";
+
+const shownStepsMax = 200;
+
+interface Keys {
+  readonly key: Uint8Array;
+  readonly isPrefix: boolean;
+}
+
+interface Undo {
+  readonly prefix: Uint8Array;
+  readonly revision: number;
+}
+
+/** Throws an Error for a snapshot. */
+export function clusterOf({ source }: Work): Cluster {
+  if (source.cluster === undefined)
+    throw new Error("This needs a running cluster, and the console shows a snapshot.");
+  return source.cluster;
+}
+
+function keysOf({ key, isPrefix }: Keys) {
+  return isPrefix ? rangeOf(spanOfPrefix(key)) : { key, rangeEnd: emptyBytes };
+}
+
+/** Counts the keys that the user may read. `revision` is 0 if there is none of them. */
+export async function count(
+  keys: Keys,
+  { source, stop }: Work,
+): Promise<{ count: number; revision: number }> {
+  const ranges = keys.isPrefix
+    ? (await source.readable(spanOfPrefix(keys.key))).map(rangeOf)
+    : [keysOf(keys)];
+  let [count, revision] = [0, 0];
+  for (const range of ranges) {
+    const page = await source.range(
+      codecs.RangeRequest.create({ ...range, revision, countOnly: true }),
+      stop,
+    );
+    count += page.count;
+    revision ||= page.revision;
+  }
+  return { count, revision };
+}
+
+/** Keeps the key's lease. Returns the new revision. */
+export async function put(
+  { key, value, revision }: { key: Uint8Array; value: Uint8Array; revision: number },
+  work: Work,
+): Promise<number> {
+  const request = codecs.PutRequest.create({ key, value, ignoreLease: revision > 0 });
+  const { succeeded, header } = await writeIf(
+    { key, result: CompareResult.EQUAL },
+    revision,
+    { case: "requestPut", value: request },
+    work,
+  );
+  if (succeeded) return header?.revision ?? 0;
+  throw new Error(
+    revision === 0
+      ? "Nothing was written: the key exists already."
+      : `Nothing was written: the key has changed since revision ${revision}, which you edited.`,
+  );
+}
+
+/** Returns the number of deleted keys. */
+export async function remove(keys: Keys, countedRevision: number, work: Work): Promise<number> {
+  const request = codecs.DeleteRangeRequest.create(keysOf(keys));
+  const compare = { ...keysOf(keys), result: CompareResult.LESS };
+  const { responses } = await writeIf(
+    compare,
+    countedRevision + 1,
+    { case: "requestDeleteRange", value: request },
+    work,
+  );
+  const response = responses[0]?.response;
+  if (response?.case === "responseDeleteRange") return response.value.deleted;
+  throw new Error("Nothing was deleted: a key was written after the keys were counted.");
+}
+
+function writeIf(compare: Partial<Compare>, modRevision: number, request: RequestOp["request"], work: Work) {
+  const target = {
+    target: CompareTarget.MOD,
+    targetUnion: { case: "modRevision", value: modRevision },
+  } as const;
+  const txn = codecs.TxnRequest.create({
+    compare: [codecs.Compare.create({ ...compare, ...target })],
+    success: [{ request }],
+  });
+  return clusterOf(work).current.call(services.kv.txn, txn, 60_000);
+}
+
+export async function previewUndo(
+  undo: Undo,
+  work: Work,
+  onProgress: (text: string) => void,
+): Promise<UndoPreview> {
+  // This read rejects a compacted revision with the console's own message.
+  const { revision: previewRevision } = await work.source.range(
+    codecs.RangeRequest.create({
+      key: rangeOf(spanOfPrefix(undo.prefix)).key,
+      revision: undo.revision,
+      keysOnly: true,
+    }),
+    work.stop,
+  );
+  const counts = { create: 0, change: 0, delete: 0, leaseGone: 0 };
+  const steps: UndoPreview["steps"][number][] = [];
+  for await (const { action, kv } of stepsOf(undo, previewRevision, clusterOf(work).current, {
+    stop: work.stop,
+    onProgress,
+  })) {
+    counts[action]++;
+    if (steps.length < shownStepsMax) steps.push({ action, key: keyText(kv.key) });
+  }
+  return { previewRevision, counts, steps };
+}
+
+/** Makes the plan of the preview again, from the same two revisions, and applies it. */
+export async function applyPreview(
+  undo: Undo,
+  previewRevision: number,
+  work: Work,
+  onProgress: (text: string) => void,
+) {
+  const client = clusterOf(work).current;
+  const result = { done: 0, leftAlone: 0 };
+  await applyUndo(
+    stepsOf(undo, previewRevision, client, { stop: work.stop, onProgress }),
+    client,
+    (_, outcome) => {
+      result[outcome === "done" ? "done" : "leftAlone"]++;
+    },
+  ).catch((error: Error) => {
+    throw new Error(
+      `${error.message}. At least ${result.done} keys were put back: preview the undo again for the rest.`,
+    );
+  });
+  return result;
+}
+
+function stepsOf(
+  { prefix, revision }: Undo,
+  previewRevision: number,
+  client: MemberClient,
+  { stop, onProgress }: { readonly stop: AbortSignal; readonly onProgress: (text: string) => void },
+): AsyncGenerator<Step> {
+  let read = 0;
+  async function* keysAt(at: number) {
+    for await (const kv of keysInCluster(client, spanOfPrefix(prefix), at)) {
+      stop.throwIfAborted();
+      if (++read % 1000 === 0) onProgress(`Compared the keys up to ${keyText(kv.key)}`);
+      yield kv;
+    }
+  }
+  return planUndo({ past: keysAt(revision), present: keysAt(previewRevision) }, client);
+}

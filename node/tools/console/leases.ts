@@ -1,0 +1,83 @@
+// Lists leases with their keys, and the locks and elections that those keys belong to.
+
+import { rangeOf, spanOfPrefix } from "../../common/etcd-client/key-pages.ts";
+import { emptyBytes, equalBytes, utf8 } from "../../lib/bytes.ts";
+import { hexId, type LeaseId, leaseId, noLease } from "../../lib/ids.ts";
+import { keyOfText, keyText } from "../../lib/text/key-text.ts";
+import { codecs } from "../../wire/codecs.ts";
+import { scan } from "./browse.ts";
+import type { Lease, Leases, Lock } from "./calls.ts";
+import type { Work } from "./source.ts";
+
+const pageLeases = 100;
+const shownKeysMax = 20;
+const locksMax = 100;
+const queueMax = 1_000;
+const ownLeasesMax = 100_000;
+
+interface Attached {
+  keyCount: number;
+  readonly keys: string[];
+}
+
+/** `start` is the first lease ID of the page, in hexadecimal. */
+export async function leases(start: string, work: Work, onProgress: (text: string) => void): Promise<Leases> {
+  const { source, stop } = work;
+  const listed = await source.leaseIds(stop);
+  const own = listed === undefined ? await ownLeases(work, onProgress) : undefined;
+  const position = (id: string) => id.padStart(16, "0");
+  const all = [...(listed ?? own?.keys() ?? [])].map((id) => ({ id, at: position(hexId(id)) }));
+  const rest = all.filter(({ at }) => at >= position(start)).sort((a, b) => (a.at < b.at ? -1 : 1));
+  const items: Lease[] = [];
+  const lockNames = new Set<string>();
+  for (const { id } of rest.slice(0, pageLeases)) {
+    const state = await source.lease(id, own === undefined, stop);
+    if (state === undefined) continue;
+    const { keyCount, keys } = own?.get(id) ?? {
+      keyCount: state.keys.length,
+      keys: state.keys.slice(0, shownKeysMax).map(keyText),
+    };
+    items.push({ ...state, id: hexId(id), keyCount, keys: keys.sort() });
+    const suffix = `/${id.toString(16)}`;
+    for (const key of keys) if (key.endsWith(suffix)) lockNames.add(key.slice(0, -suffix.length));
+  }
+  const locks: Lock[] = [];
+  for (const name of [...lockNames].sort().slice(0, locksMax)) locks.push(await lockOf(name, work));
+  return {
+    items,
+    next: rest[pageLeases]?.at ?? "",
+    total: all.length,
+    locks: locks.filter(({ queue }) => queue.length > 0),
+  };
+}
+
+/** A user without the root role learns only of the leases of keys that it may read. */
+async function ownLeases(work: Work, onProgress: (text: string) => void): Promise<Map<LeaseId, Attached>> {
+  const found = new Map<LeaseId, Attached>();
+  // Not keys only, because etcd 3.7 then leaves out the lease.
+  for await (const kvs of scan({ start: emptyBytes, end: undefined }, work, {
+    keysOnly: false,
+    onProgress,
+  })) {
+    for (const { key, lease } of kvs) {
+      if (lease === noLease) continue;
+      const attached = found.get(leaseId(lease)) ?? { keyCount: 0, keys: [] };
+      if (attached.keyCount++ < shownKeysMax) attached.keys.push(keyText(key));
+      if (found.size < ownLeasesMax) found.set(leaseId(lease), attached);
+    }
+  }
+  return found;
+}
+
+/** Each contender of a lock or election has the key NAME/LEASE_ID. The oldest key holds the lock. */
+async function lockOf(name: string, { source, stop }: Work): Promise<Lock> {
+  const prefix = keyOfText(`${name}/`);
+  const [span] = await source.readable(spanOfPrefix(prefix));
+  if (span === undefined) return { name, queue: [] };
+  const { kvs } = await source.range(codecs.RangeRequest.create({ ...rangeOf(span), limit: queueMax }), stop);
+  const queue = kvs
+    .filter(({ key, lease }) => equalBytes(key.subarray(prefix.length), utf8(lease.toString(16))))
+    .sort((a, b) => a.createRevision - b.createRevision)
+    .map(({ key, lease }) => ({ key: keyText(key), lease: hexId(lease) }));
+  return { name, queue };
+}

@@ -1,0 +1,132 @@
+// Decides who may use the console. On loopback, that is whoever has the token from the printed URL. On another address, each
+// user logs in with an etcd account, and the members check that user's permissions.
+
+import { createHash, randomBytes } from "node:crypto";
+import { setTimeout as sleep } from "node:timers/promises";
+import { type Login, RequestError } from "../../common/etcd-client/member-client.ts";
+import { services } from "../../wire/services.ts";
+import { Cluster, type ClusterOptions } from "./cluster/cluster.ts";
+import { ClusterSource } from "./cluster/cluster-source.ts";
+import type { Source } from "./source.ts";
+
+const sessionsMax = 200;
+const sessionsOfUserMax = 10;
+const idleMs = 3_600_000;
+const loginsAtOnceMax = 8;
+const failedLoginMs = 1_000;
+
+export interface Session {
+  readonly source: Source;
+  /** The number of calls in progress. */
+  callCount: number;
+}
+
+export interface Sessions {
+  /** Returns undefined for an unknown or expired token. */
+  find(token: string): Session | undefined;
+}
+
+class LoginError extends Error {
+  override readonly name = "LoginError";
+  readonly statusCode: number;
+
+  constructor(statusCode: number, message: string) {
+    super(message);
+    this.statusCode = statusCode;
+  }
+}
+
+const newToken = (): string => randomBytes(24).toString("base64url");
+/** Tokens are compared by their hashes, so that the time of a comparison tells nothing about them. */
+const hashOf = (token: string): string => createHash("sha256").update(token).digest("hex");
+
+export class TokenSession implements Sessions {
+  readonly token = newToken();
+  readonly #session: Session;
+
+  constructor(source: Source) {
+    this.#session = { source, callCount: 0 };
+  }
+
+  find(token: string): Session | undefined {
+    return hashOf(token) === hashOf(this.token) ? this.#session : undefined;
+  }
+}
+
+export class LoginSessions implements Sessions {
+  readonly #options: ClusterOptions;
+  readonly #endpointsFor: (options: ClusterOptions) => Promise<ClusterOptions>;
+  /** Checks passwords. It has no login of its own. */
+  readonly #cluster: Cluster;
+  readonly #sessions = new Map<string, Session & { readonly user: string; usedMs: number }>();
+  #loginCount = 0;
+
+  /** `endpointsFor` completes the endpoints with a user's login. Throws as the constructor of `Cluster` does. */
+  constructor(options: ClusterOptions, endpointsFor: (options: ClusterOptions) => Promise<ClusterOptions>) {
+    this.#options = options;
+    this.#endpointsFor = endpointsFor;
+    this.#cluster = new Cluster(options);
+  }
+
+  find(token: string): Session | undefined {
+    this.#endIdle();
+    const session = this.#sessions.get(hashOf(token));
+    if (session !== undefined) session.usedMs = performance.now();
+    return session;
+  }
+
+  /** Returns the token of a new session. Rejects with a LoginError, also if the cluster has no authentication. */
+  async logIn(login: Login): Promise<string> {
+    if (this.#loginCount >= loginsAtOnceMax)
+      throw new LoginError(429, "Too many logins are in progress. Try again.");
+    this.#loginCount++;
+    try {
+      await this.#cluster.read(services.auth.authenticate, login);
+      const options = await this.#endpointsFor({
+        ...this.#options,
+        access: { ...this.#options.access, login },
+      });
+      this.#makeRoom(login.name);
+      const token = newToken();
+      const source = new ClusterSource(options);
+      this.#sessions.set(hashOf(token), {
+        source,
+        callCount: 0,
+        user: login.name,
+        usedMs: performance.now(),
+      });
+      return token;
+    } catch (error) {
+      if (!(error instanceof RequestError)) throw error;
+      await sleep(failedLoginMs);
+      throw new LoginError(
+        403,
+        error.details.startsWith("etcdserver:") ? error.details : "The cluster does not respond.",
+      );
+    } finally {
+      this.#loginCount--;
+    }
+  }
+
+  logOut(token: string): void {
+    this.#end(hashOf(token));
+  }
+
+  /** A user's oldest session gives way to its new one, but never to another user's. */
+  #makeRoom(user: string): void {
+    this.#endIdle();
+    const own = [...this.#sessions].filter(([, session]) => session.user === user);
+    if (own.length >= sessionsOfUserMax) this.#end(own[0]?.[0] ?? "");
+    if (this.#sessions.size >= sessionsMax)
+      throw new LoginError(429, `The console has ${sessionsMax} sessions, which is its limit.`);
+  }
+
+  #endIdle(): void {
+    for (const [hash, { usedMs }] of this.#sessions) if (performance.now() - usedMs > idleMs) this.#end(hash);
+  }
+
+  #end(hash: string): void {
+    this.#sessions.get(hash)?.source.close();
+    this.#sessions.delete(hash);
+  }
+}

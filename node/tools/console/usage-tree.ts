@@ -1,0 +1,143 @@
+// Builds the tree of the largest prefixes for the treemap. An etcdlike member sums one level with each request, so the largest
+// prefixes are looked into in turn. etcd's keys are read once and summed here.
+
+import { spanOfPrefix } from "../../common/etcd-client/key-pages.ts";
+import { equalBytes } from "../../lib/bytes.ts";
+import { keyText } from "../../lib/text/key-text.ts";
+import { codecs } from "../../wire/codecs.ts";
+import { encodeKeyValue } from "../../wire/hot-kv.ts";
+import { type ChildrenRequest, ChildrenView, type Footprint as WireFootprint } from "../../wire/rpc.ts";
+import { scan, separator } from "./browse.ts";
+import type { Footprint, Usage } from "./calls.ts";
+import type { Work } from "./source.ts";
+
+const childrenMax = 100;
+const largestKeysMax = 20;
+const requestsMax = 16;
+/** No further prefix is looked into after this time. */
+const refiningMs = 6_000;
+/** A prefix with a smaller share of all bytes has too small a tile to show its children. */
+const openedShareMin = 0.03;
+const scannedDepthMax = 8;
+
+interface Node {
+  readonly bytes: Uint8Array;
+  readonly isPrefix: boolean;
+  keyCount: number;
+  liveBytes: number;
+  historyBytes: number;
+  children: Node[];
+}
+
+type Report = (text: string, partial?: Usage) => void;
+
+const sizeOf = (node: Pick<Node, "liveBytes" | "historyBytes">): number => node.liveBytes + node.historyBytes;
+const largestFirst = (a: Node, b: Node): number => sizeOf(b) - sizeOf(a);
+
+function footprintOf({ key, ...figures }: WireFootprint): Footprint {
+  return { key: keyText(key), ...figures };
+}
+
+function nodeOf({ key, ...figures }: WireFootprint): Node {
+  return { bytes: key, ...figures, children: [] };
+}
+
+function shown({ bytes, children, ...figures }: Node): Usage["root"] {
+  return { key: keyText(bytes), ...figures, children: children.map(shown) };
+}
+
+/** Returns the sizes of the first children in key order. A member ends a page after a large child, so `onSome` gets those so far. */
+export async function figures(
+  { prefix, startKey, limit }: Pick<ChildrenRequest, "prefix" | "startKey" | "limit">,
+  { source, stop }: Work,
+  onSome: (figures: readonly Footprint[]) => void,
+): Promise<Footprint[]> {
+  const all: Footprint[] = [];
+  for (let next = startKey; ; onSome(all)) {
+    const request = codecs.ChildrenRequest.create({ prefix, startKey: next, limit: limit - all.length });
+    const response = await source.children(request, stop);
+    all.push(...(response?.children.map(footprintOf) ?? []));
+    if (response === undefined || response.nextKey.length === 0 || all.length >= limit) return all;
+    next = response.nextKey;
+  }
+}
+
+export async function usageTree(prefix: Uint8Array, work: Work, report: Report): Promise<Usage> {
+  const deadline = performance.now() + refiningMs;
+  const bySize = (at: Uint8Array) =>
+    work.source.children(
+      codecs.ChildrenRequest.create({ prefix: at, view: ChildrenView.BY_SIZE, limit: childrenMax }),
+      work.stop,
+    );
+  const first = await bySize(prefix);
+  if (first === undefined) return scannedTree(prefix, work, report);
+  const root = nodeOf({ ...(first.total ?? codecs.Footprint.create()), key: prefix, isPrefix: true });
+  root.children = first.children.map(nodeOf);
+  const usage = (): Usage => ({
+    root: shown(root),
+    largestKeys: first.largestKeys.map(footprintOf),
+    hasHistory: true,
+  });
+  const closed = [...root.children];
+  for (let requests = 1; requests < requestsMax && performance.now() < deadline; requests++) {
+    const node = closed.filter(({ isPrefix }) => isPrefix).sort(largestFirst)[0];
+    if (node === undefined || sizeOf(node) < openedShareMin * sizeOf(root)) break;
+    report(`Measuring ${keyText(node.bytes)}`, usage());
+    node.children = (await bySize(node.bytes))?.children.map(nodeOf) ?? [];
+    closed.splice(closed.indexOf(node), 1, ...node.children);
+  }
+  return usage();
+}
+
+/** The keys come in order, so only the prefixes of the current key are open. A closed prefix keeps only its largest children. */
+async function scannedTree(prefix: Uint8Array, work: Work, report: Report): Promise<Usage> {
+  const empty = (bytes: Uint8Array): Node => ({
+    bytes,
+    isPrefix: true,
+    keyCount: 0,
+    liveBytes: 0,
+    historyBytes: 0,
+    children: [],
+  });
+  const root = empty(prefix);
+  const open = [root];
+  const largest = empty(prefix);
+  const close = () => {
+    const node = open.pop() as Node;
+    prune(node, node);
+    if (open.length > 0) addChild(open.at(-1) as Node, node);
+  };
+  for await (const kvs of scan(spanOfPrefix(prefix), work, { keysOnly: false, onProgress: report })) {
+    for (const kv of kvs) {
+      const isOpen = ({ bytes }: Node) => equalBytes(kv.key.subarray(0, bytes.length), bytes);
+      while (!isOpen(open.at(-1) as Node)) close();
+      // A copy, because the key is a view that would keep its whole page in memory.
+      const key = Uint8Array.from(kv.key);
+      let at = key.indexOf(separator, (open.at(-1) as Node).bytes.length);
+      for (; at >= 0 && open.length <= scannedDepthMax; at = key.indexOf(separator, at + 1))
+        open.push(empty(key.subarray(0, at + 1)));
+      const leaf = { ...empty(key), isPrefix: false, keyCount: 1, liveBytes: encodeKeyValue(kv).length };
+      addChild(open.at(-1) as Node, leaf);
+      addChild(largest, leaf);
+    }
+  }
+  while (open.length > 0) close();
+  const largestKeys = largest.children.sort(largestFirst).slice(0, largestKeysMax).map(shown);
+  return { root: shown(root), largestKeys, hasHistory: false };
+}
+
+function addChild(parent: Node, child: Node): void {
+  parent.keyCount += child.keyCount;
+  parent.liveBytes += child.liveBytes;
+  parent.children.push(child);
+  if (parent.children.length >= 4 * childrenMax) prune(parent, parent);
+}
+
+/** Keeps the largest children, and drops the insides of those that are small against `whole`. */
+function prune(node: Node, whole: Node): void {
+  node.children = node.children.sort(largestFirst).slice(0, childrenMax);
+  for (const child of node.children) {
+    if (sizeOf(child) < openedShareMin * sizeOf(whole)) child.children = [];
+    else prune(child, whole);
+  }
+}

@@ -1,0 +1,199 @@
+// Turns a stored value into the text that the page shows. Kubernetes Secrets are masked here, so their data does not reach the
+// browser until the user asks for it.
+
+import { parseDocument, visit } from "yaml";
+import { hexId } from "../../lib/ids.ts";
+import { escapedByte, stringOfBytes } from "../../lib/text/go-string.ts";
+import { withBytesEscaped } from "../../lib/text/key-text.ts";
+import { plainText } from "../../lib/text/plain-text.ts";
+import type { KeyValue } from "../../wire/rpc.ts";
+import type { Format, Value } from "./calls.ts";
+import { decodeKubernetes } from "./kubernetes/decode.ts";
+
+const shownCharactersMax = 2 << 20;
+const hexBytesMax = 256 << 10;
+/** The YAML library needs up to a second for this much. */
+const yamlCharactersMax = 256 << 10;
+/** Indentation makes deep JSON quadratic in size. */
+const depthMax = 100;
+const mask = "(masked)";
+
+interface Content {
+  readonly text: string;
+  /** The value as indented JSON, if it has a structure. */
+  readonly json: string | undefined;
+  readonly origin: "kubernetes" | "json" | "yaml" | "other";
+  readonly description: string;
+  readonly isSecret: boolean;
+}
+
+/** Shows the value in `format`, or in the most readable format if it has no such form. */
+export function shownValue(
+  kv: KeyValue,
+  wanted: { readonly format: Format | "auto"; readonly reveal: boolean },
+): Value {
+  const content = contentOf(kv);
+  const isMasked = content.isSecret && !wanted.reveal;
+  const json = isMasked ? maskedJson(content.json) : content.json;
+  const isPlain = !escapedByte.test(content.text) && plainText(content.text) === content.text;
+  const formats: Format[] = [
+    ...(isMasked ? [] : ["text" as const]),
+    ...(json === undefined ? [] : ["json" as const]),
+    ...(json === undefined || json.length > yamlCharactersMax ? [] : ["yaml" as const]),
+    ...(isMasked ? [] : ["hex" as const]),
+  ];
+  const isReadable = isPlain || !/[\0\udc80-\udcff]/u.test(content.text);
+  const best = { kubernetes: "yaml", json: "json", yaml: "yaml", other: isReadable ? "text" : "hex" }[
+    content.origin
+  ];
+  const format =
+    [wanted.format, best, "json"].map((one) => formats.find((f) => f === one)).find(Boolean) ?? "text";
+  const texts: Record<Format, () => string> = {
+    text: () => content.text,
+    json: () => json ?? "",
+    yaml: () => (content.origin === "yaml" && !isMasked ? content.text : yamlOf(json ?? "", content.origin)),
+    hex: () => hexDump(kv.value.subarray(0, hexBytesMax)),
+  };
+  const text = withBytesEscaped(plainText(texts[format]().slice(0, shownCharactersMax + 1)));
+  return {
+    revision: kv.modRevision,
+    version: kv.version,
+    bytes: kv.value.length,
+    createRevision: kv.createRevision,
+    lease: kv.lease === 0n ? "" : hexId(kv.lease),
+    format,
+    formats,
+    text: text.slice(0, shownCharactersMax),
+    isTruncated: format === "hex" ? kv.value.length > hexBytesMax : text.length > shownCharactersMax,
+    description: withBytesEscaped(plainText(content.description)),
+    secret: content.isSecret ? (isMasked ? "masked" : "revealed") : "none",
+    editFormat: isPlain ? "text" : "hex",
+  };
+}
+
+export function isSecret(kv: KeyValue): boolean {
+  return contentOf(kv).isSecret;
+}
+
+function contentOf({ key, value }: KeyValue): Content {
+  const text = stringOfBytes(value);
+  const object = decodeKubernetes(value);
+  const asJson = indented(object?.json ?? text);
+  const asYaml = asJson === undefined ? jsonOfYaml(text) : undefined;
+  const json = asJson ?? asYaml;
+  const { apiVersion, kind } = object ?? JSON.parse(json ?? "{}");
+  const hasKind = typeof apiVersion === "string" && typeof kind === "string";
+  const isEncrypted = text.startsWith("k8s:enc:");
+  const isUnreadableSecret = text.startsWith("k8s\0") && stringOfBytes(key).includes("/secrets/");
+  return {
+    text,
+    json,
+    origin: asYaml !== undefined ? "yaml" : json === undefined ? "other" : hasKind ? "kubernetes" : "json",
+    description: isEncrypted
+      ? "Encrypted by kube-apiserver"
+      : hasKind
+        ? `${apiVersion} ${kind}`.slice(0, 200)
+        : "",
+    isSecret: (apiVersion === "v1" && kind === "Secret") || isUnreadableSecret,
+  };
+}
+
+/** Indents a JSON object or array, and keeps its numbers and the order of its members. Returns undefined for other text. */
+function indented(text: string): string | undefined {
+  if (!/^\s*[[{]/.test(text)) return undefined;
+  try {
+    JSON.parse(text);
+  } catch (error) {
+    if (error instanceof SyntaxError) return undefined;
+    throw error;
+  }
+  let [result, depth] = ["", 0];
+  const newLine = () => `\n${"  ".repeat(depth)}`;
+  for (let i = 0; i < text.length; i++) {
+    const character = text[i] as string;
+    if (character === '"') {
+      const start = i++;
+      while (text[i] !== '"') i += text[i] === "\\" ? 2 : 1;
+      result += text.slice(start, i + 1);
+    } else if ("{[".includes(character) && "}]".includes(text[i + 1] as string))
+      result += character + text[++i];
+    else if ("{[".includes(character)) {
+      depth++;
+      result += character + newLine();
+    } else if ("}]".includes(character)) {
+      depth--;
+      result += newLine() + character;
+    } else if (character === ",") result += character + newLine();
+    else if (character === ":") result += ": ";
+    else if (character > " ") result += character;
+    if (depth > depthMax || result.length > 8 * shownCharactersMax) return undefined;
+  }
+  return result;
+}
+
+/** Only a mapping of several lines counts, because nearly every text is valid YAML. */
+function jsonOfYaml(text: string): string | undefined {
+  if (text.length > yamlCharactersMax || !/^[\w"'.-]+:\s[\s\S]*\n./m.test(text.slice(0, 4096)))
+    return undefined;
+  try {
+    const document = parseDocument(text, { logLevel: "silent", uniqueKeys: false });
+    return document.errors.length > 0 ? undefined : indented(JSON.stringify(document));
+  } catch (error) {
+    // Aliases can be circular, or expand beyond the library's limit.
+    if (error instanceof Error) return undefined;
+    throw error;
+  }
+}
+
+function yamlOf(json: string, origin: Content["origin"]): string {
+  const document = parseDocument(json, {
+    intAsBigInt: true,
+    uniqueKeys: false,
+    version: "1.1",
+    logLevel: "silent",
+  });
+  if (document.errors.length > 0) return json;
+  // kubectl leaves these out too. They are often longer than the rest of the object.
+  const managedFields = ["metadata", "managedFields"];
+  if (origin === "kubernetes" && document.hasIn(managedFields) && document.deleteIn(managedFields))
+    document.comment = " metadata.managedFields is shown in the JSON format.";
+  visit(document, {
+    Collection(_, node) {
+      node.flow = false;
+    },
+    Scalar(_, node) {
+      if (typeof node.value === "string") delete node.type;
+    },
+  });
+  return document.toString({ lineWidth: 0, directives: false });
+}
+
+/** Annotations are masked too, because `kubectl apply` keeps a copy of the data in one. */
+function maskedJson(json: string | undefined): string {
+  const { apiVersion, kind, metadata, type, data, stringData } = JSON.parse(json ?? "{}");
+  const masked = (fields: unknown) =>
+    typeof fields === "object" && fields !== null
+      ? Object.fromEntries(Object.keys(fields).map((name) => [name, mask]))
+      : undefined;
+  const shown = { ...metadata, annotations: masked(metadata?.annotations) };
+  const secret = {
+    apiVersion,
+    kind,
+    metadata: shown,
+    type,
+    data: masked(data),
+    stringData: masked(stringData),
+  };
+  return JSON.stringify(secret, undefined, 2);
+}
+
+function hexDump(bytes: Uint8Array): string {
+  const lines: string[] = [];
+  for (let at = 0; at < bytes.length; at += 16) {
+    const row = Buffer.from(bytes.subarray(at, at + 16));
+    const hex = row.toString("hex").replace(/../g, "$& ").padEnd(48);
+    const ascii = row.toString("latin1").replace(/[^ -~]/g, ".");
+    lines.push(`${at.toString(16).padStart(8, "0")}  ${hex} ${ascii}`);
+  }
+  return lines.join("\n");
+}

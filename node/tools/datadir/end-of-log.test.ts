@@ -1,0 +1,67 @@
+import assert from "node:assert/strict";
+import {
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  truncateSync,
+  writeFileSync,
+} from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { type TestContext, test } from "node:test";
+import { runInspect } from "../../commands/data-dir-command.ts";
+import { utf8 } from "../../lib/bytes.ts";
+import { nodeId } from "../../lib/ids.ts";
+import { nodeDisk } from "../../storage/disk.ts";
+import { createLog, type LogOptions, walOptions } from "../../storage/wal/open-log.ts";
+import { Wal } from "../../storage/wal/wal.ts";
+import { endOfLog } from "./end-of-log.ts";
+
+function folderFor(t: TestContext): string {
+  const folder = mkdtempSync(join(tmpdir(), "etcdlike-end-"));
+  t.after(() => rmSync(folder, { recursive: true }));
+  return folder;
+}
+
+/** Entries 1 to 3, of terms 1, 1 and 4, in a vote of term 6; two are known as committed. */
+function dataDirFor(t: TestContext): string {
+  const dataDir = folderFor(t);
+  const memberDir = join(dataDir, "member");
+  mkdirSync(memberDir);
+  const options: LogOptions = { disk: nodeDisk, memberDir };
+  const wal = new Wal(
+    walOptions(options),
+    createLog(options, { nodeId: nodeId(1n), clusterId: 9n }).position,
+  );
+  for (const [i, term] of [1, 1, 4].entries())
+    wal.appendEntry({ type: "EntryNormal", term, index: i + 1, data: utf8("x") });
+  wal.appendHardState({ term: 6, vote: nodeId(1n), commit: 2 });
+  wal.write();
+  wal.sync();
+  wal.close();
+  return dataDir;
+}
+
+test("a log ends with its last entry, committed or not, whatever was voted on later", async (t) => {
+  const dataDir = dataDirFor(t);
+  const log = { lastTerm: 4, lastIndex: 3, commit: 2 };
+  assert.deepEqual(endOfLog(dataDir), { log });
+  const { stdout } = await runInspect([dataDir, `--result-file=${join(dataDir, "result")}`]);
+  assert.deepEqual(JSON.parse(stdout).log.lastTerm, 4);
+  assert.deepEqual(JSON.parse(readFileSync(join(dataDir, "result"), "utf8")), { log });
+});
+
+test("an empty disk has a log without entries; damage and a log that is gone are errors", (t) => {
+  const empty = { log: { lastTerm: 0, lastIndex: 0, commit: 0 } };
+  assert.deepEqual(endOfLog(folderFor(t)), empty);
+  assert.deepEqual(endOfLog(join(folderFor(t), "none")), empty);
+  const damaged = dataDirFor(t);
+  const wal = join(damaged, "member", "wal");
+  for (const name of readdirSync(wal)) truncateSync(join(wal, name), 10);
+  assert.ok("error" in endOfLog(damaged));
+  rmSync(wal, { recursive: true });
+  writeFileSync(join(damaged, "member", "CURRENT"), "store-1\n");
+  assert.match(JSON.stringify(endOfLog(damaged)), /has a store but no write-ahead log/);
+});

@@ -1,0 +1,28 @@
+// Finds the end of the log in a data directory. When a cluster has lost its quorum, its survivors are compared by this.
+
+import { etcdStorePath } from "../../datadir/etcd-store.ts";
+import { dataDirPaths } from "../../storage/data-dir.ts";
+import { nodeDisk } from "../../storage/disk.ts";
+import { surveyWal, walExists } from "../../storage/wal/read.ts";
+
+export type EndOfLog =
+  /** All numbers are 0 when no member has ever started on the data directory. */
+  | { readonly log: { readonly lastTerm: number; readonly lastIndex: number; readonly commit: number } }
+  | { readonly error: string };
+
+/** Returns an `error` for a damaged log, whose end cannot be known. Takes no lock and changes nothing. */
+export function endOfLog(dataDir: string, walDir?: string): EndOfLog {
+  const { member, wal } = dataDirPaths(dataDir);
+  const directory = walDir ?? wal;
+  if (!walExists(nodeDisk, directory)) {
+    const stores = [`${member}/CURRENT`, etcdStorePath(member)];
+    return stores.some((path) => nodeDisk.stat(path) !== undefined)
+      ? { error: `${member} has a store but no write-ahead log` }
+      : { log: { lastTerm: 0, lastIndex: 0, commit: 0 } };
+  }
+  const { lastTerm, lastIndex, hardState, damage } = surveyWal(nodeDisk, directory);
+  if (damage !== undefined) return { error: damage.message.slice(0, 1_000) };
+  if (lastTerm === undefined)
+    return { error: `the log in ${directory} does not contain the term of its last entry ${lastIndex}` };
+  return { log: { lastTerm, lastIndex, commit: hardState.commit } };
+}

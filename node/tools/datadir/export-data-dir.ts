@@ -1,0 +1,167 @@
+// `etcdlike export-datadir` makes a data directory on which a real etcd starts as the same member. It writes the store
+// into a bbolt file with all of etcd's buckets. The segments of the log and the `.snap` files are copied unchanged,
+// since they have etcd's format already. The new directory appears as a whole at the end; the old one is not changed.
+
+import { rmSync } from "node:fs";
+import { dataVersionOf } from "../../core/membership/cluster-version.ts";
+import { wholeRecords } from "../../core/mvcc/unfinished.ts";
+import { checkDataDir } from "../../datadir/check-data-dir.ts";
+import { misfitOf } from "../../datadir/store-fit.ts";
+import { withStore } from "../../datadir/stored-state.ts";
+import { type BackendReader, type Bucket, etcdBucketsByName } from "../../lib/backend.ts";
+import { compareBytes, emptyBytes, textOf, utf8 } from "../../lib/bytes.ts";
+import type { Logger } from "../../lib/log.ts";
+import { etcdRecordsOf } from "../../lib/named-records.ts";
+import { BoltWriter, metaPagesBytes } from "../../storage/bbolt/writer.ts";
+import { dataDirPaths, openDataDir } from "../../storage/data-dir.ts";
+import { type Disk, type DiskFile, makeDirectory, nodeDisk } from "../../storage/disk.ts";
+import { refuseWhileEtcdRuns } from "../../storage/etcd-lock.ts";
+import type { WalReading } from "../../storage/wal/read.ts";
+import { segmentName } from "../../storage/wal/segments.ts";
+import { snapName } from "../../storage/wal/snap-file.ts";
+
+export interface ExportOptions {
+  readonly dataDir: string;
+  /** The folder of the log, when it is not inside the data directory. */
+  readonly walDir: string | undefined;
+  /** The new data directory. It must be empty or not exist yet. */
+  readonly out: string;
+  readonly log: Logger;
+}
+
+/** Files are copied in blocks of this size: large enough for few calls, small enough for little memory. */
+const blockBytes = 4 << 20;
+
+/** Rejects with an Error or FatalError (LOCKED while a member runs on the directory) and then leaves no files. */
+export async function exportDataDir({ dataDir, walDir, out, log }: ExportOptions): Promise<void> {
+  const { member, wal, snap } = dataDirPaths(dataDir);
+  if (nodeDisk.stat(`${member}/CURRENT`) === undefined) {
+    throw new Error(`${dataDir} holds no store of etcdlike: there is no ${member}/CURRENT`);
+  }
+  const target = nodeDisk.stat(out);
+  if (target !== undefined && (!target.isDirectory || nodeDisk.readdir(out).length > 0)) {
+    throw new Error(`"${out}" is not an empty directory`);
+  }
+  const lock = openDataDir(dataDir, log);
+  const building = `${out}/member.exporting`;
+  try {
+    const walDirectory = walDir ?? wal;
+    const { reading, generation } = await partsOf(member, walDirectory);
+    for (const folder of ["wal", "snap"]) makeDirectory(nodeDisk, `${building}/${folder}`);
+    copyLog(reading, walDirectory, `${building}/wal`);
+    copySnapFiles(reading, snap, `${building}/snap`);
+    await withStore({ memberPath: member, generation }, (reader) =>
+      writeNew(nodeDisk, `${building}/snap/db`, (file) => writeBuckets(reader, file)),
+    );
+    for (const folder of ["wal", "snap"]) nodeDisk.fsyncDir(`${building}/${folder}`);
+    nodeDisk.rename(building, `${out}/member`);
+    nodeDisk.fsyncDir(out);
+  } catch (error) {
+    rmSync(building, { recursive: true, force: true });
+    throw error;
+  } finally {
+    lock.unlock();
+  }
+  log.info("exported data directory", { "data-dir": dataDir, out });
+}
+
+/** Returns the WAL and the folder of the live store. Rejects a directory on which a member of ours would not start. */
+async function partsOf(
+  memberDir: string,
+  walDir: string,
+): Promise<{ reading: WalReading; generation: string }> {
+  refuseWhileEtcdRuns(nodeDisk, walDir);
+  const checked = await checkDataDir({ memberDir, walDir });
+  if (checked?.own === undefined) throw new Error(`there is no write-ahead log in ${walDir}`);
+  const { own, takeover, reading } = checked;
+  if (takeover !== undefined && (own.index === 0 || misfitOf(own, checked) !== undefined)) {
+    throw new Error(
+      `${takeover.path} is newer than ${own.path}, so there is nothing to export: etcd starts on this data ` +
+        "directory as it is",
+    );
+  }
+  return { reading, generation: own.path };
+}
+
+/** Copies the log without the zeros after the last record, and without what a torn write left there. */
+function copyLog({ segments, end }: WalReading, from: string, to: string): void {
+  for (const [i, segment] of segments.entries()) {
+    const name = segmentName(segment);
+    const isLast = i === segments.length - 1;
+    copyFile(`${from}/${name}`, `${to}/${name}`, isLast ? end.offset : undefined);
+  }
+}
+
+function copySnapFiles({ snapshots }: WalReading, from: string, to: string): void {
+  for (const record of snapshots) {
+    const name = snapName(record);
+    if (nodeDisk.stat(`${from}/${name}`) !== undefined)
+      copyFile(`${from}/${name}`, `${to}/${name}`, undefined);
+  }
+}
+
+function copyFile(from: string, to: string, bytesMax: number | undefined): void {
+  const source = nodeDisk.open(from, "readOnly");
+  try {
+    writeNew(nodeDisk, to, (target) => {
+      const block = new Uint8Array(blockBytes);
+      let position = 0;
+      for (;;) {
+        const wanted = Math.min(block.length, (bytesMax ?? Number.MAX_SAFE_INTEGER) - position);
+        const read = nodeDisk.pread(source, block.subarray(0, wanted), position);
+        if (read === 0) return;
+        nodeDisk.pwrite(target, block.subarray(0, read), position);
+        position += read;
+      }
+    });
+  } finally {
+    nodeDisk.close(source);
+  }
+}
+
+/** Writes a store into an empty file, in the format of etcd. Returns the size of the file. */
+export function writeBuckets(reader: BackendReader, file: DiskFile): number {
+  let position = metaPagesBytes;
+  const writer = new BoltWriter((pages) => {
+    nodeDisk.pwrite(file, pages, position);
+    position += pages.length;
+  });
+  for (const bucket of etcdBucketsByName) {
+    writer.beginBucket(bucket);
+    for (const [key, value] of recordsOf(reader, bucket)) writer.add(key, value);
+  }
+  nodeDisk.pwrite(file, writer.finish(), 0);
+  return position;
+}
+
+/** Returns a bucket's records in key order. The storage version follows the cluster's, whatever the store says. */
+function* recordsOf(reader: BackendReader, bucket: Bucket): Generator<readonly [Uint8Array, Uint8Array]> {
+  const versionKey = utf8("storageVersion");
+  const [clusterVersion, stored] = [
+    reader.get("cluster", utf8("clusterVersion")),
+    reader.get("meta", versionKey),
+  ];
+  const storageVersion = dataVersionOf(clusterVersion && textOf(clusterVersion), stored && textOf(stored));
+  let isVersionDue = bucket === "meta";
+  const cursor = reader.cursor(bucket, bucket === "key" ? wholeRecords(reader) : { start: emptyBytes });
+  while (cursor.next()) {
+    const order = compareBytes(cursor.key, versionKey);
+    if (isVersionDue && order >= 0) {
+      isVersionDue = false;
+      yield [versionKey, utf8(storageVersion)];
+    }
+    if (bucket !== "meta" || order !== 0) yield* etcdRecordsOf(bucket, cursor.key, cursor.value);
+  }
+  cursor.close();
+  if (isVersionDue) yield [versionKey, utf8(storageVersion)];
+}
+
+function writeNew(disk: Disk, path: string, write: (file: DiskFile) => void): void {
+  const file = disk.create(path);
+  try {
+    write(file);
+    disk.fdatasync(file);
+  } finally {
+    disk.close(file);
+  }
+}

@@ -1,0 +1,92 @@
+// `etcdlike hashkv` computes the hash of the history in a file, which is the one that members answer for HashKV.
+
+import { keyOfRecord } from "../../core/mvcc/records.ts";
+import { isTombstoneKey, mainOf, type Revision, recordKeyBytes } from "../../core/mvcc/revision.ts";
+import { utf8 } from "../../lib/bytes.ts";
+import { updateCrc32c } from "../../lib/crc32c.ts";
+import { BoltReader, type ByteSource } from "../../storage/bbolt/reader.ts";
+import { type OutputFormat, tableOf } from "./snapshot-status.ts";
+
+export interface FileHash {
+  readonly hash: number;
+  readonly hashRevision: Revision;
+  /** -1 before the first compaction. */
+  readonly compactRevision: Revision;
+}
+
+/** Zero for `revision` means the last one. Throws an Error when the file does not have it, or cannot be read. */
+export function hashOfFile(file: ByteSource, revision: Revision): FileHash {
+  const reader = new BoltReader(file);
+  const lastKey = reader.lastRecord("key")?.key;
+  const current = lastKey === undefined ? 1 : mainOf(lastKey);
+  const compactRevision = compactRevisionOf(reader);
+  if (revision > current) {
+    throw new Error(`mvcc: required revision is a future revision (${revision}, the last is ${current})`);
+  }
+  if (revision !== 0 && revision < compactRevision) {
+    throw new Error(`mvcc: required revision has been compacted (${revision}, compacted ${compactRevision})`);
+  }
+  return hashAt(reader, revision === 0 ? current : revision, compactRevision);
+}
+
+export function formatHash(file: FileHash, format: OutputFormat): string {
+  const { hash, hashRevision, compactRevision } = file;
+  const row = [hash, hashRevision, compactRevision].map(String);
+  switch (format) {
+    case "json":
+      return JSON.stringify({ hash, hashRevision, compactRevision });
+    case "fields":
+      return [
+        `"Hash" : ${hash}`,
+        `"Hash revision" : ${hashRevision}`,
+        `"Compact revision" : ${compactRevision}`,
+      ].join("\n");
+    case "simple":
+      return row.join(", ");
+    case "table":
+      return tableOf(["HASH", "HASH REVISION", "COMPACT REVISION"], row);
+  }
+}
+
+/** The member itself has an index for this; here, one pass over the records finds which of them are kept. */
+function hashAt(reader: BoltReader, hashRevision: Revision, compactRevision: Revision): FileHash {
+  const live = newestAt(reader, hashRevision);
+  const kept = live.size > 0 ? live : newestAt(reader, compactRevision);
+  let hash = updateCrc32c(0, utf8("key"));
+  for (const { key, value } of reader.records("key")) {
+    const main = mainOf(key);
+    if (main > hashRevision) break;
+    if (main <= compactRevision && (isTombstoneKey(key) || !kept.has(latin1(key)))) continue;
+    hash = updateCrc32c(updateCrc32c(hash, key), value);
+  }
+  return { hash, hashRevision, compactRevision };
+}
+
+/** Returns the record keys of the newest versions at a revision of all keys that exist there. */
+function newestAt(reader: BoltReader, revision: Revision): ReadonlySet<string> {
+  const newest = new Map<string, string>();
+  for (const { key, value } of reader.records("key")) {
+    if (key.length < recordKeyBytes) throw new Error(`cannot parse revision key: [${key.join(" ")}]`);
+    if (mainOf(key) > revision) break;
+    const userKey = latin1(keyOfRecord(value));
+    if (isTombstoneKey(key)) newest.delete(userKey);
+    else newest.set(userKey, latin1(key));
+  }
+  return new Set(newest.values());
+}
+
+/** A compaction counts as soon as it is scheduled. */
+function compactRevisionOf(reader: BoltReader): Revision {
+  let compacted = -1;
+  for (const { key, value } of reader.records("meta")) {
+    const name = latin1(key);
+    if (name === "scheduledCompactRev" || name === "finishedCompactRev") {
+      compacted = Math.max(compacted, mainOf(value));
+    }
+  }
+  return compacted;
+}
+
+function latin1(bytes: Uint8Array): string {
+  return Buffer.from(bytes).toString("latin1");
+}

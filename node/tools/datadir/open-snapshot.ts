@@ -1,0 +1,292 @@
+// Opens what a user names as a snapshot, by its content and not by its name: a bbolt file, one that is compressed or
+// archived, or the data directory of a stopped member of ours. Every command that reads snapshots goes through here.
+
+import { randomUUID } from "node:crypto";
+import { existsSync, statSync } from "node:fs";
+import { constants, inflateRawSync } from "node:zlib";
+import { etcdStorePath, readEtcdStore } from "../../datadir/etcd-store.ts";
+import { staleNoteName, stalenessOf } from "../../datadir/stale-store.ts";
+import { contentsOfBolt, summaryOf } from "../../datadir/store-summary.ts";
+import { summaryOfGeneration, withStore } from "../../datadir/stored-state.ts";
+import { decrypted, KeyError } from "../../lib/age.ts";
+import { fileKindOf, headBytes, insteadOf } from "../../lib/file-kind.ts";
+import { silentLogger } from "../../lib/log.ts";
+import { systemWords } from "../../lib/text/system-errors.ts";
+import { BoltError } from "../../storage/bbolt/format.ts";
+import { BoltReader, hasBoltMagic, notBoltReason } from "../../storage/bbolt/reader.ts";
+import { type FileRange, openRange, StoredSnapshot } from "../../storage/bbolt/snapshot-file.ts";
+import { dataDirPaths, openDataDir } from "../../storage/data-dir.ts";
+import { type DiskFile, nodeDisk } from "../../storage/disk.ts";
+import { findLiveStore } from "../../storage/lmdb/store-folder.ts";
+import {
+  type ArchivedFile,
+  blocksOf,
+  type Compression,
+  decompress,
+  readAt,
+  tarFiles,
+  zipFiles,
+} from "./archives.ts";
+import { writeBuckets } from "./export-data-dir.ts";
+
+export interface OpenedSnapshot {
+  readonly file: StoredSnapshot;
+  /** True for the file that etcd left in a data directory which etcdlike has taken over since. */
+  readonly isStale: boolean;
+  /** Says that the file is stale, or may be. */
+  readonly warning: string | undefined;
+}
+
+export interface SnapshotPlace {
+  readonly path: string;
+  readonly scratchDir: string;
+  /** The private keys for a file that is encrypted with age. */
+  readonly identities?: readonly string[] | undefined;
+}
+
+/** A tar.gz in a zip has three layers. The bound ends an archive that contains itself. */
+const layersMax = 4;
+
+/**
+ * Calls `use` with the snapshot and closes it afterwards. Unpacked data take space in `scratchDir`, in files without a
+ * name, so that even a killed command leaves nothing. Rejects with an Error that says what the file is instead.
+ */
+export async function withSnapshot<T>(
+  { path, scratchDir, identities = [] }: SnapshotPlace,
+  use: (snapshot: OpenedSnapshot) => T | Promise<T>,
+): Promise<T> {
+  const files = new OpenFiles(scratchDir, identities);
+  try {
+    if (existsSync(dataDirPaths(path).member)) {
+      const file = new StoredSnapshot(nodeDisk, await storeOfDataDir(path, files));
+      return await use({ file, isStale: false, warning: undefined });
+    }
+    const stat = statSync(path, { throwIfNoEntry: false });
+    if (stat?.isFIFO() || stat?.isSocket() || stat?.isCharacterDevice()) {
+      throw new Error(`${path} is a pipe or a device, not a file: save the snapshot to a file first`);
+    }
+    const file = new StoredSnapshot(nodeDisk, await unpack(files.open(path), path, files, layersMax));
+    return await use({ file, ...judge(file, path) });
+  } finally {
+    files.close();
+  }
+}
+
+/** Throws for the stale store of etcd. Whatever else is wrong with the file is left to those who read it. */
+export function refuseStaleFile(path: string): void {
+  const file = new StoredSnapshot(nodeDisk, path);
+  try {
+    refuseStale(judge(file, path));
+  } finally {
+    file.close();
+  }
+}
+
+export function refuseStale({ isStale, warning }: Omit<OpenedSnapshot, "file">): void {
+  if (isStale)
+    throw new Error(`${warning}. To use the old data anyway, copy this file alone to another directory`);
+}
+
+function judge(file: StoredSnapshot, path: string): Omit<OpenedSnapshot, "file"> {
+  const index = file.hasDigest ? undefined : appliedIndexOf(file);
+  const staleness = index === undefined ? "current" : stalenessOf(path, index);
+  const warnings = {
+    current: undefined,
+    stale:
+      `${path} is stale: etcdlike took over its data directory at index ${index}, and every later write is missing ` +
+      'from this file. Use "etcdctl snapshot save" on a running member, or name the data directory of a stopped one ' +
+      "instead of this file",
+    unknown:
+      `${path} has no checksum, so it is probably a copy of member/snap/db. If etcdlike had taken over that data ` +
+      "directory, the copy is stale: it lacks every write since the takeover",
+  };
+  return { isStale: staleness === "stale", warning: warnings[staleness] };
+}
+
+function appliedIndexOf(file: StoredSnapshot): number | undefined {
+  try {
+    return summaryOf(contentsOfBolt(new BoltReader(file))).index;
+  } catch (error) {
+    // The command reports the damage when it reads the file, after the checks that etcdutl makes first.
+    if (error instanceof BoltError) return undefined;
+    throw error;
+  }
+}
+
+/** `label` names the content for errors, as in "backup/s.db in b.zip". */
+async function unpack(range: FileRange, label: string, files: OpenFiles, layers: number): Promise<FileRange> {
+  const head = readAt(range, 0, headBytes);
+  const kind = fileKindOf(head);
+  if (kind?.packing === undefined) {
+    const reason = notBoltReason(new StoredSnapshot(nodeDisk, range));
+    if (reason !== undefined) throw new Error(`${label} is ${reason}`);
+    if (!hasCrlfOnly(range)) return range;
+    throw new Error(
+      `${label} is a snapshot whose line feeds were converted to CRLF, as by "kubectl exec -t" or a transfer in text ` +
+        "mode: copy it again as binary data",
+    );
+  }
+  const refusal = `${label} is ${insteadOf(kind, "an etcd snapshot")}`;
+  if (layers === 0) throw new Error(refusal);
+  if (kind.packing === "age" && !files.canDecrypt) throw new KeyError(`${refusal}, or pass --age-identity`);
+  const { packing } = kind;
+  const attempt = async <T>(read: () => T | Promise<T>): Promise<T> => {
+    try {
+      return await read();
+    } catch (error) {
+      if (error instanceof Error && "syscall" in error) throw files.failure(label, error);
+      if (error instanceof KeyError) throw new KeyError(`${label} cannot be decrypted: ${error.message}`);
+      const why = (error as Error).message;
+      throw new Error(`${label} is ${kind.name}, but cannot be unpacked: ${why}; ${kind.advice}`);
+    }
+  };
+  if (packing === "age") {
+    return unpack(await attempt(() => files.decrypt(range)), `the content of ${label}`, files, layers - 1);
+  }
+  if (packing === "gzip" || packing === "zstd") {
+    return unpack(
+      await attempt(() => files.decompress(range, packing)),
+      `the content of ${label}`,
+      files,
+      layers - 1,
+    );
+  }
+  const listed = await attempt(() =>
+    (packing === "tar" ? tarFiles(range) : zipFiles(range)).map((one) => ({ ...one, ...classify(one) })),
+  );
+  const { name, range: data, compression } = snapshotAmong(listed, `${label} is ${kind.name}`);
+  const content = compression === undefined ? data : await attempt(() => files.decompress(data, compression));
+  return unpack(content, `${name} in ${label}`, files, layers - 1);
+}
+
+/** Every record of a key begins with the byte of a line feed, so an unchanged file has many without a CR before them. */
+function hasCrlfOnly(range: FileRange): boolean {
+  if ([0, 32].includes(range.bytes % 512)) return false;
+  const text = readAt(range, 0, 1 << 20).toString("latin1");
+  return text.includes("\r\n") && !/[^\r]\n/.test(text);
+}
+
+interface Classified {
+  readonly isBolt: boolean;
+  readonly isPacked: boolean;
+}
+
+function classify({ range, compression }: ArchivedFile): Classified {
+  const stored = readAt(range, 0, headBytes);
+  const head =
+    compression === undefined ? stored : inflateRawSync(stored, { finishFlush: constants.Z_SYNC_FLUSH });
+  return { isBolt: hasBoltMagic(head), isPacked: fileKindOf(head)?.advice !== undefined };
+}
+
+/** Backup jobs put other files beside the snapshot. When there are several snapshots, the user has to choose. */
+function snapshotAmong(all: readonly (ArchivedFile & Classified)[], what: string): ArchivedFile {
+  const baseNames = all.map(({ name }) => name.slice(name.lastIndexOf("/") + 1));
+  if (baseNames.includes("CURRENT") && baseNames.includes("data.mdb")) {
+    throw new Error(
+      `${what} with a data directory of etcdlike, in which member/snap/db is stale or absent: extract it, and start ` +
+        "a member on that directory or name the directory instead of this file",
+    );
+  }
+  if (baseNames.includes(staleNoteName)) {
+    throw new Error(
+      `${what} with the stale member/snap/db of a takeover: extract it, and read ${staleNoteName}`,
+    );
+  }
+  const bolts = all.filter(({ isBolt }) => isBolt);
+  const candidates = bolts.length > 0 ? bolts : all.filter(({ isPacked }) => isPacked || all.length === 1);
+  const [only] = candidates;
+  if (only !== undefined && candidates.length === 1) return only;
+  const shown = only === undefined ? all : candidates;
+  const names = [...shown.slice(0, 5).map(({ name }) => name), ...(shown.length > 5 ? ["..."] : [])].join(
+    ", ",
+  );
+  if (only === undefined) throw new Error(`${what} without an etcd snapshot (it has ${names || "no files"})`);
+  throw new Error(`${what} with several possible snapshots (${names}): extract the one that you want`);
+}
+
+/** Converts the live store. It needs no WAL, so it is the last resort that member/snap/db is with etcd. */
+async function storeOfDataDir(dataDir: string, files: OpenFiles): Promise<FileRange> {
+  const { member } = dataDirPaths(dataDir);
+  const theirs = etcdStorePath(member);
+  const ofEtcd = new Error(`read ${dataDir}: is a directory; the store of etcd in it is ${theirs}`);
+  if (findLiveStore(member, 0) === undefined) throw ofEtcd;
+  const lock = openDataDir(dataDir, silentLogger);
+  try {
+    const generation = findLiveStore(member, 0) as string;
+    const { index } = await summaryOfGeneration(member, generation);
+    if (existsSync(theirs) && indexOfEtcd(theirs) > index) throw ofEtcd;
+    const file = files.create();
+    const bytes = await withStore({ memberPath: member, generation }, (reader) => writeBuckets(reader, file));
+    return { file, start: 0, bytes };
+  } finally {
+    lock.unlock();
+  }
+}
+
+function indexOfEtcd(path: string): number {
+  try {
+    return readEtcdStore(nodeDisk, path).index;
+  } catch (error) {
+    if (error instanceof BoltError) return 0;
+    throw error;
+  }
+}
+
+/** The files of one snapshot: the one that was named, and temporary ones. */
+class OpenFiles {
+  readonly #scratchDir: string;
+  readonly #files: DiskFile[] = [];
+
+  readonly #identities: readonly string[];
+
+  constructor(scratchDir: string, identities: readonly string[]) {
+    this.#scratchDir = scratchDir;
+    this.#identities = identities;
+  }
+
+  get canDecrypt(): boolean {
+    return this.#identities.length > 0;
+  }
+
+  open(path: string): FileRange {
+    const range = openRange(nodeDisk, path);
+    this.#files.push(range.file);
+    return range;
+  }
+
+  create(): DiskFile {
+    const path = `${this.#scratchDir}/etcdlike-${randomUUID()}.tmp`;
+    const file = nodeDisk.create(path);
+    this.#files.push(file);
+    nodeDisk.unlink(path);
+    return file;
+  }
+
+  decompress(range: FileRange, compression: Compression): Promise<FileRange> {
+    return this.#filled((write) => decompress(range, compression, write));
+  }
+
+  decrypt(range: FileRange): Promise<FileRange> {
+    return this.#filled(async (write) => {
+      for await (const block of decrypted(blocksOf(range), this.#identities)) write(block);
+    });
+  }
+
+  async #filled(fill: (write: (block: Uint8Array) => void) => Promise<void>): Promise<FileRange> {
+    const file = this.create();
+    let bytes = 0;
+    await fill((block) => {
+      nodeDisk.pwrite(file, block, bytes);
+      bytes += block.length;
+    });
+    return { file, start: 0, bytes };
+  }
+
+  failure(label: string, cause: Error): Error {
+    return new Error(`cannot unpack ${label} in ${this.#scratchDir}: ${systemWords(cause)}`, { cause });
+  }
+
+  close(): void {
+    for (const file of this.#files) nodeDisk.close(file);
+  }
+}

@@ -1,0 +1,32 @@
+// Gives the user root a new password in a store that is being restored, so that the old one is not needed.
+
+import { AuthRecords } from "../../core/auth/auth-records.ts";
+import { root } from "../../core/auth/requester.ts";
+import type { Backend } from "../../lib/backend.ts";
+import { utf8 } from "../../lib/bytes.ts";
+
+/** bcrypt ignores all further bytes. */
+const passwordBytesMax = 72;
+/** The default of --bcrypt-cost. */
+const cost = 10;
+
+/** Returns the bcrypt hash as etcd stores it. Rejects with an Error for an empty or overlong password. */
+export async function hashRootPassword(password: string): Promise<Uint8Array> {
+  const bytes = utf8(password);
+  if (bytes.length === 0 || bytes.length > passwordBytesMax) {
+    throw new Error(`the new root password has ${bytes.length} bytes, expected 1 to ${passwordBytesMax}`);
+  }
+  const { hash } = await import("@node-rs/bcrypt");
+  return utf8((await hash(bytes, cost)).replace(/^\$2[by]\$/, "$2a$"));
+}
+
+/** Returns false, and changes nothing, when the store has no user root. */
+export function setRootPassword(backend: Backend, hash: Uint8Array): boolean {
+  const records = new AuthRecords(backend);
+  const user = records.user(root);
+  if (user === undefined) return false;
+  records.putUser({ ...user, password: hash, options: { noPassword: false } });
+  // As after any password change, signed tokens from before it become invalid.
+  records.revision++;
+  return true;
+}

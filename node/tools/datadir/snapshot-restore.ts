@@ -1,0 +1,256 @@
+// `etcdlike snapshot restore` makes the data directory of a new member of a new cluster, from a snapshot file of ours
+// or of etcd. Keys, leases and alarms come from the snapshot. The members come from the flags, with ids derived from
+// them, and the log begins with the entries that add them. The directory is built under another name and appears as a
+// whole at the end.
+
+import { rmSync } from "node:fs";
+import { dirname } from "node:path";
+import { type InitialMember, ownMemberProblem } from "../../config/member-config.ts";
+import { SameUrls } from "../../config/same-urls.ts";
+import { dataVersionOf, isAboveHighest } from "../../core/membership/cluster-version.ts";
+import { bootstrapClusterId, bootstrapMemberId } from "../../core/membership/identity.ts";
+import { encodeMember, type Member } from "../../core/membership/member.ts";
+import { Members } from "../../core/membership/members.ts";
+import { encodeV2Document } from "../../core/membership/v2-document.ts";
+import type { RecordImport } from "../../core/mvcc/record-import.ts";
+import { writeDurableState } from "../../core/replica/durable-state.ts";
+import { loadStore } from "../../datadir/load/load-store.ts";
+import { contentsOfBolt, summaryOf } from "../../datadir/store-summary.ts";
+import type { Bucket } from "../../lib/backend.ts";
+import { textOf, utf8 } from "../../lib/bytes.ts";
+import type { NodeId } from "../../lib/ids.ts";
+import type { Logger } from "../../lib/log.ts";
+import { sha1 } from "../../lib/sha1.ts";
+import { highestDataVersion } from "../../lib/version.ts";
+import { BoltReader } from "../../storage/bbolt/reader.ts";
+import type { StoredSnapshot } from "../../storage/bbolt/snapshot-file.ts";
+import { restoringPath } from "../../storage/data-dir.ts";
+import { makeDirectory, nodeDisk } from "../../storage/disk.ts";
+import { buildGeneration } from "../../storage/lmdb/build-generation.ts";
+import { writeOrigin } from "../../storage/origin.ts";
+import { createLog, saveSnapshot, walOptions } from "../../storage/wal/open-log.ts";
+import { Wal } from "../../storage/wal/wal.ts";
+import type { ConfState, Entry } from "../../wire/raft.ts";
+import { raftCodecs } from "../../wire/raft-codec.ts";
+import { refuseStale, withSnapshot } from "./open-snapshot.ts";
+import { hashRootPassword, setRootPassword } from "./root-password.ts";
+
+export interface RestoreOptions {
+  readonly path: string;
+  readonly name: string;
+  readonly dataDir: string;
+  /** The folder for the log, when it must not be inside the data directory. */
+  readonly walDir: string | undefined;
+  readonly initialCluster: readonly InitialMember[];
+  readonly initialClusterToken: string;
+  readonly initialAdvertisePeerUrls: readonly string[];
+  /** A file that was copied from a data directory does not end with a checksum, so it fails with "required". */
+  readonly hashCheck: "required" | "ifPresent" | "skipped";
+  /** How much the revision is raised. Zero leaves it as it is; else everything up to the new revision is compacted. */
+  readonly bumpRevision: number;
+  /** The new password of the user root. Without it, the one in the snapshot stays. */
+  readonly rootPassword?: string | undefined;
+  /** The ID of the archive's range that the snapshot was replayed from. */
+  readonly range?: string | undefined;
+  /** As in SnapshotPlace. */
+  readonly identities?: readonly string[] | undefined;
+  readonly log: Logger;
+}
+
+const firstTerm = 1;
+/** These buckets and keys are not copied, because the new cluster has its own. */
+const replacedBuckets: readonly Bucket[] = ["members", "members_removed"];
+const replacedMetaKeys = ["consistent_index", "term", "confState"];
+
+interface NewCluster {
+  readonly id: bigint;
+  /** The members, sorted by id. */
+  readonly members: readonly Member[];
+  readonly self: NodeId;
+  readonly confState: ConfState;
+}
+
+/** Rejects with an Error or FatalError, and then leaves nothing behind. */
+export async function restoreSnapshot(options: RestoreOptions): Promise<void> {
+  const { path, dataDir, walDir, identities, log } = options;
+  const cluster = await newCluster(options);
+  checkTarget(options);
+  const fields = {
+    path,
+    "wal-dir": walDir ?? `${dataDir}/member/wal`,
+    "data-dir": dataDir,
+    "snap-dir": `${dataDir}/member/snap`,
+  };
+  log.info("restoring snapshot", fields);
+  await withSnapshot({ path, scratchDir: nearestDirectory(dataDir), identities }, (snapshot) => {
+    refuseStale(snapshot);
+    const reader = checkedReader(snapshot.file, options);
+    checkContent(reader);
+    if (snapshot.warning !== undefined) log.warn("the file may be stale", { path, reason: snapshot.warning });
+    return build(reader, cluster, options);
+  });
+  log.info("restored snapshot", fields);
+}
+
+/** Rejects as `restoreSnapshot` would for the new cluster and its directories, and changes nothing. */
+export async function checkRestore(options: Omit<RestoreOptions, "path">): Promise<void> {
+  await newCluster(options);
+  checkTarget(options);
+}
+
+async function newCluster(options: Omit<RestoreOptions, "path">): Promise<NewCluster> {
+  const { initialCluster, initialClusterToken } = options;
+  const problem = await ownMemberProblem(options, new SameUrls(options.log));
+  if (problem !== undefined) throw new Error(problem);
+  const names = [...new Set(initialCluster.map(({ name }) => name))];
+  const urls = initialCluster.map(({ url }) => url);
+  if (new Set(urls).size < urls.length) throw new Error(`initial cluster has duplicate URLs: ${urls.join()}`);
+  const members = names.map((name): Member => {
+    const peerUrls = initialCluster
+      .filter((one) => one.name === name)
+      .map(({ url }) => url)
+      .sort();
+    const id = bootstrapMemberId(peerUrls, initialClusterToken, sha1);
+    return { id, name, peerUrls, clientUrls: [], isLearner: false };
+  });
+  members.sort((a, b) => (a.id < b.id ? -1 : 1));
+  const voters = members.map(({ id }) => id);
+  const self = members.find(({ name }) => name === options.name) as Member;
+  return {
+    id: bootstrapClusterId(voters, sha1),
+    members,
+    self: self.id,
+    confState: { voters, learners: [], votersOutgoing: [], learnersNext: [], autoLeave: false },
+  };
+}
+
+function checkTarget({ dataDir, walDir }: Omit<RestoreOptions, "path">): void {
+  const stat = nodeDisk.stat(dataDir);
+  if (stat !== undefined && (!stat.isDirectory || nodeDisk.readdir(dataDir).length > 0)) {
+    throw new Error(`data-dir "${dataDir}" not empty or could not be read`);
+  }
+  if (walDir !== undefined && nodeDisk.stat(walDir) !== undefined)
+    throw new Error(`wal-dir "${walDir}" exists`);
+}
+
+/** A packed file is unpacked on the volume of the data directory, since a container may have no other that is writable. */
+export function nearestDirectory(path: string): string {
+  return nodeDisk.stat(path) === undefined ? nearestDirectory(dirname(path)) : path;
+}
+
+function checkedReader(file: StoredSnapshot, { hashCheck }: RestoreOptions): BoltReader {
+  if (file.hasDigest && hashCheck !== "skipped") file.verifyDigest();
+  // A truncated file has lost its checksum, too. The reader names the real problem, so it comes first.
+  const reader = new BoltReader(file);
+  if (!file.hasDigest && hashCheck === "required")
+    throw new Error("snapshot missing hash but --skip-hash-check=false");
+  return reader;
+}
+
+/** Refuses a file that is not a store of etcd, and one that this version could not serve correctly. */
+function checkContent(reader: BoltReader): void {
+  for (const bucket of ["key", "meta"]) {
+    if (!reader.bucketNames.includes(bucket))
+      throw new Error(`not a snapshot of etcd: no bucket "${bucket}"`);
+  }
+  const version = textAt(reader, "meta", "storageVersion");
+  if (isAboveHighest(version)) {
+    throw new Error(
+      `the snapshot has storage version ${version}, but this version reads only up to ${highestDataVersion}`,
+    );
+  }
+}
+
+function textAt(reader: BoltReader, bucket: Bucket, name: string): string | undefined {
+  for (const { key, value } of reader.records(bucket)) if (textOf(key) === name) return textOf(value);
+  return undefined;
+}
+
+async function build(reader: BoltReader, cluster: NewCluster, options: RestoreOptions): Promise<void> {
+  const { dataDir, walDir } = options;
+  const building = restoringPath(dataDir);
+  makeDirectory(nodeDisk, building);
+  try {
+    const revision = await buildStore(reader, building, cluster, options);
+    const { index, memberIds: members } = summaryOf(contentsOfBolt(reader));
+    await writeOrigin(building, { members, index, revision, range: options.range ?? "" });
+    buildLog({ disk: nodeDisk, memberDir: building, walDir }, cluster);
+    nodeDisk.rename(building, `${dataDir}/member`);
+    nodeDisk.fsyncDir(dataDir);
+  } catch (error) {
+    rmSync(building, { recursive: true, force: true });
+    if (walDir !== undefined) rmSync(walDir, { recursive: true, force: true });
+    throw error;
+  }
+}
+
+/** Returns the revision of the snapshot. */
+async function buildStore(
+  reader: BoltReader,
+  memberPath: string,
+  cluster: NewCluster,
+  options: RestoreOptions,
+): Promise<number> {
+  const isCopied = (bucket: Bucket, name: string): boolean =>
+    !replacedBuckets.includes(bucket) && !(bucket === "meta" && replacedMetaKeys.includes(name));
+  const dataVersion = dataVersionOf(
+    textAt(reader, "cluster", "clusterVersion"),
+    textAt(reader, "meta", "storageVersion"),
+  );
+  const { rootPassword, log } = options;
+  const rootHash = rootPassword === undefined ? undefined : await hashRootPassword(rootPassword);
+  let revision = 0;
+  await buildGeneration(memberPath, (generation) =>
+    loadStore(generation, reader, {
+      isCopied,
+      complete(backend, records) {
+        ({ revision } = records);
+        if (options.bumpRevision > 0) bump(records, options);
+        if (rootHash !== undefined) {
+          if (setRootPassword(backend, rootHash)) log.info("set a new password for the user root");
+          else log.warn("the snapshot has no user root, so no password was set");
+        }
+        const members = new Members(backend);
+        for (const member of cluster.members) members.add(member);
+        backend.put("meta", utf8("storageVersion"), utf8(dataVersion));
+        const { confState } = cluster;
+        writeDurableState(backend, { index: cluster.members.length, term: firstTerm, confState });
+      },
+    }),
+  );
+  return revision;
+}
+
+function bump(records: RecordImport, { bumpRevision, log }: RestoreOptions): void {
+  const from = records.revision;
+  const to = records.bump(bumpRevision);
+  log.info("bumping latest revision", {
+    "latest-revision": from,
+    "bump-amount": bumpRevision,
+    "new-latest-revision": to,
+  });
+}
+
+/** Writes the log with which a member would start: committed entries that add all members, then a snapshot. */
+function buildLog(options: Parameters<typeof createLog>[0], cluster: NewCluster): void {
+  const { members, confState, self, id } = cluster;
+  const { position } = createLog(options, { nodeId: self, clusterId: id });
+  const wal = new Wal(walOptions(options), position);
+  const entries = members.map((member, i) => additionOf(member, i + 1));
+  for (const entry of entries) wal.appendEntry(entry);
+  const commit = entries.length;
+  wal.appendHardState({ term: firstTerm, vote: (members[0] as Member).id, commit });
+  const data = utf8(encodeV2Document(members, undefined));
+  saveSnapshot(wal, options, { index: commit, term: firstTerm, confState, data }, 0);
+  wal.close();
+}
+
+function additionOf(member: Member, index: number): Entry {
+  const data = raftCodecs.ConfChange.encode({
+    id: 0n,
+    type: "ConfChangeAddNode",
+    nodeId: member.id,
+    context: utf8(encodeMember(member)),
+  });
+  return { type: "EntryConfChange", term: firstTerm, index, data };
+}

@@ -1,0 +1,93 @@
+// The S3 store behind a forward proxy. The proxy and the server both listen on loopback.
+
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { createServer, type RequestListener, type Server, request as send } from "node:http";
+import { createServer as createTlsServer } from "node:https";
+import { type AddressInfo, connect } from "node:net";
+import { pipeline } from "node:stream";
+import { type TestContext, test } from "node:test";
+import { setDefaultCACertificates } from "node:tls";
+import { scratchFolder } from "../../lib/testing/scratch.ts";
+import { Authority } from "../../network/tls/testing/authority.ts";
+import { S3Store } from "./s3-store.ts";
+
+/** From 2 MiB on, the SDK sends a body over a connection of its own unless it has been given an agent. */
+const largeBody = new Uint8Array(3 << 20);
+
+async function listen(t: TestContext, server: Server): Promise<number> {
+  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
+  t.after(() => {
+    server.closeAllConnections();
+    server.close();
+  });
+  return (server.address() as AddressInfo).port;
+}
+
+/** `writeWith` writes a file, and returns for each request to the server whether it came through the proxy. */
+async function serverBehindProxy(t: TestContext, scheme: "http" | "https") {
+  const proxyPorts = new Set<number | undefined>();
+  const requests: string[] = [];
+  const respond: RequestListener = (request, response) => {
+    const isProxied = request.headers.via !== undefined || proxyPorts.has(request.socket.remotePort);
+    requests.push(`${request.method} ${isProxied ? "proxied" : "direct"}`);
+    request.resume().on("end", () => response.writeHead(request.method === "HEAD" ? 404 : 200).end());
+  };
+  const port = await listen(
+    t,
+    scheme === "http" ? createServer(respond) : createTlsServer(await certificate(t), respond),
+  );
+  const proxy = createServer((request, response) => {
+    const { method, url = "", headers } = request;
+    const forwarded = send(url, { method, headers: { ...headers, via: "proxy" }, agent: false }, (from) =>
+      from.pipe(response.writeHead(from.statusCode ?? 502)),
+    );
+    request.pipe(forwarded);
+  }).on("connect", (_request, client) => {
+    const tunnel = connect(port, "127.0.0.1", () => {
+      proxyPorts.add(tunnel.localPort);
+      client.write("HTTP/1.1 200 OK\r\n\r\n");
+      pipeline(client, tunnel, client, () => {});
+    });
+  });
+  const proxyUrl = `http://127.0.0.1:${await listen(t, proxy)}`;
+  const server = { endpoint: `${scheme}://127.0.0.1:${port}`, region: "us-east-1", isPathStyle: true };
+  async function writeWith(variables: Readonly<Record<string, string>>): Promise<readonly string[]> {
+    process.env = { AWS_ACCESS_KEY_ID: "id", AWS_SECRET_ACCESS_KEY: "secret", ...variables };
+    const store = new S3Store(
+      { kind: "s3", bucket: "backups", key: "a", server },
+      new AbortController().signal,
+    );
+    assert.equal(await store.write([largeBody]), true);
+    return requests.splice(0);
+  }
+  return { proxyUrl, writeWith };
+}
+
+/** The client trusts only the intermediate CA, as it may with NODE_EXTRA_CA_CERTS. */
+async function certificate(t: TestContext) {
+  const { authority } = await (await Authority.create(scratchFolder(t))).intermediate("intermediate");
+  setDefaultCACertificates([readFileSync(authority.caFile, "utf8")]);
+  const { certFile, keyFile } = await authority.issue({ name: "server", hosts: ["127.0.0.1"] });
+  return { cert: readFileSync(certFile), key: readFileSync(keyFile) };
+}
+
+for (const [scheme, variable, other] of [
+  ["http", "HTTP_PROXY", "HTTPS_PROXY"],
+  ["https", "HTTPS_PROXY", "HTTP_PROXY"],
+] as const) {
+  test(`requests to an ${scheme} endpoint use ${variable}, unless NO_PROXY names the host`, async (t) => {
+    const { proxyUrl, writeWith } = await serverBehindProxy(t, scheme);
+    const direct = ["HEAD direct", "PUT direct"];
+    assert.deepEqual(await writeWith({ [variable]: proxyUrl }), ["HEAD proxied", "PUT proxied"]);
+    assert.deepEqual(await writeWith({ [variable]: proxyUrl, NO_PROXY: "127.0.0.1" }), direct);
+    assert.deepEqual(await writeWith({ [other]: proxyUrl }), direct);
+  });
+}
+
+test("the error for a malformed proxy URL does not show its password", async (t) => {
+  const { writeWith } = await serverBehindProxy(t, "http");
+  await assert.rejects(writeWith({ HTTP_PROXY: "http://user:hunter2@127.0.0.1:port" }), {
+    message: "HTTPS_PROXY or HTTP_PROXY is not a valid URL",
+  });
+});

@@ -1,0 +1,428 @@
+// Keeps an artifact as an object in a store that speaks S3. A small one is written in one request. A larger one is sent
+// in parts, which become the object in one step at the end. Both ways fail when the object exists already. The rights
+// to get, put and delete objects are enough except for `list`; other steps that need more rights are skipped when the
+// server refuses them.
+
+import { createHash } from "node:crypto";
+import type { Readable } from "node:stream";
+import {
+  AbortMultipartUploadCommand,
+  CompleteMultipartUploadCommand,
+  CreateMultipartUploadCommand,
+  DeleteObjectCommand,
+  GetObjectCommand,
+  HeadObjectCommand,
+  ListMultipartUploadsCommand,
+  ListObjectsV2Command,
+  ListObjectVersionsCommand,
+  type ObjectVersion,
+  PutObjectCommand,
+  S3Client,
+  UploadPartCommand,
+} from "@aws-sdk/client-s3";
+import { concatBytes } from "../../lib/bytes.ts";
+import { Agent } from "../../lib/net/node-http.ts";
+import { type ArtifactLocation, type S3Server, uriOf } from "./location.ts";
+import {
+  ArchivedArtifact,
+  type ArtifactStore,
+  isUnexplainedRejection,
+  MissingArtifact,
+  type Pieces,
+  type Probe,
+  type StoredFile,
+  statusOf,
+  unfinishedMsMax,
+} from "./store.ts";
+
+const https = process.getBuiltinModule("node:https");
+
+/** S3 accepts 10,000 parts, which makes 160 GB at this size. One part at a time is in memory. */
+const partBytes = 16 << 20;
+const attemptsMax = 5;
+/** Without these, a connection whose packets are dropped hangs for a quarter of an hour. */
+const timeoutsMs = { connectionTimeout: 20_000, socketTimeout: 120_000 };
+
+/** The state that a store shares with all stores that are derived from it. */
+interface Connection {
+  readonly server: S3Server;
+  readonly client: S3Client;
+  /** Whether a probe has seen the server honor If-None-Match on a PUT. */
+  hasConditionalPut: boolean;
+}
+
+type Condition = { readonly IfNoneMatch?: "*" };
+
+export class S3Store implements ArtifactStore {
+  readonly #at: { readonly Bucket: string; readonly Key: string };
+  readonly #uri: string;
+  readonly #stop: AbortSignal;
+  readonly #connection: Connection;
+  readonly #client: S3Client;
+
+  /** After `stop` is aborted, nothing more is written, and an upload that was begun is aborted. */
+  constructor(location: ArtifactLocation & { readonly kind: "s3" }, stop: AbortSignal, shared?: Connection) {
+    const { server, bucket: Bucket, key: Key } = location;
+    this.#connection = shared ?? { server, client: clientOf(server), hasConditionalPut: false };
+    this.#client = this.#connection.client;
+    this.#at = { Bucket, Key };
+    this.#uri = uriOf(location);
+    this.#stop = stop;
+  }
+
+  async exists(): Promise<boolean> {
+    try {
+      await this.#client.send(new HeadObjectCommand(this.#at));
+      return true;
+    } catch (error) {
+      // A missing object is answered with 403 when listing is not allowed. The write's condition then decides.
+      if (statusOf(error) === 404 || statusOf(error) === 403) return false;
+      throw this.#failed("looking for", error);
+    }
+  }
+
+  async write(pieces: Pieces): Promise<boolean> {
+    const parts = untilStopped(partsOf(pieces), this.#stop);
+    try {
+      return await this.#writeParts(parts);
+    } catch (error) {
+      // A bucket lock rejects an overwrite with 403, even on a server that ignores the condition.
+      if (statusOf(error) === 412 || (statusOf(error) === 403 && (await this.exists()))) return false;
+      throw this.#failed("writing", error);
+    } finally {
+      // An unfinished generator keeps its listener on the signal, and with it the last part in memory.
+      await parts.return(undefined);
+    }
+  }
+
+  async *read(): AsyncGenerator<Uint8Array> {
+    const body = await this.#get();
+    try {
+      for await (const piece of body) yield piece as Uint8Array;
+    } catch (error) {
+      throw this.#failed("reading", error);
+    }
+  }
+
+  async remove({ isPermanent } = { isPermanent: false }): Promise<void> {
+    // Object storage has no folders.
+    if (this.#at.Key === "" || (this.#at.Key.endsWith("/") && !isPermanent)) return;
+    try {
+      await this.#client.send(new DeleteObjectCommand(this.#at));
+    } catch (error) {
+      if (statusOf(error) !== 404) throw this.#failed("removing", error);
+    }
+    if (!isPermanent) return;
+    await this.#removeVersions();
+    await this.#abortUploads((key) => key === this.#at.Key);
+  }
+
+  removeUnfinished(): Promise<void> {
+    // MinIO lists uploads only for a whole key, but it removes them by itself after a day.
+    return this.#abortUploads((key, ageMs) => key.startsWith(this.#at.Key) && ageMs > unfinishedMsMax);
+  }
+
+  async probe(): Promise<Probe> {
+    const body = Uint8Array.of(0);
+    await this.write([body]);
+    try {
+      const status = await this.#put(body, { IfNoneMatch: "*" }).then(
+        () => 200,
+        (error: unknown) => {
+          if ([403, 409, 412, 501].includes(statusOf(error) ?? 0)) return statusOf(error);
+          throw this.#failed("writing", error);
+        },
+      );
+      this.#connection.hasConditionalPut = status === 412;
+      return { isExclusive: status !== 200 && status !== 501, modifiedMs: await this.modifiedMs() };
+    } finally {
+      await this.#ifAllowed(this.#client.send(new DeleteObjectCommand(this.#at)));
+    }
+  }
+
+  async replace(Body: Uint8Array): Promise<void> {
+    const put = { ...this.#newObject, Body, ContentMD5: md5Of(Body) };
+    await this.#described("writing", this.#client.send(new PutObjectCommand(put)));
+  }
+
+  async modifiedMs(): Promise<number> {
+    const head = await this.#described("looking for", this.#client.send(new HeadObjectCommand(this.#at)));
+    return head.LastModified?.getTime() ?? 0;
+  }
+
+  async *list(): AsyncGenerator<StoredFile> {
+    const { Bucket, Key: Prefix } = this.#at;
+    let ContinuationToken: string | undefined;
+    do {
+      const request = { Bucket, Prefix, ContinuationToken };
+      const page = await this.#described("listing", this.#client.send(new ListObjectsV2Command(request)));
+      for (const { Key = "/", Size = 0, LastModified } of page.Contents ?? []) {
+        // Consoles represent a folder by an empty object whose key ends with a slash.
+        if (Key.endsWith("/")) continue;
+        yield { name: Key.slice(Prefix.length), sizeBytes: Size, modifiedMs: LastModified?.getTime() ?? 0 };
+      }
+      ContinuationToken = page.NextContinuationToken || undefined;
+    } while (ContinuationToken !== undefined);
+  }
+
+  extendedBy(suffix: string): S3Store {
+    const { Bucket: bucket, Key } = this.#at;
+    const { server } = this.#connection;
+    return new S3Store({ kind: "s3", bucket, key: Key + suffix, server }, this.#stop, this.#connection);
+  }
+
+  get #newObject() {
+    const { sse, sseKmsKeyId } = this.#connection.server;
+    return { ...this.#at, ServerSideEncryption: sse, SSEKMSKeyId: sseKmsKeyId };
+  }
+
+  /** Removes old versions of the object. In a versioned bucket the deletion has only hidden them. */
+  async #removeVersions(): Promise<void> {
+    const { Bucket, Key } = this.#at;
+    const found = await this.#ifAllowed(
+      this.#client.send(new ListObjectVersionsCommand({ Bucket, Prefix: Key })),
+    );
+    const removeAll = async (versions: readonly ObjectVersion[] = []): Promise<boolean> => {
+      let areAllRemoved = true;
+      for (const { VersionId } of versions.filter((version) => version.Key === Key)) {
+        const command = new DeleteObjectCommand({ Bucket, Key, VersionId });
+        if (!VersionId || !(await this.#ifAllowed(this.#client.send(command)))) areAllRemoved = false;
+      }
+      return areAllRemoved;
+    };
+    // Object Lock does not protect a delete marker, and without the marker a locked version would be current again.
+    if ((await removeAll(found?.Versions)) && !found?.IsTruncated) await removeAll(found?.DeleteMarkers);
+  }
+
+  /** Aborts multipart uploads among the first 1,000 whose key begins with this location. Ages are by the server's clock. */
+  async #abortUploads(isAbandoned: (key: string, ageMs: number) => boolean): Promise<void> {
+    const { Bucket, Key: Prefix } = this.#at;
+    const listing = new ListMultipartUploadsCommand({ Bucket, Prefix });
+    let nowMs = Date.now();
+    listing.middlewareStack.add(
+      (next) => async (request) => {
+        const result = await next(request);
+        nowMs = Date.parse((result.response as HttpResponse).headers?.["date"] ?? "") || nowMs;
+        return result;
+      },
+      { step: "deserialize" },
+    );
+    const found = await this.#ifAllowed(this.#client.send(listing));
+    for (const { Key = "", UploadId, Initiated } of found?.Uploads ?? []) {
+      if (UploadId === undefined || !isAbandoned(Key, nowMs - (Initiated?.getTime() ?? nowMs))) continue;
+      await this.#ifAllowed(this.#client.send(new AbortMultipartUploadCommand({ Bucket, Key, UploadId })));
+    }
+  }
+
+  async #get(): Promise<Readable> {
+    try {
+      const { Body } = await this.#client.send(new GetObjectCommand(this.#at));
+      return Body as Readable;
+    } catch (error) {
+      const { name } = error as Error;
+      if (name === "InvalidObjectState") throw new ArchivedArtifact(this.#uri, { cause: error });
+      if (statusOf(error) === 404 && name !== "NoSuchBucket")
+        throw new MissingArtifact(this.#uri, { cause: error });
+      throw this.#failed("reading", error);
+    }
+  }
+
+  async #writeParts(parts: AsyncGenerator<Uint8Array>): Promise<boolean> {
+    const first = await parts.next();
+    const firstPart = first.done === true ? new Uint8Array(0) : first.value;
+    const abortSignal = this.#stop;
+    const isSmall = firstPart.length < partBytes;
+    // This check keeps a server that ignores the condition from replacing an object, and saves a large upload.
+    if (!(isSmall && this.#connection.hasConditionalPut) && (await this.exists())) return false;
+    if (isSmall) {
+      await this.#ifNothingIsThere((condition) => this.#put(firstPart, condition));
+      return true;
+    }
+    const { UploadId } = await this.#client.send(new CreateMultipartUploadCommand(this.#newObject));
+    if (UploadId === undefined) throw new Error("the server did not return an upload id");
+    try {
+      const done = [await this.#uploadPart(UploadId, 1, firstPart)];
+      for await (const part of parts) done.push(await this.#uploadPart(UploadId, done.length + 1, part));
+      const upload = { ...this.#at, UploadId, MultipartUpload: { Parts: done } };
+      await this.#ifNothingIsThere((condition) =>
+        this.#client.send(new CompleteMultipartUploadCommand({ ...upload, ...condition }), {
+          abortSignal,
+        }),
+      );
+      return true;
+    } catch (error) {
+      await this.#abort(UploadId, error);
+      throw error;
+    }
+  }
+
+  #put(Body: Uint8Array, condition: Condition): Promise<unknown> {
+    const put = { ...this.#newObject, ...condition, Body, ContentMD5: md5Of(Body) };
+    return this.#client.send(new PutObjectCommand(put), { abortSignal: this.#stop });
+  }
+
+  async #uploadPart(UploadId: string, PartNumber: number, Body: Uint8Array) {
+    const part = { ...this.#at, UploadId, PartNumber, Body, ContentMD5: md5Of(Body) };
+    const abortSignal = this.#stop;
+    const { ETag } = await this.#client.send(new UploadPartCommand(part), { abortSignal });
+    return { PartNumber, ETag };
+  }
+
+  /** Aborts an upload. Otherwise its parts would take space until the bucket's own rules remove them. */
+  async #abort(UploadId: string, reason: unknown): Promise<void> {
+    try {
+      await this.#client.send(new AbortMultipartUploadCommand({ ...this.#at, UploadId }));
+    } catch (cause) {
+      const text = `${messageOf(reason)}; the parts already uploaded could not be removed: ${messageOf(cause)}`;
+      throw new Error(text, { cause: reason });
+    }
+  }
+
+  /** Adds the object and the action to the error of a request. */
+  #described<T>(doing: string, request: Promise<T>): Promise<T> {
+    return request.catch((error: unknown) => {
+      throw this.#failed(doing, error);
+    });
+  }
+
+  /**
+   * Makes a write fail when the object exists. A server that does not know the condition answers 501; the write is then
+   * repeated without it, since `write` has already checked that there was no object.
+   */
+  async #ifNothingIsThere<T>(call: (condition: Condition) => Promise<T>): Promise<T> {
+    try {
+      return await call({ IfNoneMatch: "*" });
+    } catch (error) {
+      if (statusOf(error) !== 501) throw error;
+      return call({});
+    }
+  }
+
+  /** Returns undefined when the server does not know or does not allow the request. */
+  #ifAllowed<T>(request: Promise<T>): Promise<T | undefined> {
+    return request.catch((error: unknown) => {
+      const status = statusOf(error) ?? 0;
+      if (status >= 400 && (status < 500 || status === 501)) return undefined;
+      throw this.#failed("cleaning up", error);
+    });
+  }
+
+  #failed(doing: string, cause: unknown): Error {
+    return new Error(`${doing} ${this.#uri} failed: ${messageOf(cause)}`, { cause });
+  }
+}
+
+/** When the bucket turns out to be in another region, that request and all later ones go there. */
+function clientOf({ endpoint, region, isPathStyle }: S3Server): S3Client {
+  const client = new S3Client({
+    region: async () => region,
+    forcePathStyle: isPathStyle,
+    maxAttempts: attemptsMax,
+    // Some servers do not know AWS' default checksums. All know Content-MD5, which buckets with object lock require.
+    requestChecksumCalculation: "WHEN_REQUIRED",
+    responseChecksumValidation: "WHEN_REQUIRED",
+    requestHandler: { ...agents(), ...timeoutsMs },
+    ...(endpoint === undefined ? {} : { endpoint }),
+  });
+  client.middlewareStack.add(
+    (next) => (request) => {
+      const tried = region;
+      return next(request).catch((error: unknown) => {
+        const actual = regionOf(error) ?? tried;
+        if (actual === tried) throw error;
+        region = actual;
+        return next(request);
+      });
+    },
+    { step: "initialize" },
+  );
+  return client;
+}
+
+/** If the SDK gets only the options of an agent, it sends large bodies without them, and so bypasses the proxy. */
+function agents() {
+  // NODE_EXTRA_CA_CERTS may hold an intermediate CA without its root.
+  const options = { keepAlive: true, maxSockets: 50, proxyEnv: process.env, allowPartialTrustChain: true };
+  try {
+    return { httpAgent: new Agent(options), httpsAgent: new https.Agent(options) };
+  } catch {
+    // Node's message contains the proxy's password.
+    throw new Error("HTTPS_PROXY or HTTP_PROXY is not a valid URL");
+  }
+}
+
+function md5Of(bytes: Uint8Array): string {
+  return createHash("md5").update(bytes).digest("base64");
+}
+
+/** Passes the parts on, and rejects as soon as `stop` is aborted, even while it waits for the next part. */
+async function* untilStopped(
+  parts: AsyncGenerator<Uint8Array>,
+  stop: AbortSignal,
+): AsyncGenerator<Uint8Array> {
+  stop.throwIfAborted();
+  let onAbort = () => {};
+  const stopped = new Promise<never>((_resolve, reject) => {
+    onAbort = () => reject(stop.reason);
+  });
+  stopped.catch(() => {});
+  stop.addEventListener("abort", onAbort, { once: true });
+  try {
+    for (;;) {
+      const next = await Promise.race([parts.next(), stopped]);
+      if (next.done === true) return;
+      yield next.value;
+    }
+  } finally {
+    stop.removeEventListener("abort", onAbort);
+    // Closes the source. That is not awaited, because the source may be stuck in producing the next part.
+    parts.return(undefined).catch(() => {});
+  }
+}
+
+/** Joins pieces to parts of the full size; the last one may be shorter. */
+async function* partsOf(pieces: Pieces): AsyncGenerator<Uint8Array> {
+  let held: Uint8Array[] = [];
+  let bytes = 0;
+  for await (const piece of pieces) {
+    let rest = piece;
+    while (bytes + rest.length >= partBytes) {
+      const fitting = partBytes - bytes;
+      yield concatBytes([...held, rest.subarray(0, fitting)]);
+      rest = rest.subarray(fitting);
+      held = [];
+      bytes = 0;
+    }
+    if (rest.length > 0) held.push(rest);
+    bytes += rest.length;
+  }
+  if (bytes > 0) yield concatBytes(held);
+}
+
+interface HttpResponse {
+  readonly headers?: Readonly<Record<string, string>>;
+}
+
+interface ServiceError {
+  readonly $response?: HttpResponse;
+  /** The bucket's region, from the body of the answer. */
+  readonly Region?: string;
+}
+
+/** Returns the region of the bucket from the answer of a server in another region, or undefined. */
+function regionOf(error: unknown): string | undefined {
+  const { $response, Region } = error as ServiceError;
+  const isElsewhere = [301, 307, 400].includes(statusOf(error) ?? 0);
+  return isElsewhere ? ($response?.headers?.["x-amz-bucket-region"] ?? Region) : undefined;
+}
+
+/** Returns a text for an error. Some errors of the SDK have only a name and no message. */
+function messageOf(error: unknown): string {
+  if (!(error instanceof Error)) return String(error);
+  const { name, message } = error;
+  if (isUnexplainedRejection(error))
+    return `HTTP ${statusOf(error)} without a reason; the credentials may be wrong, or the session token may have expired`;
+  const said = message === "" || message === "UnknownError" ? name : message;
+  const status = statusOf(error);
+  return status === undefined ? said : `${said} (HTTP ${status}${said === name ? "" : ` ${name}`})`;
+}

@@ -1,0 +1,119 @@
+// Lists the snapshots in a folder with their manifests, and chooses among them.
+
+import { isArchiveFile } from "../archive/format.ts";
+import type { ArtifactStore, StoredFile } from "../object-store/store.ts";
+import { type Manifest, ManifestError, manifestSuffix, readManifest } from "./manifest.ts";
+
+/** The list is sorted in memory. */
+const filesMax = 200_000;
+const parallelReads = 16;
+
+export interface ListedSnapshot extends StoredFile {
+  /** Absent for files of etcd or of earlier releases, and when there is a `problem`. */
+  readonly manifest?: Manifest;
+  /** Why the manifest beside the file does not count. */
+  readonly problem?: string;
+}
+
+/** Returns all files below `folder` except manifests and the files of archives, oldest first. Rejects with the store's error. */
+export async function listSnapshots(folder: ArtifactStore): Promise<readonly ListedSnapshot[]> {
+  const files = await filesOf(folder);
+  const names = new Set(files.map(({ name }) => name));
+  const snapshots = files.filter(({ name }) => !name.endsWith(manifestSuffix));
+  const listed: ListedSnapshot[] = [];
+  for (let i = 0; i < snapshots.length; i += parallelReads) {
+    const reads = snapshots
+      .slice(i, i + parallelReads)
+      .map((file) => (names.has(file.name + manifestSuffix) ? withManifest(folder, file) : file));
+    listed.push(...(await Promise.all(reads)));
+  }
+  return listed.sort((a, b) => takenMsOf(a) - takenMsOf(b) || (a.name < b.name ? -1 : 1));
+}
+
+async function filesOf(folder: ArtifactStore): Promise<readonly StoredFile[]> {
+  const files: StoredFile[] = [];
+  for await (const file of folder.list()) {
+    if (!isArchiveFile(file.name) && files.push(file) > filesMax) {
+      throw new Error(`the location has more than ${filesMax} files: name a folder below it`);
+    }
+  }
+  return files;
+}
+
+async function withManifest(folder: ArtifactStore, file: StoredFile): Promise<ListedSnapshot> {
+  try {
+    const manifest = await readManifest(folder.extendedBy(file.name));
+    if (manifest === undefined) return file;
+    if (manifest.sizeBytes === file.sizeBytes) return { ...file, manifest };
+    return { ...file, problem: `the file has ${file.sizeBytes} bytes, expected ${manifest.sizeBytes}` };
+  } catch (error) {
+    if (!(error instanceof ManifestError)) throw error;
+    return { ...file, problem: error.message };
+  }
+}
+
+/** Without a manifest, the time when the file was written stands in for the time of the snapshot. */
+export function takenMsOf({ manifest, modifiedMs }: ListedSnapshot): number {
+  return manifest === undefined ? modifiedMs : Date.parse(manifest.takenAt);
+}
+
+export interface Choice {
+  /** NAME or NAMESPACE/NAME; undefined accepts any cluster. */
+  readonly cluster: string | undefined;
+  /** Unix time; only snapshots taken before it count. */
+  readonly beforeMs: number | undefined;
+}
+
+/**
+ * Returns the newest verified snapshot of `listed`, which is sorted oldest first. Throws an Error when there is none, and
+ * when the candidates belong to several clusters.
+ */
+export function latestVerified(
+  listed: readonly ListedSnapshot[],
+  { cluster, beforeMs }: Choice,
+): ListedSnapshot & { readonly manifest: Manifest } {
+  const candidates = listed.flatMap(({ manifest, ...file }) => {
+    const isEarly = manifest !== undefined && Date.parse(manifest.takenAt) < (beforeMs ?? Infinity);
+    return isEarly && manifest.verified && isOfCluster(manifest, cluster) ? [{ ...file, manifest }] : [];
+  });
+  const clusters = [...new Set(candidates.flatMap(({ manifest }) => manifest.cluster ?? []))].sort();
+  if (clusters.length > 1) {
+    throw new Error(`the location has snapshots of several clusters, so name one: ${clusters.join(", ")}`);
+  }
+  const latest = candidates.at(-1);
+  if (latest !== undefined) return latest;
+  const of = cluster === undefined ? "" : ` of ${cluster}`;
+  const before = beforeMs === undefined ? "" : ` from before ${new Date(beforeMs).toISOString()}`;
+  const unknown = listed.filter(({ manifest }) => manifest === undefined).length;
+  const hint = unknown === 0 ? "" : `; ${unknown} have no manifest, and can only be restored by name`;
+  throw new Error(`there is no verified snapshot${of}${before} among ${listed.length} files${hint}`);
+}
+
+/** A manifest that names no cluster matches any. */
+function isOfCluster({ cluster: own }: Manifest, wanted: string | undefined): boolean {
+  return wanted === undefined || own === undefined || own === wanted || own.endsWith(`/${wanted}`);
+}
+
+const uuidSuffix = /-[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}\.db$/;
+
+/**
+ * The operator stores a snapshot as NAME-UUID.db. Returns the newest file in `folder` that differs from `name` only in
+ * the UUID and was taken before the given time, or undefined.
+ */
+export async function earlierNamesake(
+  folder: ArtifactStore,
+  name: string,
+  { cluster, beforeMs }: Choice & { readonly beforeMs: number },
+): Promise<ListedSnapshot | undefined> {
+  const stem = name.replace(uuidSuffix, "");
+  const files = (await filesOf(folder)).filter(
+    (file) => file.name !== stem && file.name.replace(uuidSuffix, "") === stem,
+  );
+  const listed: ListedSnapshot[] = [];
+  for (const file of files) listed.push(await withManifest(folder, file));
+  return listed
+    .filter((one) => takenMsOf(one) < beforeMs)
+    .filter(({ manifest }) => manifest === undefined || isOfCluster(manifest, cluster))
+    .sort((a, b) => takenMsOf(a) - takenMsOf(b))
+    .at(-1);
+}

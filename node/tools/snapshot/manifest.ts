@@ -1,0 +1,105 @@
+// The manifest is a small JSON file beside a snapshot. With it, a snapshot can be chosen from the bucket alone, after
+// the Kubernetes objects that described it are gone. This is a stored format: docs/snapshots.md defines it.
+
+import { concatBytes, utf8 } from "../../lib/bytes.ts";
+import { ArchivedArtifact, type ArtifactStore, MissingArtifact } from "../object-store/store.ts";
+
+export const manifestSuffix = ".manifest.json";
+const format = 1;
+/** A manifest has about 400 bytes. A much larger file of this name is something else. */
+const manifestBytesMax = 64 << 10;
+
+export interface Manifest {
+  /** The name that the uploader gave to the cluster; NAMESPACE/NAME on Kubernetes. */
+  readonly cluster?: string;
+  /** In hexadecimal. */
+  readonly clusterId?: string;
+  /** When the snapshot was requested, in RFC 3339. */
+  readonly takenAt: string;
+  readonly sizeBytes: number;
+  /** Of the whole file, in lower-case hexadecimal. */
+  readonly sha256: string;
+  /** Known after a successful verification, like `storageVersion`. */
+  readonly revision?: number;
+  readonly storageVersion?: string;
+  /** The etcdlike release that wrote the manifest. */
+  readonly release: string;
+  /** Whether the last trial restore succeeded. */
+  readonly verified: boolean;
+  /** When that trial ran, in RFC 3339; absent if there was none. */
+  readonly verifiedAt?: string;
+}
+
+/** A file in the place of a manifest is not one that this release can read. */
+export class ManifestError extends Error {
+  override readonly name = "ManifestError";
+}
+
+/** Replaces the manifest of `snapshot`. Rejects with the store's error. */
+export function writeManifest(snapshot: ArtifactStore, manifest: Manifest): Promise<void> {
+  const text = `${JSON.stringify({ format, ...manifest }, null, 2)}\n`;
+  return snapshot.extendedBy(manifestSuffix).replace(utf8(text));
+}
+
+/** Resolves to undefined when `snapshot` has no manifest. Rejects with ManifestError, or with the store's error. */
+export async function readManifest(snapshot: ArtifactStore): Promise<Manifest | undefined> {
+  const store = snapshot.extendedBy(manifestSuffix);
+  if (!(await store.exists())) return undefined;
+  const pieces: Uint8Array[] = [];
+  let bytes = 0;
+  try {
+    for await (const piece of store.read()) {
+      bytes += piece.length;
+      if (bytes > manifestBytesMax) throw new ManifestError(`the manifest exceeds ${manifestBytesMax} bytes`);
+      pieces.push(piece);
+    }
+  } catch (error) {
+    if (error instanceof ArchivedArtifact) throw new ManifestError(error.message);
+    if (error instanceof MissingArtifact) return undefined;
+    throw error;
+  }
+  return parseManifest(new TextDecoder().decode(concatBytes(pieces)));
+}
+
+export async function removeManifest(snapshot: ArtifactStore): Promise<void> {
+  const store = snapshot.extendedBy(manifestSuffix);
+  if (await store.exists()) await store.remove({ isPermanent: true });
+}
+
+const isText = (value: unknown) => typeof value === "string";
+const isTime = (value: unknown) => typeof value === "string" && Number.isFinite(Date.parse(value));
+const orAbsent = (isValid: (value: unknown) => boolean) => (value: unknown) =>
+  value === undefined || isValid(value);
+
+const checks: Readonly<Record<keyof Manifest, (value: unknown) => boolean>> = {
+  cluster: orAbsent(isText),
+  clusterId: orAbsent(isText),
+  takenAt: isTime,
+  sizeBytes: Number.isSafeInteger,
+  sha256: (value) => typeof value === "string" && /^[0-9a-f]{64}$/.test(value),
+  revision: orAbsent(Number.isSafeInteger),
+  storageVersion: orAbsent(isText),
+  release: isText,
+  verified: (value) => typeof value === "boolean",
+  verifiedAt: orAbsent(isTime),
+};
+
+/** Ignores unknown fields, which later releases may add. */
+function parseManifest(text: string): Manifest {
+  let fields: Readonly<Record<string, unknown>>;
+  try {
+    fields = Object(JSON.parse(text));
+  } catch (cause) {
+    throw new ManifestError("the manifest is not JSON", { cause });
+  }
+  const shown = (name: string) => String(JSON.stringify(fields[name])).slice(0, 100);
+  if (fields["format"] !== format) {
+    throw new ManifestError(`the manifest has format ${shown("format")}, expected ${format}`);
+  }
+  for (const [name, isValid] of Object.entries(checks)) {
+    if (!isValid(fields[name]))
+      throw new ManifestError(`the manifest has an invalid ${name}: ${shown(name)}`);
+  }
+  const known = Object.entries(fields).filter(([name]) => Object.hasOwn(checks, name));
+  return Object.fromEntries(known) as unknown as Manifest;
+}

@@ -1,0 +1,51 @@
+// Creates and updates the manifest of a snapshot from what an upload or a verification found.
+
+import { buildVersion } from "../../lib/version.ts";
+import type { ArtifactStore } from "../object-store/store.ts";
+import type { Digest } from "./digest.ts";
+import { type Manifest, readManifest, writeManifest } from "./manifest.ts";
+import type { Verdict } from "./verify.ts";
+
+export interface Findings {
+  /** Absent when a verification failed and nothing else is known about the file. */
+  readonly digest: Digest | undefined;
+  readonly cluster: string | undefined;
+  readonly clusterId: string | undefined;
+  /** Unix time; undefined when the file was there already. */
+  readonly takenMs: number | undefined;
+  /** Undefined when the file was not verified. */
+  readonly verdict: Verdict | undefined;
+  readonly nowMs: number;
+}
+
+/** An existing manifest keeps what it says about the origin and the checksum of the file. Rejects with an Error. */
+export async function recordFindings(store: ArtifactStore, findings: Findings): Promise<void> {
+  const { verdict, nowMs } = findings;
+  const known = (await readManifest(store)) ?? (await firstManifest(store, findings));
+  if (known === undefined) return;
+  if (verdict === undefined) return writeManifest(store, known);
+  const isSound = verdict.isSound && verdict.digest.sha256 === known.sha256;
+  const content = isSound ? verdict.content : undefined;
+  await writeManifest(store, {
+    ...known,
+    ...(content && { revision: content.revision, storageVersion: content.storageVersion }),
+    verified: isSound,
+    verifiedAt: new Date(nowMs).toISOString(),
+  });
+}
+
+async function firstManifest(
+  store: ArtifactStore,
+  { digest, cluster, clusterId, takenMs }: Findings,
+): Promise<Manifest | undefined> {
+  if (digest === undefined) return undefined;
+  return {
+    ...(cluster === undefined ? {} : { cluster }),
+    ...(clusterId === undefined ? {} : { clusterId }),
+    takenAt: new Date(takenMs ?? (await store.modifiedMs())).toISOString(),
+    sizeBytes: digest.sizeBytes,
+    sha256: digest.sha256,
+    release: buildVersion,
+    verified: false,
+  };
+}

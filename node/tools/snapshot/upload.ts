@@ -1,0 +1,67 @@
+// Takes a snapshot from a member and sends it straight to the place where it is kept, without a copy on the local disk.
+
+import {
+  type MemberAccess,
+  MemberClient,
+  type MemberStatus,
+} from "../../common/etcd-client/member-client.ts";
+import type { Logger } from "../../lib/log.ts";
+import type { ArtifactStore } from "../object-store/store.ts";
+import { chooseMember } from "./choose-member.ts";
+import { type Digest, DigestOf, digestOf } from "./digest.ts";
+import { type Packing, pack } from "./packing.ts";
+
+export interface Uploaded extends Digest {
+  /** The member that gave the snapshot. Undefined when an earlier attempt had already written the artifact. */
+  readonly member: MemberStatus | undefined;
+  /** When the snapshot was requested from that member, in Unix time. */
+  readonly takenMs?: number;
+}
+
+export interface UploadOptions {
+  readonly store: ArtifactStore;
+  readonly endpoints: readonly string[];
+  readonly access: MemberAccess;
+  readonly packing: Packing;
+  readonly log: Logger;
+}
+
+/** Rejects with an Error. In that case no artifact was written. */
+export async function upload(options: UploadOptions): Promise<Uploaded> {
+  const { store, access, packing, log } = options;
+  // Each snapshot has its own location. So an artifact that is there comes from an attempt that could not report it.
+  if (await store.exists()) return { ...(await digestOf(store.read())), member: undefined };
+  const member = await memberToAsk(options);
+  log.info("taking a snapshot", { endpoint: member.endpoint, "is-leader": member.isLeader });
+  const client = new MemberClient(member.endpoint, access);
+  try {
+    const digest = new DigestOf();
+    const takenMs = Date.now();
+    const isWritten = await store.write(digest.through(pack(client.snapshot(), packing)));
+    if (!isWritten) return { ...(await digestOf(store.read())), member: undefined };
+    return { ...digest.result(), member, takenMs };
+  } finally {
+    client.close();
+  }
+}
+
+async function memberToAsk({ endpoints, access }: UploadOptions): Promise<MemberStatus> {
+  const asked = await Promise.allSettled(endpoints.map((endpoint) => statusOf(endpoint, access)));
+  const chosen = chooseMember(asked.flatMap((one) => (one.status === "fulfilled" ? [one.value] : [])));
+  if (chosen !== undefined) return chosen;
+  const reasons = asked.map((one, i) =>
+    one.status === "rejected"
+      ? String((one.reason as Error).message)
+      : `${endpoints[i]} has no leader, is a learner or is far behind`,
+  );
+  throw new Error(`no member can give a snapshot: ${reasons.join("; ")}`);
+}
+
+async function statusOf(endpoint: string, access: MemberAccess): Promise<MemberStatus> {
+  const client = new MemberClient(endpoint, access);
+  try {
+    return await client.status();
+  } finally {
+    client.close();
+  }
+}

@@ -1,0 +1,187 @@
+// Proves that an artifact can be restored: it fetches the artifact, compares its SHA-256, restores it into a store, and
+// compares the content of that store with what is known about the artifact.
+
+import { createWriteStream } from "node:fs";
+import { mkdir, rm } from "node:fs/promises";
+import { join } from "node:path";
+import { pipeline } from "node:stream/promises";
+import type { HashAnswer, Login } from "../../common/etcd-client/member-client.ts";
+import { Overlay } from "../../core/mvcc/overlay/overlay.ts";
+import { contentsOfBolt } from "../../datadir/store-summary.ts";
+import { withStore } from "../../datadir/stored-state.ts";
+import { KeyError } from "../../lib/age.ts";
+import { emptyBytes, textOf } from "../../lib/bytes.ts";
+import type { Logger } from "../../lib/log.ts";
+import { BoltReader } from "../../storage/bbolt/reader.ts";
+import { dataDirPaths } from "../../storage/data-dir.ts";
+import { withSnapshot } from "../datadir/open-snapshot.ts";
+import { type RestoreOptions, restoreSnapshot } from "../datadir/snapshot-restore.ts";
+import type { ArtifactStore } from "../object-store/store.ts";
+import { type Digest, DigestOf } from "./digest.ts";
+import { loginProblemOf } from "./login-check.ts";
+import { hashOfStore } from "./scratch-store.ts";
+
+/** The facts that were recorded when the artifact was written. Undefined values are not compared. */
+export interface Expected {
+  /** The SHA-256 in lower-case hexadecimal. */
+  readonly sha256: string | undefined;
+  readonly revision: number | undefined;
+  /** The result of HashKV at that revision. */
+  readonly hash: number | undefined;
+}
+
+export interface Content {
+  readonly revision: number;
+  /** The last compacted revision; -1 before the first compaction. */
+  readonly compactRevision: number;
+  /** The result of HashKV at the revision. */
+  readonly hash: number;
+  readonly totalKeys: number;
+  readonly storageVersion: string;
+}
+
+export type Verdict =
+  | {
+      readonly isSound: true;
+      readonly digest: Digest;
+      readonly content: Content;
+      readonly loginProblem?: string;
+    }
+  | { readonly isSound: false; readonly reason: Fault; readonly message: string };
+
+/**
+ * `DigestDiffers`: the bytes are not those that were written. `NotRestorable`: no member can be made from the file.
+ * `ContentDiffers`: the restored store has another revision or hash than expected.
+ */
+export type Fault = "DigestDiffers" | "NotRestorable" | "ContentDiffers";
+
+export interface VerifyOptions {
+  readonly store: ArtifactStore;
+  readonly expected: Expected;
+  /** The private keys for a snapshot that is encrypted with age. */
+  readonly identities: readonly string[];
+  /** The folder for temporary files. Its subfolder `verify` is removed before and after. */
+  readonly scratchFolder: string;
+  /**
+   * Returns HashKV of a member of the cluster at a revision. Returns undefined when there is no member to ask, or when
+   * none has the revision any more.
+   */
+  readonly hashOfCluster: (revision: number) => Promise<HashAnswer | undefined>;
+  /** If this is set, the verdict says why the restored cluster would reject the login. */
+  readonly loginCheck?: { readonly login: Login | undefined } | undefined;
+  readonly log: Logger;
+}
+
+/** Checks the artifact. Rejects with an Error when this is not possible, for example because it cannot be reached. */
+export async function verify(options: VerifyOptions): Promise<Verdict> {
+  const work = join(options.scratchFolder, "verify");
+  await rm(work, { recursive: true, force: true });
+  await mkdir(work, { recursive: true });
+  try {
+    return await verifyIn(work, options);
+  } finally {
+    await rm(work, { recursive: true, force: true });
+  }
+}
+
+async function verifyIn(work: string, options: VerifyOptions): Promise<Verdict> {
+  const { expected, loginCheck } = options;
+  const file = join(work, "snapshot.db");
+  const digest = await fetchTo(options.store, file);
+  const differing = digestFault(digest, expected.sha256);
+  if (differing !== undefined) return differing;
+  const dataDir = join(work, "data");
+  const restored = await restoredContent(file, dataDir, options);
+  if ("isSound" in restored) return restored;
+  const memberPath = dataDirPaths(dataDir).member;
+  const loginProblem =
+    loginCheck &&
+    (await withStore({ memberPath }, (engine) => loginProblemOf(new Overlay(engine), loginCheck.login)));
+  return (
+    contentFault(restored, expected, await options.hashOfCluster(restored.revision)) ?? {
+      isSound: true,
+      digest,
+      content: restored,
+      ...(loginProblem && { loginProblem }),
+    }
+  );
+}
+
+/** Writes the artifact to a file. Rejects with the store's or the disk's error. */
+export async function fetchTo(store: ArtifactStore, file: string): Promise<Digest> {
+  const digest = new DigestOf();
+  await pipeline(digest.through(store.read()), createWriteStream(file, { flags: "wx" }));
+  return digest.result();
+}
+
+export function digestFault({ sha256 }: Digest, expected: string | undefined) {
+  if (expected === undefined || sha256 === expected) return undefined;
+  const message = `its SHA-256 is ${sha256}, expected ${expected}`;
+  return { isSound: false, reason: "DigestDiffers", message } as const;
+}
+
+/** Files copied from a data directory have no checksum, and are accepted only when their SHA-256 is known from elsewhere. */
+export function hashCheckOf(isSumKnown: boolean): RestoreOptions["hashCheck"] {
+  return isSumKnown ? "ifPresent" : "required";
+}
+
+async function restoredContent(
+  file: string,
+  dataDir: string,
+  { expected, identities, log }: VerifyOptions,
+): Promise<Content | (Verdict & { readonly isSound: false })> {
+  const name = "verify";
+  const url = "http://localhost:2380";
+  try {
+    await restoreSnapshot({
+      path: file,
+      name,
+      dataDir,
+      walDir: undefined,
+      initialCluster: [{ name, url }],
+      initialClusterToken: name,
+      initialAdvertisePeerUrls: [url],
+      hashCheck: hashCheckOf(expected.sha256 !== undefined),
+      bumpRevision: 0,
+      identities,
+      log,
+    });
+    const { hash, hashRevision, compactRevision, keyCount } = await hashOfStore(dataDirPaths(dataDir).member);
+    const version = await withSnapshot({ path: file, scratchDir: dataDir, identities }, (snapshot) =>
+      contentsOfBolt(new BoltReader(snapshot.file)).small("meta").get("storageVersion"),
+    );
+    const storageVersion = textOf(version ?? emptyBytes);
+    return { revision: hashRevision, compactRevision, hash, totalKeys: keyCount, storageVersion };
+  } catch (error) {
+    // An error of the disk, such as a full one, says nothing about the artifact. Nor does a missing or wrong key.
+    if (!(error instanceof Error) || isSystemError(error) || error instanceof KeyError) throw error;
+    return { isSound: false, reason: "NotRestorable", message: error.message };
+  }
+}
+
+function isSystemError(error: Error): boolean {
+  return (
+    typeof (error as NodeJS.ErrnoException).syscall === "string" ||
+    (error.cause instanceof Error && isSystemError(error.cause))
+  );
+}
+
+function contentFault(content: Content, expected: Expected, cluster: HashAnswer | undefined) {
+  const fault = (message: string) => ({ isSound: false, reason: "ContentDiffers", message }) as const;
+  const { revision, hash, compactRevision } = content;
+  if (expected.revision !== undefined && revision !== expected.revision) {
+    return fault(`the restored store is at revision ${revision}, expected ${expected.revision}`);
+  }
+  if (expected.hash !== undefined && hash !== expected.hash) {
+    return fault(
+      `the hash of the restored store at revision ${revision} is ${hash}, expected ${expected.hash}`,
+    );
+  }
+  // Hashes can be compared only after the same compaction, because they cover the records that it left. The hash at the
+  // compacted revision itself was computed by the compaction, under a slightly different rule.
+  if (cluster?.compactRevision !== compactRevision || compactRevision === revision) return undefined;
+  if (cluster.hash === hash) return undefined;
+  return fault(
+    `the hash of the restored store at revision ${revision} is ${hash}, but that of the cluster is ${cluster.hash}`,
+  );
+}
