@@ -63,7 +63,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   "node/network/grpc": ["node/lib", "node/wire", "node/api"],
   "node/network/http": ["node/lib", "node/wire", "node/api"],
   "node/network/peer": ["node/lib", "node/wire"],
-  "node/network/discovery": ["node/lib", "node/wire", "node/config"],
+  "node/network/discovery": ["node/lib", "node/wire", "node/config", "node/common/etcd-client"],
   "node/network/tls": ["node/lib", "node/config"],
   "node/observe": ["node/lib", "node/wire", "node/api"],
   "node/datadir": ["node/lib", "node/wire", "node/config", ...core, "node/storage"],
@@ -106,7 +106,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   "operator/runtime": ["operator/lib", "operator/kube"],
   "operator/model": ["operator/lib", "operator/api", "operator/kube"],
   "operator/render": ["operator/lib", "operator/api", "operator/model"],
-  "operator/member": ["operator/lib", "operator/model", "proto"],
+  "operator/member": ["operator/lib", "operator/model", "proto", "node/common/etcd-client"],
   "operator/clusters/decide": ["operator/lib", "operator/api", "operator/model", "operator/render"],
   "operator/clusters": [
     "operator/lib",

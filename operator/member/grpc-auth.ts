@@ -1,6 +1,7 @@
 // Users and roles of a cluster over etcd's Auth service. All of them are read again only when the members say that they
 // have changed.
 import { create } from "@bufbuild/protobuf";
+import { notEnabled, wrongLogin } from "../../node/common/etcd-client/session.ts";
 import { Permission_Type, PermissionSchema } from "../../proto/gen/authpb/auth_pb.ts";
 import {
   AuthDisableRequestSchema,
@@ -42,7 +43,6 @@ import { never } from "../lib/assert.ts";
 import type { AuthChange, AuthState, Permission } from "../model/accounts.ts";
 import { type Call, method } from "./method.ts";
 import { type Endpoint, MemberError } from "./port.ts";
-import { isRefusedLogin, notEnabled } from "./session.ts";
 
 const methods = {
   authenticate: method("Auth/Authenticate", AuthenticateRequestSchema, AuthenticateResponseSchema),
@@ -216,7 +216,7 @@ export class AuthCalls {
       await this.#call(at, methods.authenticate, { name, password }, timeoutMs);
       return;
     } catch (error) {
-      const isNews = error instanceof MemberError && (isRefusedLogin(error) || error.text === notEnabled);
+      const isNews = error instanceof MemberError && [wrongLogin, notEnabled].includes(error.text);
       if (!isNews) throw error;
     }
     await this.#call(at, methods.setPassword, { name, password }, timeoutMs);

@@ -1,26 +1,12 @@
-// The adapter that calls etcd's gRPC API with grpc-js. Connections are kept by address and credentials; when there are
+// The adapter that calls etcd's gRPC API through the common client. Connections are kept by address and credentials; when there are
 // too many, the least recently used are closed.
 
 import { createHash } from "node:crypto";
-import { isIP } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
-import { checkServerIdentity, createSecureContext } from "node:tls";
-import {
-  create,
-  type DescMessage,
-  fromBinary,
-  type MessageInitShape,
-  type MessageShape,
-  toBinary,
-} from "@bufbuild/protobuf";
-import {
-  type ChannelCredentials,
-  type Client,
-  credentials,
-  Metadata,
-  makeGenericClientConstructor,
-  type ServiceError,
-} from "@grpc/grpc-js";
+import type { DescMessage, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
+import { Channel, type Headers } from "../../node/common/etcd-client/channel.ts";
+import { RequestError } from "../../node/common/etcd-client/request-error.ts";
+import { type Login, needsToken, Session, wrongLogin } from "../../node/common/etcd-client/session.ts";
 import { FenceRequestSchema, FenceResponseSchema } from "../../proto/gen/etcdlikepb/archive_pb.ts";
 import {
   AlarmRequest_AlarmAction,
@@ -68,11 +54,12 @@ import {
   type Members,
 } from "./port.ts";
 import { ReleaseCache } from "./release.ts";
-import { firstAccepted, isRefusedLogin, needsToken, Session, type SignedIn } from "./session.ts";
 
 const askTimeoutMs = 5_000;
 const changeTimeoutMs = 10_000;
 const connectionsMax = 1_000;
+/** Members with --membership-manager recognize the operator by this header. */
+const operatorHeaders = { "etcdlike-membership-override": "true" };
 // Hashes and defragmentations take as long as the store is large. This limit only ends a call that nobody waits for any more.
 const wholeStoreTimeoutMs = 24 * 3_600_000;
 const hashPauseMs = 250;
@@ -90,13 +77,12 @@ const methods = {
   defragment: method("Maintenance/Defragment", DefragmentRequestSchema, DefragmentResponseSchema),
   hashKv: method("Maintenance/HashKV", HashKVRequestSchema, HashKVResponseSchema),
   alarm: method("Maintenance/Alarm", AlarmRequestSchema, AlarmResponseSchema),
-  fence: { path: "/etcdlikepb.Archive/Fence", request: FenceRequestSchema, response: FenceResponseSchema },
+  fence: method("Archive/Fence", FenceRequestSchema, FenceResponseSchema, "etcdlikepb"),
 } as const;
 
 interface Connection {
-  readonly client: Client;
-  /** It is there when the operator has a login for the member. */
-  readonly session: Session | undefined;
+  readonly channel: Channel;
+  readonly session: Session;
   readonly release: ReleaseCache;
   readonly history: HistoryCache;
 }
@@ -139,14 +125,15 @@ export class GrpcMembers implements Members {
         dbQuotaBytes: Number(status.dbSizeQuota),
         ...(history === undefined ? {} : { history }),
       };
-      const token = this.#connection(at).session?.token;
+      const token = this.#connection(at).session.token;
       return {
         probe,
         ...(roster === undefined ? {} : { roster }),
         ...(token === undefined ? {} : { token }),
       };
     } catch (error) {
-      const isLoginRefused = isRefusedLogin(error) || needsToken(error);
+      const isLoginRefused =
+        error instanceof MemberError && (error.text === wrongLogin || needsToken(error.text));
       const needsVoter = error instanceof MemberError && error.isRefusedByLearner;
       const hints = { ...(isLoginRefused && { isLoginRefused }), ...(needsVoter && { needsVoter }) };
       return { probe: { isAnswered: false, error: reasonOf(error), ...hints } };
@@ -249,7 +236,7 @@ export class GrpcMembers implements Members {
 
   async readAuth(at: Endpoint): Promise<AuthState> {
     const state = await this.#auth.read(at);
-    const signedInAs = state.isEnabled ? this.#connection(at).session?.user : undefined;
+    const signedInAs = state.isEnabled ? this.#connection(at).session.user : undefined;
     return { ...state, ...(signedInAs === undefined ? {} : { signedInAs }) };
   }
 
@@ -260,12 +247,12 @@ export class GrpcMembers implements Members {
     const [first] = at.logins ?? [];
     if (change.user !== first?.name) return;
     for (const { session } of this.#connections.values()) {
-      if (session?.user !== first.name) session?.signOut();
+      if (session.user !== first.name) session.reset();
     }
   }
 
   close(): void {
-    for (const { client } of this.#connections.values()) client.close();
+    for (const { channel } of this.#connections.values()) channel.close();
     this.#connections.clear();
   }
 
@@ -275,16 +262,16 @@ export class GrpcMembers implements Members {
     message: MessageInitShape<I>,
     timeoutMs: number,
   ): Promise<MessageShape<O>> {
-    const { client, session } = this.#connection(at);
-    const ask = (metadata?: Metadata) => unary(client, at, method, message, { timeoutMs, metadata });
-    return session === undefined ? ask() : session.call(ask, () => this.#authenticate(at.loginAt ?? at));
-  }
-
-  #authenticate(at: Endpoint): Promise<SignedIn> {
-    const { client } = this.#connection(at);
-    return firstAccepted(at.logins ?? [], async (login) => {
-      const { token } = await unary(client, at, methods.authenticate, login, { timeoutMs: askTimeoutMs });
-      return token;
+    const { channel, session } = this.#connection(at);
+    const send = (headers: Headers) =>
+      channel.unary(method, message, { headers: { ...headers, ...operatorHeaders }, timeoutMs });
+    const authenticate = (login: Login) =>
+      this.#connection(at.loginAt ?? at).channel.unary(methods.authenticate, login, {
+        timeoutMs: askTimeoutMs,
+      });
+    return session.call(send, authenticate).catch((error: unknown) => {
+      if (!(error instanceof RequestError)) throw error;
+      throw new MemberError(error.code, error.details, `${error.method} at ${at.address}`);
     });
   }
 
@@ -298,74 +285,36 @@ export class GrpcMembers implements Members {
       this.#connections.set(key, known);
       return known;
     }
-    const Generic = makeGenericClientConstructor({}, "member");
-    const client = new Generic(at.address, credentialsOf(at), {
-      ...(at.tls === undefined ? {} : { "grpc.ssl_target_name_override": sentNameOf(at.tls.serverName) }),
-      "grpc.enable_retries": 0,
-      "grpc.keepalive_time_ms": 30_000,
-      // Calls fail at once between two attempts, so this is how late a member that has started is noticed.
-      "grpc.initial_reconnect_backoff_ms": 200,
-      "grpc.max_reconnect_backoff_ms": 500,
-      // The members of a migration's source are reached by name, and their Pods get new addresses.
-      "grpc.dns_min_time_between_resolutions_ms": 2_000,
-    }) as unknown as Client;
     const connection = {
-      client,
-      session: at.logins === undefined || at.logins.length === 0 ? undefined : new Session(),
+      channel: channelTo(at),
+      session: new Session(at.logins ?? [], { fallsBack: true }),
       release: new ReleaseCache(realClock),
       history: new HistoryCache(realClock),
     };
     this.#connections.set(key, connection);
     for (const [oldest, unused] of this.#connections) {
       if (this.#connections.size <= connectionsMax) break;
-      unused.client.close();
+      unused.channel.close();
       this.#connections.delete(oldest);
     }
     return connection;
   }
 }
 
-function unary<I extends DescMessage, O extends DescMessage>(
-  client: Client,
-  { address }: Endpoint,
-  { path, request, response }: Method<I, O>,
-  message: MessageInitShape<I>,
-  {
-    timeoutMs,
-    metadata = new Metadata(),
-  }: { readonly timeoutMs: number; readonly metadata?: Metadata | undefined },
-): Promise<MessageShape<O>> {
-  // Members with --membership-manager recognize the operator by this.
-  metadata.set("etcdlike-membership-override", "true");
-  return new Promise((resolve, reject) => {
-    client.makeUnaryRequest(
-      path,
-      (bytes: Buffer) => bytes,
-      (bytes: Buffer) => fromBinary(response, bytes),
-      Buffer.from(toBinary(request, create(request, message))),
-      metadata,
-      { deadline: Date.now() + timeoutMs },
-      (error: ServiceError | null, value?: MessageShape<O>) => {
-        if (error !== null) reject(new MemberError(error.code, error.details, `${path} at ${address}`));
-        else resolve(value as MessageShape<O>);
-      },
-    );
+function channelTo({ address, tls }: Endpoint): Channel {
+  const pair = tls?.certPem ? { cert: tls.certPem, key: tls.keyPem } : {};
+  return new Channel(`${tls === undefined ? "http" : "https"}://${address}`, {
+    tls: tls && { pem: { ...pair, ca: tls.caPem }, serverName: tls.serverName },
+    options: {
+      "grpc.enable_retries": 0,
+      "grpc.max_receive_message_length": 4 << 20,
+      // Calls fail at once between two attempts, so this is how late a member that has started is noticed.
+      "grpc.initial_reconnect_backoff_ms": 200,
+      "grpc.max_reconnect_backoff_ms": 500,
+      // The members of a migration's source are reached by name, and their Pods get new addresses.
+      "grpc.dns_min_time_between_resolutions_ms": 2_000,
+    },
   });
-}
-
-function credentialsOf({ tls }: Endpoint): ChannelCredentials {
-  if (tls === undefined) return credentials.createInsecure();
-  const pair = tls.certPem === "" ? {} : { key: tls.keyPem, cert: tls.certPem };
-  // As in Go, every certificate in ca.crt is a trust anchor, also an intermediate without its root.
-  const context = createSecureContext({ ...pair, ca: tls.caPem, allowPartialTrustChain: true });
-  return credentials.createFromSecureContext(context, {
-    checkServerIdentity: (_, certificate) => checkServerIdentity(tls.serverName, certificate),
-  });
-}
-
-/** The library always sends a TLS server name, and RFC 6066 does not allow an IP address there. */
-function sentNameOf(serverName: string): string {
-  return isIP(serverName) === 0 ? serverName : "address.invalid";
 }
 
 function keyOf({ address, tls, logins = [] }: Endpoint): string {

@@ -1,19 +1,31 @@
 // A method of etcd's gRPC API with its messages, and how one is called.
-import type { DescMessage, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
+import {
+  create,
+  type DescMessage,
+  fromBinary,
+  type MessageInitShape,
+  type MessageShape,
+  toBinary,
+} from "@bufbuild/protobuf";
+import type { MethodOf } from "../../node/common/etcd-client/channel.ts";
 import type { Endpoint } from "./port.ts";
 
-export interface Method<I extends DescMessage, O extends DescMessage> {
-  readonly path: string;
-  readonly request: I;
-  readonly response: O;
-}
+export type Method<I extends DescMessage, O extends DescMessage> = MethodOf<
+  MessageInitShape<I>,
+  MessageShape<O>
+>;
 
 export function method<I extends DescMessage, O extends DescMessage>(
   path: string,
   request: I,
   response: O,
+  protoPackage = "etcdserverpb",
 ): Method<I, O> {
-  return { path: `/etcdserverpb.${path}`, request, response };
+  return {
+    path: `/${protoPackage}.${path}`,
+    request: { encode: (message) => toBinary(request, create(request, message)) },
+    response: { decode: (bytes) => fromBinary(response, bytes) },
+  };
 }
 
 /** Rejects with a MemberError. */

@@ -1,5 +1,9 @@
 import assert from "node:assert/strict";
+import { once } from "node:events";
+import { readFileSync } from "node:fs";
+import { type AddressInfo, createServer, type Server as NetServer } from "node:net";
 import { type TestContext, test } from "node:test";
+import { createServer as createTlsServer } from "node:tls";
 import {
   type handleServerStreamingCall,
   type handleUnaryCall,
@@ -8,8 +12,13 @@ import {
   ServerCredentials,
   status,
 } from "@grpc/grpc-js";
+import { freePort, scratchFolder } from "../../lib/testing/scratch.ts";
+import { RegistryClient } from "../../network/discovery/registry-client.ts";
+import { Authority } from "../../network/tls/testing/authority.ts";
 import { codecs } from "../../wire/codecs.ts";
-import { type Login, MemberClient } from "./member-client.ts";
+import type { Headers } from "./channel.ts";
+import { type Login, MemberClient, type MemberTls, RequestError } from "./member-client.ts";
+import { Session } from "./session.ts";
 
 const asBytes = (bytes: Uint8Array): Buffer => Buffer.from(bytes);
 const method = { requestSerialize: asBytes, requestDeserialize: asBytes };
@@ -82,9 +91,9 @@ test("a client with a login signs in once and shows its token with every call", 
   for await (const blob of client.snapshot()) assert.deepEqual([...blob], [7]);
   assert.deepEqual(member.tokens, ["a-token", "a-token"]);
   assert.equal(member.logins(), 1);
-  await assert.rejects(member.clientOf(undefined).status(), /Status at .* failed: .*user name is empty/);
+  await assert.rejects(member.clientOf(undefined).status(), /the request to .* failed: .*user name is empty/);
   const wrong = { name: "root", password: "other" };
-  await assert.rejects(member.clientOf(wrong).status(), /Authenticate at .* invalid user ID or password$/);
+  await assert.rejects(member.clientOf(wrong).status(), /authentication at .* invalid user ID or password$/);
 });
 
 test("a login does no harm where authentication is not enabled", async (t) => {
@@ -97,6 +106,169 @@ test("a TLS file that cannot be used is named with its flag", () => {
   const tls = { caFile: import.meta.filename, certFile: undefined, keyFile: undefined };
   assert.throws(
     () => new MemberClient("https://127.0.0.1:1", { tls, login: undefined }),
-    /--trusted-ca-file: \S+ holds no certificate in PEM/,
+    /--cacert: \S+ holds no certificate in PEM/,
   );
+});
+
+async function listening(t: TestContext, server: NetServer): Promise<string> {
+  server.on("connection", (socket) => t.after(() => socket.on("error", () => {}).destroy()));
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  t.after(() => server.close());
+  return `127.0.0.1:${(server.address() as AddressInfo).port}`;
+}
+
+async function serverCertificate(t: TestContext) {
+  const authority = await Authority.create(scratchFolder(t));
+  const { certFile, keyFile } = await authority.issue({ name: "server", hosts: ["127.0.0.1"] });
+  const options = { cert: readFileSync(certFile), key: readFileSync(keyFile), ALPNProtocols: ["h2"] };
+  return { caFile: authority.caFile, options };
+}
+
+test("a failed connection is reported in plain words, not in those of the gRPC library", async (t) => {
+  const { caFile, options } = await serverCertificate(t);
+  const http1 = await listening(
+    t,
+    createServer((socket) => socket.on("error", () => {}).end("HTTP/1.1 400 Bad Request\r\n\r\n")),
+  );
+  const secure = await listening(t, createTlsServer({ ...options, requestCert: true }));
+  const cases: readonly (readonly [endpoint: string, reason: RegExp, tls?: MemberTls, timeoutMs?: number])[] =
+    [
+      [`http://127.0.0.1:${await freePort()}`, /^connection refused$/],
+      [`http://${await listening(t, createServer())}`, /^no response within 0\.05 s$/, {}, 50],
+      [`http://${http1}`, /^the (server does not speak gRPC|connection was closed)/],
+      [`https://${http1}`, /^the server does not speak TLS/],
+      [
+        `https://${secure}`,
+        /^the server's certificate cannot be trusted: unable to get local issuer certificate$/,
+      ],
+      [`https://${secure}`, /client certificate|certificate required|connection was closed/, { caFile }],
+    ];
+  for (const [endpoint, reason, tls, timeoutMs = 60_000] of cases) {
+    const client = new MemberClient(endpoint, { tls, login: undefined, timeoutMs });
+    const error = await client.status().catch((thrown) => thrown);
+    client.close();
+    assert.match(error.details, reason);
+    assert.equal(error.message, `the request to ${endpoint} failed: ${error.details}`);
+    assert.doesNotMatch(error.message, /Resolution note|Last error|Deadline/);
+  }
+});
+
+test("discovery checks an IP address against the certificate, and does not send it as the TLS server name", async (t) => {
+  const { caFile, options } = await serverCertificate(t);
+  const sentName = Promise.withResolvers<unknown>();
+  // A client sends HTTP/2's preface only after it has accepted the certificate.
+  const server = createTlsServer(options, (socket) =>
+    socket.once("data", () => {
+      sentName.resolve(socket.servername);
+      socket.destroy();
+    }),
+  );
+  const client = new RegistryClient({
+    ...{ kind: "service", token: "t", endpoints: [await listening(t, server)], login: undefined },
+    ...{
+      dialTimeoutMs: 60_000,
+      requestTimeoutMs: 60_000,
+      keepaliveTimeMs: 60_000,
+      keepaliveTimeoutMs: 60_000,
+    },
+    ...{ usesTls: true, checksCertificate: true, caFile, certFile: "", keyFile: "" },
+  });
+  t.after(() => client.close());
+  const failure = client.get("a").catch((error: Error) => error.message);
+  assert.equal(await Promise.race([sentName.promise, failure]), "address.invalid");
+});
+
+const refusal = (text: string) => new RequestError("x", "member", { details: `etcdserver: ${text}` });
+const tokenOf = (headers: Headers) => headers["token"] ?? "";
+
+/** A member that accepts one token, or everybody while there is none. `anonymousText` is its error without a token. */
+function memberOf(token: string | undefined, anonymousText = "user name is empty", fallsBack = true) {
+  const member = { token, logins: 0, isWithoutQuorum: false };
+  const session = new Session([root], { fallsBack });
+  const authenticate = async () => {
+    member.logins++;
+    if (member.isWithoutQuorum) throw refusal("request timed out");
+    if (member.token === undefined) throw refusal("authentication is not enabled");
+    return { token: member.token };
+  };
+  const ask = (): Promise<string> =>
+    session.call(async (headers) => {
+      const shown = tokenOf(headers);
+      if (member.token === undefined || shown === member.token) return shown;
+      throw refusal(shown === "" ? anonymousText : "invalid auth token");
+    }, authenticate);
+  return { member, ask };
+}
+
+test("a token is kept until the member does not accept it any more", async () => {
+  const { member, ask } = memberOf("one");
+  assert.deepEqual([await ask(), await ask(), member.logins], ["one", "one", 1]);
+  member.token = "two";
+  assert.deepEqual([await ask(), await ask(), member.logins], ["two", "two", 2]);
+});
+
+test("authentication may be enabled and disabled meanwhile", async () => {
+  const { member, ask } = memberOf(undefined);
+  assert.deepEqual([await ask(), await ask(), member.logins], ["", "", 1]);
+  member.token = "one";
+  assert.equal(await ask(), "one");
+  member.token = undefined;
+  await ask();
+  assert.equal(member.logins, 2);
+});
+
+for (const text of ["user name not found", "permission denied"]) {
+  test(`a client certificate that stands in for the token and gets "${text}" leads to a login`, async () => {
+    const { member, ask } = memberOf(undefined, text);
+    await ask();
+    Object.assign(member, { token: "one", isWithoutQuorum: true });
+    await assert.rejects(ask(), /request timed out/);
+    member.isWithoutQuorum = false;
+    assert.equal(await ask(), "one");
+  });
+
+  test(`"${text}" with a token is the response itself`, async () => {
+    const session = new Session([root]);
+    let calls = 0;
+    const ask = async () => {
+      calls++;
+      throw refusal(text);
+    };
+    for (const expected of [1, 2]) {
+      await assert.rejects(
+        session.call(ask, async () => ({ token: "one" })),
+        new RegExp(text),
+      );
+      assert.equal(calls, expected);
+    }
+  });
+}
+
+test("sends requests without a token when the login fails, and reports why it failed", async () => {
+  const { member, ask } = memberOf("one");
+  member.isWithoutQuorum = true;
+  await assert.rejects(ask(), /request timed out/);
+  member.token = undefined;
+  assert.equal(await ask(), "");
+});
+
+test("without the fallback, a failed login never lets a client certificate stand in for the user", async () => {
+  const { member, ask } = memberOf(undefined, "user name is empty", false);
+  member.isWithoutQuorum = true;
+  await assert.rejects(ask(), /request timed out/);
+});
+
+test("the first login that a member accepts counts, and other errors end the search", async () => {
+  const logins = ["a", "b", "c"].map((name) => ({ name, password: name }));
+  const tried: string[] = [];
+  const accept = (error: RequestError) =>
+    new Session(logins).headers(async ({ name }) => {
+      tried.push(name);
+      if (name === "a") throw error;
+      return { token: `token of ${name}` };
+    });
+  const wrong = refusal("authentication failed, invalid user ID or password");
+  assert.deepEqual(await accept(wrong), { token: "token of b" });
+  await assert.rejects(accept(refusal("request timed out")), /request timed out/);
+  assert.deepEqual(tried, ["a", "b", "a"]);
 });

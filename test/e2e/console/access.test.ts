@@ -34,7 +34,7 @@ test("a call needs the token, the console's own host and origin, and --allow-wri
   const { url } = console;
   assert.match(console.running.stdout, /^http:\/\/127\.0\.0\.1:\d+\/\?token=[\w-]{32}\n$/);
   const early = await openPage(t, url);
-  await shows(early.getByRole("alert"), /cannot read from http:\/\/127\.0\.0\.1:\d+: connect ECONNREFUSED/);
+  await shows(early.getByRole("alert"), /cannot read from http:\/\/127\.0\.0\.1:\d+: connection refused/);
   const member = await startMember(t, { kind: "etcdlike", ports });
   await shows(early.locator("main"), /read-only[\s\S]*no problem was found/);
   for (const [name, text] of [

@@ -262,7 +262,7 @@ for (const kind of ["etcdlike", "etcd"] as const) {
       await shows(page.getByRole("alert"), new RegExp(`Revision ${before} has been compacted`));
       await goTo(page, "#/overview");
       await cluster.kill(cluster.member(0));
-      await shows(page.locator(".notice.warning"), /m0 does not respond: .*ECONNREFUSED/);
+      await shows(page.locator(".notice.warning"), /m0 does not respond: connection refused/);
       await cluster.kill(cluster.member(1));
       await shows(page.getByRole("alert"), /no leader, so it accepts no writes\. Not responding: m0, m1\./);
       await screenshot(page, `${kind} quorum`);

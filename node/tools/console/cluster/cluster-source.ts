@@ -16,7 +16,7 @@ import { services } from "../../../wire/services.ts";
 import { nameText } from "../accounts.ts";
 import type { Version } from "../calls.ts";
 import { CompactedError, type Source } from "../source.ts";
-import { Cluster, type ClusterOptions, hasStatus, reasonOf } from "./cluster.ts";
+import { Cluster, type ClusterOptions, hasStatus } from "./cluster.ts";
 import { Identity } from "./identity.ts";
 import { Monitor } from "./monitor.ts";
 
@@ -47,7 +47,7 @@ export class ClusterSource implements Source {
     ).catch((error: unknown) => {
       if (!(error instanceof RequestError)) throw error;
       const hint = error.details.includes("user name is empty") ? " Start the console with --user." : "";
-      throw new Error(`The console cannot read from ${place}: ${reasonOf(error)}.${hint}`);
+      throw new Error(`The console cannot read from ${place}: ${error.details}.${hint}`);
     });
     const hasUsage =
       response !== undefined || (await this.cluster.moveToAnyWith(services.usage.children, probe, stop));

@@ -82,11 +82,6 @@ export function hasStatus(error: unknown, status: string): error is RequestError
   return error instanceof RequestError && error.status === status;
 }
 
-/** Returns why a request failed, without the gRPC library's remarks. */
-export function reasonOf({ details }: RequestError): string {
-  return details.replace(/^No connection established. Last error: (Error: )?|\. Resolution note.*/g, "");
-}
-
 function isMemberFault(error: unknown): boolean {
   if (!(error instanceof RequestError)) return false;
   return ["UNAVAILABLE", "DEADLINE_EXCEEDED"].includes(error.status) || error.details.includes("learner");

@@ -10,7 +10,7 @@ import { services } from "../../../wire/services.ts";
 import { nameText } from "../accounts.ts";
 import type { MemberRow, Overview, Sample } from "../calls.ts";
 import { problemsOf } from "../problems.ts";
-import { type Cluster, reasonOf } from "./cluster.ts";
+import type { Cluster } from "./cluster.ts";
 import type { Identity } from "./identity.ts";
 import { fetchMetrics, type MemberMetrics, type Rates, ratesBetween } from "./member-metrics.ts";
 
@@ -113,7 +113,7 @@ export class Monitor {
         return { ...failed, error: "", note: `${endpoint} shows its status to the root role only.` };
       return {
         ...failed,
-        error: nameText(reasonOf(error)),
+        error: nameText(error.details),
         note: undefined,
       };
     }

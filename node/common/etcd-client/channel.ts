@@ -1,0 +1,167 @@
+// The one etcd client of the project: the tools, discovery and the operator all connect through this channel. It sends
+// requests to one member, of etcdlike or of etcd, and knows no messages. session.ts adds the login, and member-client.ts
+// combines both with the member's codecs. Tested here against a small gRPC server, and in test/e2e against real members.
+
+import { isIP } from "node:net";
+import { Readable, type Writable } from "node:stream";
+import { checkServerIdentity, type SecureContext, type SecureContextOptions } from "node:tls";
+import { type ChannelOptions, Client, credentials, Metadata } from "@grpc/grpc-js";
+import { readCertificates, secureContextOf } from "../../lib/pem-files.ts";
+import { RequestError } from "./request-error.ts";
+
+export interface MemberTls {
+  /** Without a CA here or in `pem`, Node's default CAs are trusted. */
+  readonly caFile?: string | undefined;
+  /** The files of a client certificate and its key. Set both or neither. */
+  readonly certFile?: string | undefined;
+  readonly keyFile?: string | undefined;
+  /** The flags by which errors name the three files. */
+  readonly flags?: readonly [ca: string, cert: string, key: string];
+  /** Certificates that are already in memory. The files take precedence. */
+  readonly pem?: Pick<SecureContextOptions, "ca" | "cert" | "key">;
+  /** The name that the server's certificate must have, if it is not the endpoint's host. */
+  readonly serverName?: string;
+  /** Accepts any server certificate. */
+  readonly skipsVerification?: boolean;
+}
+
+export interface ChannelSettings {
+  /** Applies to https endpoints only. */
+  readonly tls: MemberTls | undefined;
+  /** The time between pings (default 30 s), and how long a ping may wait for its response (default 20 s). */
+  readonly keepalive?: { readonly timeMs: number; readonly timeoutMs: number };
+  readonly options?: ChannelOptions;
+}
+
+export interface MethodOf<Request, Response> {
+  readonly path: string;
+  readonly request: { encode(request: Request): Uint8Array };
+  readonly response: { decode(bytes: Uint8Array): Response };
+}
+
+export type Headers = Readonly<Record<string, string>>;
+
+export class Channel {
+  readonly #endpoint: string;
+  readonly #client: Client;
+
+  /** `endpoint` is http(s)://HOST:PORT. Throws an Error for another form, and when a certificate cannot be read. */
+  constructor(endpoint: string, { tls, keepalive, options }: ChannelSettings) {
+    const [, scheme, host = "", port] = /^(https?):\/\/([^/]+):(\d+)$/.exec(endpoint) ?? [];
+    if (scheme === undefined)
+      throw new Error(`invalid endpoint "${endpoint}": expected http://HOST:PORT or https://HOST:PORT`);
+    const serverName = tls?.serverName ?? host.replace(/^\[(.*)\]$/, "$1");
+    // The library always sends a TLS server name, and RFC 6066 does not allow an IP address there.
+    const sentName = isIP(serverName) === 0 ? tls?.serverName : "address.invalid";
+    const security =
+      scheme === "http"
+        ? credentials.createInsecure()
+        : credentials.createFromSecureContext(contextOf(tls), {
+            rejectUnauthorized: tls?.skipsVerification !== true,
+            checkServerIdentity: (_, certificate) => checkServerIdentity(serverName, certificate),
+          });
+    this.#endpoint = endpoint;
+    this.#client = new Client(`${host}:${port}`, security, {
+      ...(scheme === "https" && sentName !== undefined && { "grpc.ssl_target_name_override": sentName }),
+      "grpc.keepalive_time_ms": keepalive?.timeMs ?? 30_000,
+      "grpc.keepalive_timeout_ms": keepalive?.timeoutMs ?? 20_000,
+      // A member that is back is noticed soon, however long it was away.
+      "grpc.max_reconnect_backoff_ms": 3_000,
+      // A message can hold a request of any size that the member accepts.
+      "grpc.max_receive_message_length": -1,
+      // Behind a Service, a new client must get a new connection to have a chance of reaching another member.
+      "grpc.use_local_subchannel_pool": 1,
+      ...options,
+    });
+  }
+
+  /** Rejects with a RequestError, also when `stop` is aborted. */
+  unary<Request, Response>(
+    method: MethodOf<Request, Response>,
+    request: Request,
+    {
+      headers = {},
+      timeoutMs,
+      stop,
+    }: { headers?: Headers; timeoutMs: number; stop?: AbortSignal | undefined },
+  ): Promise<Response> {
+    return new Promise((resolve, reject) => {
+      const call = this.#client.makeUnaryRequest(
+        method.path,
+        (bytes: Uint8Array) => Buffer.from(bytes),
+        (bytes: Buffer) => method.response.decode(bytes),
+        method.request.encode(request),
+        Metadata.fromHttp2Headers(headers),
+        { deadline: Date.now() + timeoutMs },
+        (error, response) => {
+          release();
+          if (error === null && response !== undefined) resolve(response);
+          else
+            reject(
+              new RequestError(method.path, this.#endpoint, stop?.aborted ? stop.reason : error, timeoutMs),
+            );
+        },
+      );
+      const release = cancelOn(stop, call);
+    });
+  }
+
+  /** Yields the responses until the stream ends. `more` has the further requests. Rejects as `unary` does. */
+  async *stream<Request, Response>(
+    method: MethodOf<Request, Response>,
+    request: Request,
+    {
+      headers,
+      stop,
+      more,
+    }: { headers: Headers; stop: AbortSignal; more: AsyncIterable<Request> | Iterable<Request> },
+  ): AsyncGenerator<Response> {
+    const stream = this.#client.makeBidiStreamRequest(
+      method.path,
+      (one: Request) => Buffer.from(method.request.encode(one)),
+      (bytes: Buffer) => method.response.decode(bytes),
+      Metadata.fromHttp2Headers(headers),
+    );
+    stream.write(request);
+    const requests = Readable.from(more);
+    requests.pipe(stream as Writable);
+    // The cancellation is an error event, which may come after the last read.
+    stream.on("error", () => {});
+    const release = cancelOn(stop, stream);
+    try {
+      for await (const response of stream) yield response as Response;
+    } catch (error) {
+      throw new RequestError(method.path, this.#endpoint, stop.aborted ? stop.reason : error);
+    } finally {
+      release();
+      requests.destroy();
+      stream.cancel();
+    }
+  }
+
+  close(): void {
+    this.#client.close();
+  }
+}
+
+/** Creates the TLS context of a client. Throws an Error that names the flag of a file that cannot be used. */
+export function contextOf(tls: MemberTls = {}): SecureContext {
+  const { caFile, certFile, keyFile, pem, flags: [ca, cert, key] = ["cacert", "cert", "key"] } = tls;
+  if ((certFile === undefined) !== (keyFile === undefined))
+    throw new Error(`--${cert} and --${key} must be set together`);
+  const pair =
+    certFile === undefined || keyFile === undefined
+      ? undefined
+      : { certificate: { flag: cert, path: certFile }, key: { flag: key, path: keyFile } };
+  const trusted = caFile === undefined ? pem?.ca : readCertificates({ flag: ca, path: caFile });
+  // As in Go, every CA certificate is a trust anchor, also an intermediate without its root.
+  return secureContextOf(pair, { ...pem, ca: trusted, allowPartialTrustChain: true });
+}
+
+/** Returns the function that removes the listener. */
+function cancelOn(stop: AbortSignal | undefined, call: { cancel(): void }): () => void {
+  const cancel = () => call.cancel();
+  if (stop?.aborted === true) queueMicrotask(cancel);
+  stop?.addEventListener("abort", cancel);
+  return () => stop?.removeEventListener("abort", cancel);
+}

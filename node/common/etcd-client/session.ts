@@ -1,0 +1,105 @@
+// Authenticates at a member, and keeps the token as long as the member accepts it.
+
+import type { Headers } from "./channel.ts";
+import { RequestError } from "./request-error.ts";
+
+export const notEnabled = "etcdserver: authentication is not enabled";
+export const wrongLogin = "etcdserver: authentication failed, invalid user ID or password";
+/** A member rejects a request with these errors before the request has any effect. */
+const staleTokenTexts = [
+  "etcdserver: user name is empty",
+  "etcdserver: invalid auth token",
+  "etcdserver: revision of auth store is old",
+];
+/** Without a token, a member takes the common name of the client certificate for the user, and may reject that one. */
+const wrongCertificateTexts = ["etcdserver: user name not found", "etcdserver: permission denied"];
+
+export interface Login {
+  readonly name: string;
+  readonly password: string;
+}
+
+/** Sends the Authenticate request. Rejects with a RequestError. */
+export type Authenticate = (login: Login) => Promise<{ readonly token: string }>;
+
+export class Session {
+  readonly #logins: readonly Login[];
+  readonly #fallsBack: boolean;
+  /** Undefined until the member has responded to a login. It has no token while authentication is not enabled. */
+  #headers: Headers | undefined;
+  #user: string | undefined;
+
+  /**
+   * The first of `logins` that the member accepts counts. With `fallsBack`, a request is sent without a token when the login
+   * fails: nobody can authenticate without a quorum, but a client certificate may be enough for the request.
+   */
+  constructor(logins: readonly Login[], { fallsBack = false } = {}) {
+    this.#logins = logins;
+    this.#fallsBack = fallsBack;
+  }
+
+  /** The user whose token is kept; undefined while none is needed. */
+  get user(): string | undefined {
+    return this.#user;
+  }
+
+  get token(): string | undefined {
+    return this.#headers?.["token"];
+  }
+
+  /** The next request authenticates again. */
+  reset(): void {
+    this.#headers = undefined;
+    this.#user = undefined;
+  }
+
+  /** Calls `send` with the token. If the member no longer accepts that, it authenticates again and repeats the call once. */
+  async call<T>(send: (headers: Headers) => Promise<T>, authenticate: Authenticate): Promise<T> {
+    if (this.#logins.length === 0) return send({});
+    let headers: Headers;
+    try {
+      headers = await this.headers(authenticate);
+    } catch (failure) {
+      return this.#withoutToken(send, failure);
+    }
+    try {
+      return await send(headers);
+    } catch (error) {
+      const text = detailsOf(error);
+      if (!("token" in headers ? staleTokenTexts.includes(text) : needsToken(text))) throw error;
+    }
+    this.reset();
+    return this.headers(authenticate).then(send, (failure) => this.#withoutToken(send, failure));
+  }
+
+  /** Authenticates unless that was done before. Rejects with the last login's error if the member accepts none. */
+  async headers(authenticate: Authenticate): Promise<Headers> {
+    for (const login of this.#logins) {
+      if (this.#headers !== undefined) break;
+      try {
+        this.#headers = { token: (await authenticate(login)).token };
+        this.#user = login.name;
+      } catch (error) {
+        if (detailsOf(error) === notEnabled) this.#headers = {};
+        else if (detailsOf(error) !== wrongLogin || login === this.#logins.at(-1)) throw error;
+      }
+    }
+    return this.#headers ?? {};
+  }
+
+  async #withoutToken<T>(send: (headers: Headers) => Promise<T>, failure: unknown): Promise<T> {
+    if (!this.#fallsBack) throw failure;
+    return send({}).catch((error: unknown) => {
+      throw needsToken(detailsOf(error)) ? failure : error;
+    });
+  }
+}
+
+/** Whether a request that had no token and got this error may succeed with one. */
+export function needsToken(details: string): boolean {
+  return staleTokenTexts.includes(details) || wrongCertificateTexts.includes(details);
+}
+
+function detailsOf(error: unknown): string {
+  return error instanceof RequestError ? error.details : "";
+}
