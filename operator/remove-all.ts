@@ -2,7 +2,7 @@
 // chart runs it before it deletes the definitions and the operator itself, after which nobody would take finalizers off.
 import { archiveFinalizer, memberFinalizer, migrationFinalizer, snapshotFinalizer } from "./api/group.ts";
 import { isAnother, isStatus, type KubeClient, patchTypes } from "./kube/client.ts";
-import { type KubeObject, kinds, type Resource, resourcePath } from "./kube/objects.ts";
+import { deleteOptionsOf, type KubeObject, kinds, type Resource, resourcePath } from "./kube/objects.ts";
 import { type Clock, pause } from "./lib/clock.ts";
 import type { Logger } from "./lib/log.ts";
 
@@ -100,10 +100,8 @@ async function remove(
 ): Promise<void> {
   const { namespace, name, uid } = object.metadata;
   log.info("deleting", { kind: resource.kind, namespace, name });
-  const preconditions = { uid };
-  const body = { apiVersion: "v1", kind: "DeleteOptions", propagationPolicy: "Background", preconditions };
   const path = resourcePath(resource, { namespace, name });
-  await unlessAnother(() => client.request({ method: "DELETE", path, body }));
+  await unlessAnother(() => client.request({ method: "DELETE", path, body: deleteOptionsOf(uid) }));
 }
 
 async function release({ client, log }: RemoveAllPorts, { resource, object }: Found): Promise<void> {

@@ -1,5 +1,6 @@
 // The spec of EtcdLikeCluster: what a user declares.
 
+import type * as k8s from "../lib/manifests.ts";
 import { authSpec } from "./auth-spec.ts";
 import { backupSpec } from "./backup-spec.ts";
 import { bootstrapSpec } from "./bootstrap-spec.ts";
@@ -133,7 +134,7 @@ const access = object(
     }),
     peers: optional(
       list(
-        passedOn(
+        passedOn<k8s.NetworkPolicyPeer>(
           "A podSelector, namespaceSelector or ipBlock, in the same format as an ingress from entry of a " +
             "NetworkPolicy.",
         ),

@@ -1,9 +1,11 @@
 // Makes what a decision about certificates demands. The key of an authority is read here and goes nowhere else.
+
 import { annotations, labels } from "../api/group.ts";
 import { fieldManager, isStatus, type KubeClient, patchTypes } from "../kube/client.ts";
 import { kinds, type OwnerReference, resourcePath } from "../kube/objects.ts";
 import { nameTaken } from "../kube/refusal.ts";
 import { must, never } from "../lib/assert.ts";
+import type * as k8s from "../lib/manifests.ts";
 import { secondTime } from "../lib/time.ts";
 import { namesNoteOf } from "../model/certificates.ts";
 import type { Plane } from "../model/names.ts";
@@ -189,12 +191,13 @@ async function create(
     annotations: notes,
     ownerReferences: [owner],
   };
+  const secretFields: k8s.Secret = { apiVersion: "v1", kind: "Secret", type: "kubernetes.io/tls", metadata };
   try {
     await client.request({
       method: "POST",
       path: resourcePath(kinds.secret, { namespace }),
       query: { fieldManager },
-      body: { apiVersion: "v1", kind: "Secret", type: "kubernetes.io/tls", metadata, data: encoded(data) },
+      body: { ...secretFields, data: encoded(data) },
     });
     return true;
   } catch (error) {

@@ -1,10 +1,12 @@
 // Runs of defragmentation: their objects, and the call to a member.
+
 import type { DefragStatus } from "../api/defrag.ts";
 import { apiVersion, labels, resources } from "../api/group.ts";
 import type { KubeClient } from "../kube/client.ts";
-import { kinds, resourcePath } from "../kube/objects.ts";
+import { type KubeObject, kinds, resourcePath } from "../kube/objects.ts";
 import { must } from "../lib/assert.ts";
 import type { Members } from "../member/port.ts";
+import type { Defrag } from "../model/objects.ts";
 import type { Observation } from "../model/observation.ts";
 import type { Action } from "./decide/action.ts";
 import { withOutcome } from "./decide/defragment.ts";
@@ -14,7 +16,7 @@ import { ifThere, type Outcome, patch } from "./requests.ts";
 export function defragObject(
   { cluster }: Observation,
   { name, spec }: Action & { kind: "CreateDefrag" },
-): { readonly [key: string]: unknown } {
+): Defrag & KubeObject {
   const { namespace, uid } = cluster.metadata;
   return {
     apiVersion,

@@ -1,8 +1,7 @@
 // Performs the actions that only a migration needs.
 import { annotations as notes } from "../api/group.ts";
-import type { Json } from "../api/schema.ts";
 import { fieldManager, isAnother, isStatus, type KubeClient } from "../kube/client.ts";
-import { type KubeObject, kinds, resourcePath } from "../kube/objects.ts";
+import { kinds, resourcePath } from "../kube/objects.ts";
 import { must, never } from "../lib/assert.ts";
 import { secondTime } from "../lib/time.ts";
 import type { Observation } from "../model/observation.ts";
@@ -11,8 +10,6 @@ import { checkPodOf, sourceSnapshotOf } from "../render/migration.ts";
 import { aliasServiceOf } from "../render/objects.ts";
 import type { Action } from "./decide/action.ts";
 import { create, done, type Outcome, patch } from "./requests.ts";
-
-type JsonObject = { readonly [key: string]: Json };
 
 export async function actOnMigration(
   client: KubeClient,
@@ -62,12 +59,12 @@ function takeOverOf(
     observation,
     must(alias, "a Service that is taken over is an alias", { name }),
   );
-  const { selector, ports } = wanted["spec"] as JsonObject;
+  const { selector, ports } = wanted.spec;
   const found = must(objects[`Service/${name}`], "a Service that is taken over was observed", {
     name,
   }).content;
-  const before = Object.keys((found["spec"] as JsonObject)["selector"] ?? {});
-  const { labels, annotations } = (wanted as unknown as KubeObject).metadata;
+  const before = Object.keys(found.spec?.selector ?? {});
+  const { labels, annotations } = wanted.metadata;
   return {
     metadata: {
       uid,
@@ -82,7 +79,7 @@ function takeOverOf(
       ownerReferences: [ownerOf(cluster)],
     },
     spec: {
-      selector: { ...Object.fromEntries(before.map((key) => [key, null])), ...(selector as JsonObject) },
+      selector: { ...Object.fromEntries(before.map((key) => [key, null])), ...selector },
       ports,
     },
   };

@@ -1,56 +1,46 @@
 // Services, disruption budgets and network policies: only ever those that the operator made.
 
 import { annotations, labels } from "../api/group.ts";
-import type { Json } from "../api/schema.ts";
 import { fieldManager, isAnother, isStatus, type KubeClient, patchTypes } from "../kube/client.ts";
-import { appliedResourceOf, type KubeObject, kinds, resourcePath } from "../kube/objects.ts";
+import { appliedResourceOf, type KubeObject, kinds, listByName, resourcePath } from "../kube/objects.ts";
 import { refusalOf } from "../kube/refusal.ts";
 import type { Clock } from "../lib/clock.ts";
+import type * as k8s from "../lib/manifests.ts";
 import { secondTime } from "../lib/time.ts";
 import type { Observation } from "../model/observation.ts";
 import { sliceNameOf } from "../render/aliases.ts";
 import { claimOf } from "../render/objects.ts";
-import { recreateAlias, recreationTextOf, type Service } from "./deleted-alias.ts";
-import { done, ifThere, listByName, type Outcome, remove } from "./requests.ts";
-
-type JsonObject = { readonly [key: string]: Json };
+import { recreateAlias, recreationTextOf } from "./deleted-alias.ts";
+import { done, ifThere, type Outcome, remove } from "./requests.ts";
 
 /** Takes the name first, which fails where somebody has it, and then applies the rest to what it made. */
 export async function createObject(
   { client, clock }: { readonly client: KubeClient; readonly clock: Clock },
   observation: Observation,
-  object: JsonObject,
+  object: k8s.AppliedObject,
 ): Promise<Outcome> {
-  const { resource, metadata } = placeOf(object);
-  const take = (body: JsonObject) =>
-    client.request({
-      method: "POST",
-      path: resourcePath(resource, { namespace: metadata.namespace }),
-      query: { fieldManager },
-      body,
-    });
-  const claim = (spec: JsonObject = {}) => {
-    const bodyOf = (options = {}) => {
-      const body = claimOf(object, options);
-      return body["spec"] === undefined
-        ? body
-        : { ...body, spec: { ...(body["spec"] as JsonObject), ...spec } };
+  const { metadata } = object;
+  const resource = appliedResourceOf(object.kind);
+  const path = resourcePath(resource, { namespace: metadata.namespace });
+  const claim = (spec: k8s.ServiceSpec = {}) => {
+    const post = (withLabels: boolean) => {
+      const minimal = claimOf(object, { withLabels });
+      const body = "spec" in minimal ? { ...minimal, spec: { ...minimal.spec, ...spec } } : minimal;
+      return client.request({ method: "POST", path, query: { fieldManager }, body }) as Promise<k8s.Service>;
     };
-    return take(bodyOf()).catch((error: unknown) => {
-      // It may be about labels, which would come a moment later.
+    return post(false).catch((error: unknown) => {
+      // An admission policy may require the labels, which would otherwise be applied a moment later.
       const { reason = "" } = refusalOf(error) ?? {};
       if (!["PolicyRefused", "WebhookRefused"].includes(reason)) throw error;
-      return take(bodyOf({ withLabels: true }));
-    }) as Promise<Service>;
+      return post(true);
+    });
   };
-  const before =
-    resource === kinds.service
-      ? observation.cluster.status?.aliases?.find(({ name }) => name === metadata.name)
-      : undefined;
+  const before = observation.cluster.status?.aliases?.find(({ name }) => name === metadata.name);
+  const isAlias = object.kind === "Service" && before !== undefined;
   try {
-    const made = await (before === undefined ? claim() : recreateAlias(clock, object, before, claim));
+    const made = await (isAlias ? recreateAlias(clock, object, before, claim) : claim());
     const outcome = await applyObject(client, observation, object, made.metadata.uid ?? "");
-    if (before === undefined || outcome.kind !== "Done") return outcome;
+    if (!isAlias || outcome.kind !== "Done") return outcome;
     return {
       kind: "Done",
       warning: { reason: "ServiceRecreated", message: recreationTextOf(object, before, made) },
@@ -66,10 +56,11 @@ export async function createObject(
 export async function applyObject(
   client: KubeClient,
   { nowMs }: Observation,
-  object: JsonObject,
+  object: k8s.AppliedObject,
   uid: string,
 ): Promise<Outcome> {
-  const { resource, metadata } = placeOf(object);
+  const { metadata } = object;
+  const resource = appliedResourceOf(object.kind);
   const notes = { ...metadata.annotations, [annotations.writtenAt]: secondTime(nowMs) };
   try {
     await client.request({
@@ -99,10 +90,4 @@ export async function deleteAlias(
     await ifThere(remove(client, resourcePath(kinds.endpointSlice, at), slice.metadata.uid));
   }
   return ifThere(remove(client, resourcePath(kinds.service, { namespace, name }), uid));
-}
-
-function placeOf(object: JsonObject) {
-  const { kind, metadata } = object as unknown as KubeObject;
-  const resource = appliedResourceOf(kind);
-  return { resource, metadata };
 }

@@ -10,11 +10,12 @@ import {
   resources,
 } from "../api/group.ts";
 import type { KubeClient } from "../kube/client.ts";
-import { appliedKinds, kinds, type Resource, resourcePath } from "../kube/objects.ts";
+import { appliedKinds, type KubeObject, kinds, type Resource, resourcePath } from "../kube/objects.ts";
 import { must, never } from "../lib/assert.ts";
 import { canonical } from "../lib/canonical.ts";
 import { type Endpoint, MemberError, type Members } from "../member/port.ts";
 import { type AuthChange, passwordKeyOf, rootUser } from "../model/accounts.ts";
+import type { Member } from "../model/objects.ts";
 import type { Observation, Orphan } from "../model/observation.ts";
 import { memberLabelsOf, ownerOf } from "../model/owner.ts";
 import { copyNameOf } from "../model/secret-copies.ts";
@@ -269,7 +270,7 @@ function passwordFor({ passwords }: Observation, change: AuthChange): string | u
 function memberObject(
   { cluster }: Observation,
   { name, spec }: Action & { kind: "CreateMember" },
-): { readonly [key: string]: unknown } {
+): Member & KubeObject {
   const { namespace } = cluster.metadata;
   return {
     apiVersion,

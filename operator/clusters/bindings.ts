@@ -1,8 +1,10 @@
 // Reads and writes binding Secrets.
+
 import { annotations, labels } from "../api/group.ts";
 import type { KubeClient } from "../kube/client.ts";
 import { kinds, resourcePath } from "../kube/objects.ts";
 import { must } from "../lib/assert.ts";
+import type * as k8s from "../lib/manifests.ts";
 import {
   type BindingPlace,
   type Bindings,
@@ -14,7 +16,7 @@ import type { Observation } from "../model/observation.ts";
 import { ownerIn, ownerOf, secretLabelsOf } from "../model/owner.ts";
 import { wantedBindingsOf } from "../render/binding.ts";
 import { create, ifThere, type Outcome, patch, remove } from "./requests.ts";
-import { type Secret, textOf } from "./secrets.ts";
+import { encodeData, type Secret, textOf } from "./secrets.ts";
 
 // Stored objects never change, and a cluster may have a thousand of these.
 const known = new WeakMap<Secret, Entries>();
@@ -50,12 +52,7 @@ export function writeBinding(
     wantedBindingsOf(observation).find(isHere),
     "a binding that is written is wanted",
   );
-  const data = Object.fromEntries(
-    Object.entries(must(entries, "a binding is written once its entries are known")).map(([key, text]) => [
-      key,
-      Buffer.from(text, "utf8").toString("base64"),
-    ]),
-  );
+  const data = encodeData(must(entries, "a binding is written once its entries are known"));
   const uid = bindings?.existing.find(isHere)?.uid;
   if (uid !== undefined) {
     const removed = Object.fromEntries(bindingKeys.map((key) => [key, null]));
@@ -73,7 +70,7 @@ export function writeBinding(
         labels: secretLabelsOf(cluster),
         ownerReferences: [user === undefined ? ownerOf(cluster) : ownerIn("user", user)],
       };
-  const secret = {
+  const secret: k8s.Secret = {
     apiVersion: "v1",
     kind: "Secret",
     type: bindingType,

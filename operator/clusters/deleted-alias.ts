@@ -1,32 +1,23 @@
 // Gives an alias Service that somebody has deleted the addresses that status.aliases has recorded.
-import type { AliasStatus } from "../api/cluster-status.ts";
-import type { Json } from "../api/schema.ts";
-import { isStatus } from "../kube/client.ts";
-import type { KubeObject } from "../kube/objects.ts";
-import { type Clock, pause } from "../lib/clock.ts";
 
-type JsonObject = { readonly [key: string]: Json };
+import type { AliasStatus } from "../api/cluster-status.ts";
+import { isStatus } from "../kube/client.ts";
+import { type Clock, pause } from "../lib/clock.ts";
+import type * as k8s from "../lib/manifests.ts";
 
 const retriesMax = 6;
 const retryMs = 250;
 
-export interface Service extends KubeObject {
-  readonly spec: {
-    readonly clusterIPs?: readonly string[];
-    readonly ports?: readonly { readonly nodePort?: number }[];
-  };
-}
-
 /** Creates the Service with as many of its addresses as are free. `claim` creates it with further fields in its spec. */
 export async function recreateAlias(
   clock: Clock,
-  object: JsonObject,
+  object: k8s.Service,
   before: AliasStatus,
-  claim: (spec?: JsonObject) => Promise<Service>,
-): Promise<Service> {
+  claim: (spec?: k8s.ServiceSpec) => Promise<k8s.Service>,
+): Promise<k8s.Service> {
   const specs = formerSpecsOf(object, before);
   // The addresses of a deleted Service become free a moment after the Service is gone.
-  const retries = specs.slice(0, 1).flatMap((best) => Array<JsonObject>(retriesMax).fill(best));
+  const retries = specs.slice(0, 1).flatMap((best) => Array<k8s.ServiceSpec>(retriesMax).fill(best));
   for (const spec of [...retries, ...specs]) {
     try {
       return await claim(spec);
@@ -42,26 +33,26 @@ export async function recreateAlias(
  * Returns the fields that give a deleted alias its addresses again, best first. A load balancer is only created if the spec
  * asks for it, because the annotations and source ranges that kept the old one private are gone.
  */
-function formerSpecsOf(object: JsonObject, { clusterIPs, nodePort }: AliasStatus): readonly JsonObject[] {
-  const { type, clusterIP, ports } = object["spec"] as JsonObject;
+function formerSpecsOf(
+  object: k8s.Service,
+  { clusterIPs, nodePort }: AliasStatus,
+): readonly k8s.ServiceSpec[] {
+  const { type, clusterIP, ports = [] } = object.spec;
   if (clusterIP === "None" || clusterIPs[0] === "None") return [];
   const ipFamilyPolicy = clusterIPs.length > 1 ? "PreferDualStack" : "SingleStack";
   const address = { clusterIP: clusterIPs[0] ?? "", clusterIPs, ipFamilyPolicy };
   if (nodePort === undefined || type === "ClusterIP") return [address];
-  const exposed = {
-    type: "NodePort",
-    ports: (ports as readonly JsonObject[]).map((one) => ({ ...one, nodePort })),
-  };
+  const exposed = { type: "NodePort", ports: ports.map((one) => ({ ...one, nodePort })) };
   return [{ ...address, ...exposed }, { ...address, type: "NodePort" }, exposed, { type: "NodePort" }];
 }
 
 /** Says which addresses the new Service has kept. */
-export function recreationTextOf(object: JsonObject, before: AliasStatus, { spec }: Service): string {
+export function recreationTextOf(object: k8s.Service, before: AliasStatus, { spec }: k8s.Service): string {
   const changeOf = (what: string, old: unknown, now: unknown = "none") => {
     if (old === undefined) return [];
     return [`${old}` === `${now}` ? `kept its ${what} ${old}` : `changed its ${what} from ${old} to ${now}`];
   };
-  const isLost = before.type === "LoadBalancer" && (object["spec"] as JsonObject)["type"] === undefined;
+  const isLost = before.type === "LoadBalancer" && object.spec.type === undefined;
   const changes = [
     ...changeOf("cluster IP", before.clusterIPs, spec.clusterIPs),
     ...changeOf("node port", before.nodePort, spec.ports?.[0]?.nodePort),

@@ -1,7 +1,9 @@
 // Secrets with passwords: those of a cluster's own users, read by name, and made where they are missing.
+
 import { group, instanceLabel, labels, operatorUser, resources } from "../api/group.ts";
 import { fieldManager, isStatus, type KubeClient } from "../kube/client.ts";
 import { kinds, resourcePath } from "../kube/objects.ts";
+import type * as k8s from "../lib/manifests.ts";
 import {
   credentialsRefOf,
   hasOperatorUser,
@@ -18,7 +20,7 @@ import type { Cluster, User } from "../model/objects.ts";
 import type { Login } from "../model/observation.ts";
 import { ownerIn, ownerOf, secretLabelsOf } from "../model/owner.ts";
 import { done, type Outcome } from "./requests.ts";
-import { type Secret, textOf } from "./secrets.ts";
+import { encodeData, type Secret, textOf } from "./secrets.ts";
 
 /** bcrypt takes no more of a password. */
 const passwordBytesMax = 72;
@@ -114,7 +116,6 @@ export async function makeSecret(
   const isKept = user === rootUser && spec.storage.reclaimPolicy !== "Delete";
   const marks = secretLabelsOf(cluster);
   const { [instanceLabel]: _, ...withoutInstance } = marks;
-  const encoded = (text: string) => Buffer.from(text, "utf8").toString("base64");
   try {
     await client.request({
       method: "POST",
@@ -130,8 +131,8 @@ export async function makeSecret(
           labels: isKept ? withoutInstance : marks,
           ownerReferences: isKept ? [] : [ownerReference],
         },
-        data: { [loginKeys.name]: encoded(user), [loginKeys.password]: encoded(password) },
-      },
+        data: encodeData({ [loginKeys.name]: user, [loginKeys.password]: password }),
+      } satisfies k8s.Secret,
     });
     return done;
   } catch (error) {

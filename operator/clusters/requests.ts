@@ -1,7 +1,13 @@
 // Changes of objects, so that doing one again, or too late, changes nothing more.
 import { annotations, labels } from "../api/group.ts";
 import { fieldManager, isStatus, type KubeClient, patchTypes } from "../kube/client.ts";
-import { type KubeObject, type Resource, resourcePath } from "../kube/objects.ts";
+import {
+  deleteOptionsOf,
+  type KubeObject,
+  listByName,
+  type Resource,
+  resourcePath,
+} from "../kube/objects.ts";
 import { nameTaken } from "../kube/refusal.ts";
 import { amountOf } from "../lib/quantity.ts";
 import type { VolumeClaim } from "./state.ts";
@@ -21,10 +27,9 @@ export async function create(
   client: KubeClient,
   resource: Resource,
   namespace: string,
-  body: unknown,
+  body: KubeObject,
   query: Readonly<Record<string, string>> = {},
 ): Promise<Outcome> {
-  const wanted = body as KubeObject;
   try {
     await client.request({
       method: "POST",
@@ -35,7 +40,7 @@ export async function create(
   } catch (error) {
     if (!(isStatus(error, 409) && error.reason === "AlreadyExists")) throw error;
     // Names of ours are never given out twice: made by an attempt whose answer was lost.
-    await recognize(client, resource, namespace, wanted);
+    await recognize(client, resource, namespace, body);
   }
   return done;
 }
@@ -73,20 +78,6 @@ function isSame({ metadata: found }: KubeObject, { metadata: wanted }: KubeObjec
   return found.annotations?.[mark] === wanted.annotations?.[mark];
 }
 
-/** Reads an object with a list request, which needs no permission to get. */
-export async function listByName<T>(
-  client: KubeClient,
-  resource: Resource,
-  { namespace, name }: Pick<KubeObject["metadata"], "namespace" | "name">,
-): Promise<readonly T[]> {
-  const { items } = (await client.request({
-    method: "GET",
-    path: resourcePath(resource, { namespace }),
-    query: { fieldSelector: `metadata.name=${name}` },
-  })) as { readonly items: readonly T[] };
-  return items;
-}
-
 export async function patch(client: KubeClient, path: string, body: unknown): Promise<Outcome> {
   await client.request({
     method: "PATCH",
@@ -99,16 +90,7 @@ export async function patch(client: KubeClient, path: string, body: unknown): Pr
 }
 
 export async function remove(client: KubeClient, path: string, uid?: string): Promise<Outcome> {
-  await client.request({
-    method: "DELETE",
-    path,
-    body: {
-      apiVersion: "v1",
-      kind: "DeleteOptions",
-      propagationPolicy: "Background",
-      ...(uid === undefined ? {} : { preconditions: { uid } }),
-    },
-  });
+  await client.request({ method: "DELETE", path, body: deleteOptionsOf(uid) });
   return done;
 }
 

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { must } from "../lib/assert.ts";
 import type { Observation } from "../model/observation.ts";
-import { objectKey, renderedObjects } from "../render/objects.ts";
+import { renderedObjects } from "../render/objects.ts";
 import { decide } from "./decide/decide.ts";
 import { observationOf, type Situation } from "./decide/testing/situation.ts";
 import { givenSecretFactOf } from "./secrets.ts";
@@ -43,9 +43,9 @@ test("an image outside of the allowed repositories is not started", () => {
 function policyOf(observation: Observation): unknown {
   const objects = renderedObjects(observation, 3).map(({ object }) => object);
   return must(
-    objects.find((object) => objectKey(object).startsWith("NetworkPolicy/")),
+    objects.find((object) => object.kind === "NetworkPolicy"),
     "there is a policy",
-  )["spec"];
+  ).spec;
 }
 
 function reach(situation: Situation): readonly [string | undefined, string] {

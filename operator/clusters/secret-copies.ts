@@ -1,7 +1,9 @@
 // Reads and writes the copies of model/secret-copies.ts. decide/secret-copies.ts decides when one is written.
+
 import { annotations } from "../api/group.ts";
 import type { KubeClient } from "../kube/client.ts";
 import { kinds, resourcePath } from "../kube/objects.ts";
+import type * as k8s from "../lib/manifests.ts";
 import { namedCredentialsOf, rootUser } from "../model/accounts.ts";
 import { loginKeys } from "../model/names.ts";
 import type { Cluster } from "../model/objects.ts";
@@ -16,7 +18,7 @@ import {
 import { publicKeyIn } from "./jwt.ts";
 import { loginOf, loginType } from "./passwords.ts";
 import { create, ifThere, type Outcome, patch } from "./requests.ts";
-import { ownerProblemOf, type Secret, textOf } from "./secrets.ts";
+import { encodeData, ownerProblemOf, type Secret, textOf } from "./secrets.ts";
 
 export function originalNameOf({ metadata }: Secret): string | undefined {
   return metadata.annotations?.[annotations.copyOf];
@@ -96,18 +98,17 @@ export function writeCopy(
 ): Promise<Outcome> {
   const at = { namespace: cluster.metadata.namespace, name: copyNameOf(cluster, purpose) };
   const marks = { annotations: { [annotations.copyOf]: original } };
-  const data = Object.fromEntries(
-    Object.entries(entries).map(([key, text]) => [key, Buffer.from(text).toString("base64")]),
-  );
+  const data = encodeData(entries);
   if (resourceVersion !== undefined)
     return ifThere(
       patch(client, resourcePath(kinds.secret, at), { metadata: { ...marks, resourceVersion }, data }),
     );
-  return create(client, kinds.secret, at.namespace, {
+  const secret: k8s.Secret = {
     apiVersion: "v1",
     kind: "Secret",
     type: purpose === "root" ? loginType : "Opaque",
     metadata: { ...at, ...marks, labels: secretLabelsOf(cluster), ownerReferences: [ownerOf(cluster)] },
     data,
-  });
+  };
+  return create(client, kinds.secret, at.namespace, secret);
 }

@@ -20,6 +20,13 @@ export function textOf({ data }: Secret, key: string): string | undefined {
   return value === undefined ? undefined : Buffer.from(value, "base64").toString("utf8");
 }
 
+/** Returns the entries in Base64, as the `data` of a Secret. */
+export function encodeData(entries: Readonly<Record<string, string>>): Record<string, string> {
+  return Object.fromEntries(
+    Object.entries(entries).map(([key, text]) => [key, Buffer.from(text).toString("base64")]),
+  );
+}
+
 // Reading certificates costs more than the rest of a pass, and objects never change: a change makes another one.
 const known = new WeakMap<Secret, SecretFact>();
 

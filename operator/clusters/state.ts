@@ -198,7 +198,7 @@ export function objectFactOf(object: KubeObject, { metadata: cluster }: Cluster)
     owner: owners.some((one) => one.uid === cluster.uid) ? "Ours" : isEarlier ? "Earlier" : "Other",
     hash: notes[annotations.templateHash],
     writtenAtMs: Number.isNaN(writtenAtMs) ? undefined : writtenAtMs,
-    content: object as unknown as ObjectFact["content"],
+    content: object,
   };
 }
 

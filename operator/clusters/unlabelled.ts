@@ -3,12 +3,11 @@
 
 import { annotations, labels } from "../api/group.ts";
 import { isStatus, type KubeClient } from "../kube/client.ts";
-import { appliedResourceOf, type KubeObject, kinds } from "../kube/objects.ts";
+import { appliedResourceOf, type KubeObject, kinds, listByName } from "../kube/objects.ts";
 import type { Cluster, Member, User } from "../model/objects.ts";
 import type { ObjectFact, Observation, PodFact, VolumeFact } from "../model/observation.ts";
 import { authoritySecretNameOf, isAuto, planes } from "../model/tls-names.ts";
 import { objectPlacesOf } from "../render/objects.ts";
-import { listByName } from "./requests.ts";
 import type { SecretReader } from "./secret-reader.ts";
 import type { Secret } from "./secrets.ts";
 import {

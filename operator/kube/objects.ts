@@ -1,27 +1,10 @@
 // Kubernetes objects as plain data, with the parts that the operator reads or writes.
+
 import { must } from "../lib/assert.ts";
+import type { ObjectMeta, OwnerReference } from "../lib/manifests.ts";
+import type { KubeClient } from "./client.ts";
 
-export interface OwnerReference {
-  readonly apiVersion: string;
-  readonly kind: string;
-  readonly name: string;
-  readonly uid: string;
-  readonly controller?: boolean;
-}
-
-export interface ObjectMeta {
-  readonly name: string;
-  readonly namespace?: string;
-  readonly uid?: string;
-  readonly resourceVersion?: string;
-  readonly generation?: number;
-  readonly creationTimestamp?: string;
-  readonly deletionTimestamp?: string;
-  readonly labels?: Readonly<Record<string, string>>;
-  readonly annotations?: Readonly<Record<string, string>>;
-  readonly finalizers?: readonly string[];
-  readonly ownerReferences?: readonly OwnerReference[];
-}
+export type { ObjectMeta, OwnerReference };
 
 export interface KubeObject {
   readonly apiVersion?: string;
@@ -50,6 +33,26 @@ export function resourcePath(
   if (at.name !== undefined) parts.push(encodeURIComponent(at.name));
   if (at.subresource !== undefined) parts.push(at.subresource);
   return parts.join("/");
+}
+
+/** Reads an object with a list request, which needs no permission to get. */
+export async function listByName<T>(
+  client: KubeClient,
+  resource: Resource,
+  { namespace, name }: Pick<ObjectMeta, "namespace" | "name">,
+): Promise<readonly T[]> {
+  const { items } = (await client.request({
+    method: "GET",
+    path: resourcePath(resource, { namespace }),
+    query: { fieldSelector: `metadata.name=${name}` },
+  })) as { readonly items: readonly T[] };
+  return items;
+}
+
+/** With a `uid`, the API server does not delete another object that has the same name. */
+export function deleteOptionsOf(uid: string | undefined) {
+  const preconditions = uid === undefined ? {} : { preconditions: { uid } };
+  return { apiVersion: "v1", kind: "DeleteOptions", propagationPolicy: "Background", ...preconditions };
 }
 
 export const kinds = {

@@ -2,7 +2,7 @@
 // Pod would hang for as long as its Job may take. When one is not meant for it, the Pod could show its user data that
 // the user may not read.
 import { isStatus, type KubeClient } from "./client.ts";
-import { type KubeObject, kinds, resourcePath } from "./objects.ts";
+import { type KubeObject, kinds, listByName, resourcePath } from "./objects.ts";
 
 export interface References {
   readonly secrets: readonly SecretReference[];
@@ -61,7 +61,7 @@ export async function findBrokenReference(
     }
   }
   for (const { name, foreignLabel } of claims) {
-    const claim = await readClaim(client, namespace, name);
+    const [claim] = await listByName<KubeObject>(client, kinds.volumeClaim, { namespace, name });
     if (claim === undefined) {
       return { reason: "ClaimMissing", message: `PersistentVolumeClaim ${name} does not exist` };
     }
@@ -89,18 +89,4 @@ export async function readSecret(
     if (isStatus(error, 404)) return undefined;
     throw error;
   }
-}
-
-/** Reads the claim with a list request, which the operator may make anyway. */
-async function readClaim(
-  client: KubeClient,
-  namespace: string,
-  name: string,
-): Promise<KubeObject | undefined> {
-  const list = (await client.request({
-    method: "GET",
-    path: resourcePath(kinds.volumeClaim, { namespace }),
-    query: { fieldSelector: `metadata.name=${name}` },
-  })) as { readonly items: readonly KubeObject[] };
-  return list.items[0];
 }

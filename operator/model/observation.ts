@@ -2,9 +2,9 @@
 
 import type { ArchiveStatus } from "../api/backup-spec.ts";
 import type { ProblemReason } from "../api/reasons.ts";
-import type { Json } from "../api/schema.ts";
 import type { OwnerReference } from "../kube/objects.ts";
 import type { Refusal } from "../kube/refusal.ts";
+import type * as k8s from "../lib/manifests.ts";
 import type { AuthState, PasswordFact } from "./accounts.ts";
 import type { Bindings } from "./bindings.ts";
 import type { SecretFact } from "./certificates.ts";
@@ -136,7 +136,11 @@ export interface ObjectFact {
   readonly hash: string | undefined;
   /** When the operator wrote it last, wall clock. */
   readonly writtenAtMs: number | undefined;
-  readonly content: { readonly [key: string]: Json };
+  /** The whole object. Only these fields of Services and NetworkPolicies are read by name. */
+  readonly content: {
+    readonly metadata?: Partial<k8s.ObjectMeta>;
+    readonly spec?: k8s.ServiceSpec & Partial<k8s.NetworkPolicy["spec"]>;
+  };
 }
 
 export interface PodFact {

@@ -1,6 +1,7 @@
 // Decides who may connect to a cluster's client port.
+
 import type { Reach } from "../api/cluster-spec.ts";
-import type { Json } from "../api/schema.ts";
+import type * as k8s from "../lib/manifests.ts";
 import type { Observation } from "./observation.ts";
 import { recordsOf } from "./volume-record.ts";
 
@@ -28,18 +29,12 @@ export function isTakenOverOpen({ members, objects, volumes }: Observed): boolea
   if (!members.some(({ spec }) => spec.clusterId !== undefined)) return false;
   return Object.entries(objects).some(
     ([key, { owner, content }]) =>
-      owner === "Ours" && key.startsWith("NetworkPolicy/") && letsAnybodyIn(content["spec"]),
+      owner === "Ours" && key.startsWith("NetworkPolicy/") && letsAnybodyIn(content.spec?.ingress),
   );
 }
 
 /** To the clients' port. */
-function letsAnybodyIn(policy: Json | undefined): boolean {
-  const { ingress = [] } = (policy ?? {}) as {
-    readonly ingress?: readonly {
-      readonly from?: readonly Json[];
-      readonly ports?: readonly { readonly port?: Json }[];
-    }[];
-  };
+function letsAnybodyIn(ingress: k8s.NetworkPolicy["spec"]["ingress"] = []): boolean {
   return ingress.some(
     ({ from = [], ports = [] }) => from.length === 0 && ports.some(({ port }) => port === "client"),
   );

@@ -3,12 +3,11 @@
 
 import type { ArtifactSource, Packing, RestoreOrigin, SecretRef } from "../api/artifact.ts";
 import { annotations, apiVersion, labels } from "../api/group.ts";
-import type { Json } from "../api/schema.ts";
 import { fnv1a } from "../lib/fnv1a.ts";
+import type * as k8s from "../lib/manifests.ts";
 import type { Cluster } from "../model/objects.ts";
 import type { Settings } from "../model/observation.ts";
 import type { Snapshot, StoredMeta, Task } from "../model/snapshot-objects.ts";
-import { agentResourcesOf } from "./agent-resources.ts";
 import {
   type Access,
   accessTo,
@@ -19,10 +18,14 @@ import {
 } from "./artifact.ts";
 import { imageOf } from "./image.ts";
 import { loginEnvOf } from "./login.ts";
-import { restrictedContainer, restrictedPodOf } from "./restricted.ts";
+import {
+  agentResourcesOf,
+  commonPodFieldsOf,
+  restrictedContainer,
+  tmpMount,
+  tmpVolume,
+} from "./pod-parts.ts";
 import { tlsItems } from "./tls.ts";
-
-type JsonObject = { readonly [key: string]: Json };
 
 export interface AgentJob {
   readonly name: string;
@@ -83,7 +86,7 @@ export function verifyRequestOf({ metadata }: Snapshot): string | undefined {
   return metadata.annotations?.[annotations.verify]?.slice(0, 253);
 }
 
-export function agentJobOf(job: AgentJob): JsonObject {
+export function agentJobOf(job: AgentJob): k8s.Job {
   return jobAround(job, podSpecOf(job));
 }
 
@@ -94,8 +97,8 @@ type Controlled = Pick<AgentJob, "name" | "owner" | "cluster"> & {
 
 export function jobAround(
   job: Controlled & { readonly activeDeadlineSeconds: number; readonly retries?: number },
-  podSpec: JsonObject,
-): JsonObject {
+  podSpec: k8s.PodSpec,
+): k8s.Job {
   const { metadata, podMetadata } = agentMetadataOf(job, { isSafeToEvict: false });
   return {
     apiVersion: "batch/v1",
@@ -132,7 +135,7 @@ export function agentMetadataOf(job: Controlled, { isSafeToEvict }: { readonly i
   };
 }
 
-function podSpecOf(job: AgentJob): JsonObject {
+function podSpecOf(job: AgentJob): k8s.PodSpec {
   const { task, source, cluster, settings, identitySecretRef } = job;
   const access = accessTo(source, { isReadOnly: task === "Verify" && job.recordsAs === undefined });
   const login = job.checksLogin
@@ -153,7 +156,7 @@ function podSpecOf(job: AgentJob): JsonObject {
 export interface AgentPod extends Pick<AgentJob, "cluster" | "settings" | "identitySecretRef"> {
   readonly access: Access;
   readonly args: readonly string[];
-  readonly env?: readonly JsonObject[];
+  readonly env?: readonly k8s.EnvVar[];
   /** Only an agent that connects to members gets their certificate and login. */
   readonly members?: Pick<AgentJob, "endpoints" | "tlsSecret" | "isCaOnly">;
 }
@@ -166,7 +169,7 @@ export function agentPodOf({
   env = [],
   identitySecretRef,
   members,
-}: AgentPod): JsonObject {
+}: AgentPod): k8s.PodSpec {
   const secretName = members?.tlsSecret;
   const items = tlsItems.filter(({ key }) => members?.isCaOnly !== true || key === "ca.crt");
   return {
@@ -190,7 +193,7 @@ export function agentPodOf({
         ],
         volumeMounts: [
           { name: "scratch", mountPath: scratchFolder },
-          { name: "tmp", mountPath: "/tmp" },
+          tmpMount,
           ...access.mounts,
           ...(secretName === undefined ? [] : [{ name: "client-tls", mountPath: tlsFolder, readOnly: true }]),
         ],
@@ -198,7 +201,7 @@ export function agentPodOf({
     ],
     volumes: [
       { name: "scratch", emptyDir: {} },
-      { name: "tmp", emptyDir: { sizeLimit: "64Mi" } },
+      tmpVolume,
       ...access.volumes,
       ...(secretName === undefined ? [] : [{ name: "client-tls", secret: { secretName, items } }]),
     ],
@@ -206,7 +209,7 @@ export function agentPodOf({
 }
 
 /** These are variables and not flags, so that the agent of an older image ignores them. */
-function manifestEnvOf({ task, recordsAs, reuseBefore }: AgentJob): readonly JsonObject[] {
+function manifestEnvOf({ task, recordsAs, reuseBefore }: AgentJob): readonly k8s.EnvVar[] {
   if (recordsAs === undefined || task === "Delete") return [];
   return [
     { name: "ETCDLIKE_CLUSTER", value: recordsAs },
@@ -216,22 +219,16 @@ function manifestEnvOf({ task, recordsAs, reuseBefore }: AgentJob): readonly Jso
 }
 
 /** Returns the fields that Pods of all Jobs share: where they may run, and as whom. */
-export function podBasicsOf(cluster: Cluster | undefined, settings: Settings): JsonObject {
-  const { template, image } = cluster?.spec ?? {};
+export function podBasicsOf(cluster: Cluster | undefined, settings: Settings): Partial<k8s.PodSpec> {
   return {
     restartPolicy: "Never",
     automountServiceAccountToken: false,
     enableServiceLinks: false,
-    securityContext: restrictedPodOf(settings),
-    ...(image?.pullSecrets === undefined
-      ? {}
-      : { imagePullSecrets: image.pullSecrets.map((secret) => ({ name: secret })) }),
-    ...(template?.nodeSelector === undefined ? {} : { nodeSelector: template.nodeSelector }),
-    ...(template?.tolerations === undefined ? {} : { tolerations: template.tolerations }),
+    ...commonPodFieldsOf(cluster, settings),
   };
 }
 
-export function containerBasicsOf(cluster: Cluster | undefined, settings: Settings): JsonObject {
+export function containerBasicsOf(cluster: Cluster | undefined, settings: Settings): k8s.Container {
   return {
     name: agentContainer,
     image: imageOf(cluster, settings),

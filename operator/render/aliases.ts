@@ -1,14 +1,13 @@
 // The Services of spec.services.aliases. A headless one gets its host names from an EndpointSlice that the operator writes,
 // because Kubernetes would only publish the names of the Pods themselves.
+
 import type { AliasStatus } from "../api/cluster-status.ts";
 import { labels } from "../api/group.ts";
-import type { Json } from "../api/schema.ts";
 import type { Alias } from "../api/services-spec.ts";
+import type * as k8s from "../lib/manifests.ts";
 import { isInPhase, migrationOf } from "../model/migration.ts";
 import { clientPort, ordinalNamesOf } from "../model/names.ts";
 import type { Observation } from "../model/observation.ts";
-
-type JsonObject = { readonly [key: string]: Json };
 
 export function sliceNameOf(service: string): string {
   return `${service}-etcdlike`;
@@ -20,17 +19,11 @@ export function awaitsHandOver({ cluster, objects }: Observation, { name }: Alia
   return isNamed && objects[`Service/${name}`]?.owner === "Other";
 }
 
-interface ServiceSpec {
-  readonly type?: string;
-  readonly clusterIPs?: readonly string[];
-  readonly ports?: readonly { readonly name?: string; readonly port: number; readonly nodePort?: number }[];
-}
-
 /** Returns the addresses that the alias' Service has, or had when it was last seen. */
 export function aliasStatusOf(observation: Observation, alias: Alias): AliasStatus | undefined {
   const { name } = alias;
   const fact = observation.objects[`Service/${name}`];
-  const { type = "ClusterIP", clusterIPs, ports = [] } = (fact?.content["spec"] ?? {}) as ServiceSpec;
+  const { type = "ClusterIP", clusterIPs, ports = [] } = fact?.content.spec ?? {};
   const port = ports.find((one) => one.port === alias.port) ?? ports[0];
   if (clusterIPs === undefined || (fact?.owner !== "Ours" && !awaitsHandOver(observation, alias)))
     return observation.cluster.status?.aliases?.find((one) => one.name === name);
@@ -48,24 +41,23 @@ export function aliasSpecOf(
   observation: Observation,
   alias: Alias,
   members: Readonly<Record<string, string>>,
-): JsonObject {
+): k8s.ServiceSpec {
   const { port, type, ordinals } = alias;
   // Kubernetes gives a port another node port when its name changes.
   const { portName: name } = aliasStatusOf(observation, alias) ?? { portName: "client" };
   const ports = [{ ...(name && { name }), port, targetPort: "client", protocol: "TCP" }];
   if (ordinals === undefined) {
-    return {
-      ...(type === undefined ? {} : { type }),
-      selector: { ...members, [labels.role]: "voter" },
-      ports,
-    };
+    return { ...(type && { type }), selector: { ...members, [labels.role]: "voter" }, ports };
   }
   // Without any selector, Kubernetes would leave the endpoints in place that a Service had before it was taken over.
   return { clusterIP: "None", selector: { ...members, [labels.role]: "none" }, ports };
 }
 
 /** Returns the fields of the alias' EndpointSlice besides its metadata; undefined when it is to have none. */
-export function sliceFieldsOf(observation: Observation, alias: Alias): JsonObject | undefined {
+export function sliceFieldsOf(
+  observation: Observation,
+  alias: Alias,
+): Pick<k8s.EndpointSlice, "addressType" | "endpoints" | "ports"> | undefined {
   const { cluster, members, pods, objects, settings } = observation;
   const isShared = awaitsHandOver(observation, alias) && isInPhase(cluster, "Removing", "Securing");
   if (alias.ordinals === undefined || (objects[`Service/${alias.name}`]?.owner !== "Ours" && !isShared))

@@ -3,9 +3,9 @@
 import type { ArtifactSource, Destination } from "../api/artifact.ts";
 import type { ContinuousSpec } from "../api/backup-spec.ts";
 import { annotations, labels } from "../api/group.ts";
-import type { Json } from "../api/schema.ts";
 import { canonical } from "../lib/canonical.ts";
 import { fnv1a } from "../lib/fnv1a.ts";
+import type * as k8s from "../lib/manifests.ts";
 import { clientPort, clientServiceName, metricsPort, schemeOf } from "../model/names.ts";
 import type { Cluster } from "../model/objects.ts";
 import type { Settings } from "../model/observation.ts";
@@ -13,13 +13,11 @@ import { secondsForStore, storeBytesOf } from "../model/time-limits.ts";
 import { clientSecretNameOf, hasTls } from "../model/tls-names.ts";
 import { agentMetadataOf, agentPodOf, jobAround, scratchArg } from "./agent-job.ts";
 import { accessTo, packingArgsOf, sourceIn } from "./artifact.ts";
-import { withShortPatience } from "./tolerations.ts";
-
-type JsonObject = { readonly [key: string]: Json };
+import { withFastEviction } from "./pod-parts.ts";
 
 export interface ArchiveJob {
   readonly name: string;
-  readonly body: JsonObject;
+  readonly body: k8s.Job;
 }
 
 export interface Archived {
@@ -67,28 +65,32 @@ export function locationArgOf({ cluster, spec }: Archived): string | undefined {
   return accessTo(archiveIn(spec.destination, cluster.metadata), { isReadOnly: false }).args[0];
 }
 
-function deploymentOf(archived: Archived, hash: string, env: readonly JsonObject[]) {
+function deploymentOf(archived: Archived, hash: string, env: readonly k8s.EnvVar[]): k8s.Deployment {
   const { cluster, spec } = archived;
   const args = [`--window=${spec.window}`, `--base-interval=${spec.baseInterval}`, ...packingArgsOf(spec)];
   const pod = podOf(archived, "run", [...args, `--listen=:${metricsPort}`], env);
-  const tolerations = withShortPatience((pod["tolerations"] ?? []) as readonly JsonObject[]);
+  const tolerations = withFastEviction(pod.tolerations);
   const owned = { ...ownerOf(cluster, "archive"), name: archiverNameOf(cluster) };
   const { metadata, podMetadata } = agentMetadataOf(owned, { isSafeToEvict: true });
   const hashed = { [annotations.templateHash]: hash };
   // Recreate covers only updates: a deleted or evicted Pod is replaced while it still runs. All nodes have the same OS, so
   // this rule keeps the new Pod pending until the old one is gone. It also separates it from the Job of 0.2.0.
-  const labelSelector = {
+  const labelSelector: k8s.LabelSelector = {
     matchLabels: { [labels.snapshot]: archiveLabelOf(cluster.metadata.name) },
     matchExpressions: [{ key: labels.task, operator: "NotIn", values: ["rehearse"] }],
   };
   const alone = [{ labelSelector, topologyKey: "kubernetes.io/os" }];
-  const affinity = { podAntiAffinity: { requiredDuringSchedulingIgnoredDuringExecution: alone } };
+  const affinity: k8s.Affinity = {
+    podAntiAffinity: { requiredDuringSchedulingIgnoredDuringExecution: alone },
+  };
   return {
     apiVersion: "apps/v1",
     kind: "Deployment",
     metadata: { ...metadata, annotations: hashed },
     spec: {
-      ...{ replicas: 1, revisionHistoryLimit: 0, strategy: { type: "Recreate" } },
+      replicas: 1,
+      revisionHistoryLimit: 0,
+      strategy: { type: "Recreate" },
       selector: { matchLabels: owned.labels },
       template: {
         metadata: { ...podMetadata, annotations: { ...podMetadata.annotations, ...hashed } },
@@ -128,8 +130,8 @@ function podOf(
   { cluster, spec, settings }: Archived,
   command: "run" | "rehearse",
   args: readonly string[],
-  env: readonly JsonObject[] = [],
-): JsonObject {
+  env: readonly k8s.EnvVar[] = [],
+): k8s.PodSpec {
   const isRehearsal = command === "rehearse";
   const access = accessTo(archiveIn(spec.destination, cluster.metadata), { isReadOnly: isRehearsal });
   const host = `${clientServiceName(cluster)}.${cluster.metadata.namespace}.svc`;

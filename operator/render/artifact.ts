@@ -1,22 +1,21 @@
 // How a Pod reaches an artifact: what the agent is told, and the Secrets and volumes behind it.
+
 import type { ArtifactSource, Destination, Packing, RestoreOrigin, SecretRef } from "../api/artifact.ts";
 import { labels } from "../api/group.ts";
-import type { Json } from "../api/schema.ts";
+import type * as k8s from "../lib/manifests.ts";
 import type { Settings } from "../model/observation.ts";
 import type { References } from "../model/references.ts";
 import type { Snapshot } from "../model/snapshot-objects.ts";
-
-type JsonObject = { readonly [key: string]: Json };
 
 /** Parts of a Pod. */
 export interface Access {
   /** The location and the options that go with it. */
   readonly args: readonly string[];
-  readonly env: readonly JsonObject[];
-  readonly volumes: readonly JsonObject[];
-  readonly mounts: readonly JsonObject[];
+  readonly env: readonly k8s.EnvVar[];
+  readonly volumes: readonly k8s.Volume[];
+  readonly mounts: readonly k8s.VolumeMount[];
   /** The fields of the Pod's spec that identify it to the store, if no Secret does. Its token for Kubernetes is never mounted. */
-  readonly identity: JsonObject;
+  readonly identity: Pick<k8s.PodSpec, "serviceAccountName">;
 }
 
 export const identityKey = "identity";
@@ -72,7 +71,7 @@ export function packingArgsOf({ compression, encryption }: Packing): readonly st
 }
 
 /** The key is optional, because a restore's init container runs again at each start of its Pod. */
-export function identityEnvOf(secret: SecretRef | undefined): readonly JsonObject[] {
+export function identityEnvOf(secret: SecretRef | undefined): readonly k8s.EnvVar[] {
   if (secret === undefined) return [];
   const secretKeyRef = { name: secret.name, key: identityKey, optional: true };
   return [{ name: "ETCDLIKE_AGE_IDENTITY", valueFrom: { secretKeyRef } }];
@@ -99,7 +98,7 @@ const credentialKeys = ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"] as const;
 const caKey = "ca.crt";
 
 /** Nothing else of the Secret gets into the Pod, whose image its user chooses. */
-function caVolumeOf(secretName: string): JsonObject {
+function caVolumeOf(secretName: string): k8s.Volume {
   return { name: "s3-ca", secret: { secretName, items: [{ key: caKey, path: caKey }] } };
 }
 
@@ -153,17 +152,9 @@ export function accessTo({ s3, pvc }: ArtifactSource, options: { readonly isRead
       identity: {},
     };
   }
-  const {
-    bucket,
-    key,
-    endpoint,
-    region,
-    forcePathStyle,
-    credentialsSecretRef,
-    caSecretRef,
-    serviceAccountName,
-  } = s3;
-  const fromSecret = (name: string, more: JsonObject = {}): readonly JsonObject[] => {
+  const { bucket, key, endpoint, region, forcePathStyle } = s3;
+  const { credentialsSecretRef, caSecretRef, serviceAccountName } = s3;
+  const fromSecret = (name: string, more: { readonly optional?: true } = {}): readonly k8s.EnvVar[] => {
     if (credentialsSecretRef === undefined) return [];
     return [{ name, valueFrom: { secretKeyRef: { name: credentialsSecretRef.name, key: name, ...more } } }];
   };

@@ -1,11 +1,13 @@
 // The Job that asks the volume of a member that does not answer where its log ends. It only reads.
+
 import { labels } from "../api/group.ts";
-import type { Json } from "../api/schema.ts";
 import { fnv1a } from "../lib/fnv1a.ts";
+import type * as k8s from "../lib/manifests.ts";
 import type { Cluster } from "../model/objects.ts";
 import type { Settings } from "../model/observation.ts";
 import type { Restore } from "../model/snapshot-objects.ts";
 import { containerBasicsOf, jobAround, podBasicsOf } from "./agent-job.ts";
+import { tmpMount, tmpVolume } from "./pod-parts.ts";
 
 const folder = "/survivor";
 
@@ -23,7 +25,7 @@ export function inspectJobOf(of: {
   readonly member: string;
   readonly volumeName: string;
   readonly settings: Settings;
-}): { readonly [key: string]: Json } {
+}): k8s.Job {
   const { restore, kind, cluster, member, volumeName, settings } = of;
   const { metadata } = restore;
   const name = inspectJobNameOf(metadata.name, member);
@@ -49,16 +51,10 @@ export function inspectJobOf(of: {
         {
           ...containerBasicsOf(cluster, settings),
           args: ["inspect", `${folder}/data`, "--result-file=/dev/termination-log"],
-          volumeMounts: [
-            { name: "survivor", mountPath: folder, readOnly: true },
-            { name: "tmp", mountPath: "/tmp" },
-          ],
+          volumeMounts: [{ name: "survivor", mountPath: folder, readOnly: true }, tmpMount],
         },
       ],
-      volumes: [
-        { name: "survivor", persistentVolumeClaim: { claimName: volumeName } },
-        { name: "tmp", emptyDir: { sizeLimit: "64Mi" } },
-      ],
+      volumes: [{ name: "survivor", persistentVolumeClaim: { claimName: volumeName } }, tmpVolume],
     },
   );
 }

@@ -1,11 +1,9 @@
 // Gives a member's Pod the key of spec.auth.jwt.
 
-import type { Json } from "../api/schema.ts";
+import type * as k8s from "../lib/manifests.ts";
 import type { Cluster } from "../model/objects.ts";
 import { jwtPlaceOf } from "../model/secret-copies.ts";
 import { fileMode } from "./tls.ts";
-
-type JsonObject = { readonly [key: string]: Json };
 
 export const jwtVolume = "jwt";
 const folder = "/etc/etcdlike/jwt";
@@ -14,8 +12,8 @@ const file = "key.pem";
 interface JwtParts {
   /** The value of --auth-token; undefined for simple tokens. */
   readonly authToken: string | undefined;
-  readonly mounts: readonly JsonObject[];
-  readonly volumes: readonly JsonObject[];
+  readonly mounts: readonly k8s.VolumeMount[];
+  readonly volumes: readonly k8s.Volume[];
 }
 
 export function jwtPartsOf({ spec }: Cluster): JwtParts {
@@ -29,14 +27,14 @@ export function jwtPartsOf({ spec }: Cluster): JwtParts {
 }
 
 /** Makes a Pod's spec mount the cluster's copy of the key. This is not part of the hash: running members need no restart. */
-export function withJwtCopy(spec: JsonObject, cluster: Cluster): JsonObject {
+export function withJwtCopy(spec: k8s.PodSpec, cluster: Cluster): k8s.PodSpec {
   const place = jwtPlaceOf(cluster);
-  const volumes = (spec["volumes"] as readonly JsonObject[]).map((one) =>
-    place !== undefined && one["name"] === jwtVolume ? volumeOf(place) : one,
+  const volumes = (spec.volumes ?? []).map((one) =>
+    place !== undefined && one.name === jwtVolume ? volumeOf(place) : one,
   );
   return { ...spec, volumes };
 }
 
-function volumeOf({ secretName, key }: { readonly secretName: string; readonly key: string }): JsonObject {
+function volumeOf({ secretName, key }: { readonly secretName: string; readonly key: string }): k8s.Volume {
   return { name: jwtVolume, secret: { secretName, defaultMode: fileMode, items: [{ key, path: file }] } };
 }

@@ -1,20 +1,18 @@
 // Gives a Pod the login of the cluster, in the variables that the agent reads.
-import type { Json } from "../api/schema.ts";
+import type * as k8s from "../lib/manifests.ts";
 import { loginPlaceOf, type PasswordFact, passwordKeyOf, rootPlaceOf } from "../model/accounts.ts";
 import { loginKeys } from "../model/names.ts";
 import type { Cluster } from "../model/objects.ts";
-
-type JsonObject = { readonly [key: string]: Json };
 
 /** With `passwords`, a Secret that is not meant for this cluster is left out. */
 export function loginEnvOf(
   cluster: Cluster | undefined,
   passwords?: ReadonlyMap<string, PasswordFact>,
-): readonly JsonObject[] {
+): readonly k8s.EnvVar[] {
   const place = cluster === undefined ? undefined : loginPlaceOf(cluster);
   if (place === undefined || passwords?.get(passwordKeyOf(place))?.problem !== undefined) return [];
   // Without the Secret the Pod would not start. With optional keys it starts, and the member's refusal is its result.
-  const keyOf = (key: string): JsonObject => ({ secretKeyRef: { name: place.secret, key, optional: true } });
+  const keyOf = (key: string) => ({ secretKeyRef: { name: place.secret, key, optional: true } });
   const user = place.passwordKey === undefined ? { valueFrom: keyOf(loginKeys.name) } : { value: place.user };
   return [
     { name: "ETCDCTL_USER", ...user },
@@ -26,7 +24,7 @@ export function loginEnvOf(
 export function rootPasswordEnvOf(
   cluster: Cluster,
   passwords: ReadonlyMap<string, PasswordFact>,
-): readonly JsonObject[] {
+): readonly k8s.EnvVar[] {
   const place = rootPlaceOf(cluster);
   const fact = passwords.get(passwordKeyOf(place));
   if (cluster.spec.auth?.enabled !== true || fact === undefined || fact.problem !== undefined) return [];

@@ -1,13 +1,13 @@
 // Settings that members get as variables. Unlike flags, an older image ignores one that it does not know, and
 // spec.template.pod can override them: a flag and a variable for the same setting are rejected.
 
-import type { Json } from "../api/schema.ts";
+import { must } from "../lib/assert.ts";
+import type * as k8s from "../lib/manifests.ts";
 import { isJoined } from "../model/migration.ts";
 import type { Cluster } from "../model/objects.ts";
 import { isAtLeast020, isAtLeast030 } from "../model/releases.ts";
 import { sourcePeerUrlsOf } from "./migration.ts";
 
-type JsonObject = { readonly [key: string]: Json };
 type Variables = Readonly<Record<string, string | undefined>>;
 
 export const learnersVariable = "ETCD_MAX_LEARNERS";
@@ -53,11 +53,12 @@ export function defaultVariablesOf(cluster: Cluster): Variables {
 }
 
 /** Adds to the member's container of a Pod's spec those variables that have a value and that it does not set yet. */
-export function withVariables(spec: JsonObject, variables: Variables): JsonObject {
-  const [container, ...others] = spec["containers"] as readonly [JsonObject];
-  const env = container["env"] as readonly JsonObject[];
+export function withVariables(spec: k8s.PodSpec, variables: Variables): k8s.PodSpec {
+  const [first, ...others] = spec.containers;
+  const container = must(first, "a Pod has a container");
+  const { env = [] } = container;
   const added = Object.entries(variables).flatMap(([name, value]) =>
-    value === undefined || env.some((one) => one["name"] === name) ? [] : [{ name, value }],
+    value === undefined || env.some((one) => one.name === name) ? [] : [{ name, value }],
   );
   return added.length === 0
     ? spec

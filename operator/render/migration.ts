@@ -1,10 +1,9 @@
 // What a migration from etcd adds: the members' second peer listener, the Pod that checks the peer connections, and the
 // snapshot that precedes the first change.
-import { createHash } from "node:crypto";
+
 import { annotations, apiVersion, clusterLabels, labels, resources } from "../api/group.ts";
-import type { Json } from "../api/schema.ts";
 import { must } from "../lib/assert.ts";
-import { canonical } from "../lib/canonical.ts";
+import type * as k8s from "../lib/manifests.ts";
 import {
   checkPodNameOf,
   migrationPort,
@@ -17,9 +16,9 @@ import type { Cluster } from "../model/objects.ts";
 import type { Observation, Settings } from "../model/observation.ts";
 import { ownerOf } from "../model/owner.ts";
 import { containerBasicsOf, podBasicsOf } from "./agent-job.ts";
+import { hashOf } from "./hash.ts";
+import { tmpMount, tmpVolume } from "./pod-parts.ts";
 import { fileMode, tlsItems } from "./tls.ts";
-
-type JsonObject = { readonly [key: string]: Json };
 
 const volumeName = "source-peer-tls";
 const folder = "/etc/etcdlike/source-peer";
@@ -31,9 +30,9 @@ interface Listener {
   readonly listenUrl: string;
   /** Flags without their prefix. */
   readonly tlsFlags: readonly (readonly [string, string])[];
-  readonly ports: readonly JsonObject[];
-  readonly mounts: readonly JsonObject[];
-  readonly volumes: readonly JsonObject[];
+  readonly ports: NonNullable<k8s.Container["ports"]>;
+  readonly mounts: readonly k8s.VolumeMount[];
+  readonly volumes: readonly k8s.Volume[];
 }
 
 export function migrationListenerOf(cluster: Cluster, { isIpv6 }: Settings): Listener {
@@ -69,12 +68,12 @@ export function sourcePeerUrlsOf({ status }: Cluster): string | undefined {
 
 /** It has a member's kind of host name, its labels and its port, so DNS and NetworkPolicies treat it as they will treat a member. */
 export function checkPodOf({ cluster, settings, source }: Observation): {
-  readonly pod: JsonObject;
+  readonly pod: k8s.Pod;
   readonly hash: string;
 } {
   const name = checkPodNameOf(cluster);
   const { listenUrl, tlsFlags, ports, mounts, volumes } = migrationListenerOf(cluster, settings);
-  const container = {
+  const container: k8s.Container = {
     ...containerBasicsOf(cluster, settings),
     args: [
       "check-peers",
@@ -89,20 +88,20 @@ export function checkPodOf({ cluster, settings, source }: Observation): {
     ],
     ports,
     terminationMessagePolicy: "FallbackToLogsOnError",
-    volumeMounts: [{ name: "tmp", mountPath: "/tmp" }, ...mounts],
+    volumeMounts: [tmpMount, ...mounts],
   };
-  const spec = {
+  const spec: k8s.PodSpec = {
     ...podBasicsOf(cluster, settings),
     hostname: name,
     subdomain: peerServiceName(cluster),
     containers: [container],
-    volumes: [{ name: "tmp", emptyDir: { sizeLimit: "64Mi" } }, ...volumes],
+    volumes: [tmpVolume, ...volumes],
   };
   const { labels: marks, agentAnnotations } = cluster.spec.template;
   // The result of a dry run may be old by the time that the migration starts.
   const isDryRun = cluster.spec.bootstrap?.migrateFrom?.goal === "Check";
-  const hash = createHash("sha256").update(canonical({ spec, marks, isDryRun })).digest("hex").slice(0, 16);
-  const metadata = {
+  const hash = hashOf({ spec, marks, isDryRun });
+  const metadata: k8s.ObjectMeta = {
     name,
     namespace: cluster.metadata.namespace,
     labels: {
@@ -112,13 +111,13 @@ export function checkPodOf({ cluster, settings, source }: Observation): {
       [labels.scrape]: "false",
     },
     annotations: { ...agentAnnotations, [annotations.templateHash]: hash },
-    ownerReferences: [{ ...ownerOf(cluster) }],
+    ownerReferences: [ownerOf(cluster)],
   };
   return { pod: { apiVersion: "v1", kind: "Pod", metadata, spec }, hash };
 }
 
 /** It has no owner, so that it outlives the cluster. */
-export function sourceSnapshotOf({ metadata, spec }: Cluster, name: string): JsonObject {
+export function sourceSnapshotOf({ metadata, spec }: Cluster, name: string) {
   const { snapshotTo } = must(
     spec.bootstrap?.migrateFrom,
     "a snapshot of the source is taken for a migration",
@@ -127,6 +126,6 @@ export function sourceSnapshotOf({ metadata, spec }: Cluster, name: string): Jso
     apiVersion,
     kind: resources.snapshot.kind,
     metadata: { name, namespace: metadata.namespace, labels: { ...spec.objectLabels } },
-    spec: { clusterRef: { name: metadata.name }, destination: snapshotTo as Json },
+    spec: { clusterRef: { name: metadata.name }, destination: snapshotTo },
   };
 }

@@ -1,11 +1,9 @@
 // The objects of a cluster beside its members: Services, a disruption budget, a network policy.
 
-import { createHash } from "node:crypto";
 import type { Reach } from "../api/cluster-spec.ts";
 import { annotations, clusterLabels, group, labels } from "../api/group.ts";
-import type { Json } from "../api/schema.ts";
 import type { Alias } from "../api/services-spec.ts";
-import { canonical } from "../lib/canonical.ts";
+import type * as k8s from "../lib/manifests.ts";
 import { migrationOf } from "../model/migration.ts";
 import { clientPort, clientServiceName, peerPort, peerServiceName } from "../model/names.ts";
 import type { Cluster } from "../model/objects.ts";
@@ -14,20 +12,19 @@ import { ownerOf } from "../model/owner.ts";
 import { quorumOf } from "../model/quorum.ts";
 import { reachOf } from "../model/reach.ts";
 import { aliasSpecOf, awaitsHandOver, sliceFieldsOf, sliceNameOf } from "./aliases.ts";
-
-type JsonObject = { readonly [key: string]: Json };
+import { hashOf } from "./hash.ts";
 
 export interface RenderedObject {
-  readonly object: JsonObject;
+  readonly object: k8s.AppliedObject;
   readonly hash: string;
 }
 
 /** Kind and name, as decisions refer to objects. */
-export function objectKey(object: JsonObject): string {
-  return `${String(object["kind"])}/${String((object["metadata"] as JsonObject)["name"])}`;
+export function objectKey({ kind, metadata }: k8s.AppliedObject): string {
+  return `${kind}/${metadata.name}`;
 }
 
-function objectsOf(observation: Observation, voters: number): readonly JsonObject[] {
+function objectsOf(observation: Observation, voters: number): readonly k8s.AppliedObject[] {
   return [
     peerService(observation),
     clientService(observation),
@@ -58,12 +55,9 @@ export function objectPlacesOf(
 
 export function renderedObjects(observation: Observation, voters: number): readonly RenderedObject[] {
   return objectsOf(observation, voters).map((object) => {
-    const hash = createHash("sha256").update(canonical(object)).digest("hex").slice(0, 16);
-    const metadata = object["metadata"] as JsonObject;
-    const notes = {
-      ...(metadata["annotations"] as JsonObject | undefined),
-      [annotations.templateHash]: hash,
-    };
+    const hash = hashOf(object);
+    const { metadata } = object;
+    const notes = { ...metadata.annotations, [annotations.templateHash]: hash };
     return { hash, object: { ...object, metadata: { ...metadata, annotations: notes } } };
   });
 }
@@ -72,42 +66,35 @@ export function renderedObjects(observation: Observation, voters: number): reado
  * As much of an object as takes its name. The rest is applied to it: fields that are set at its creation would count as
  * somebody else's then, and stay when they are no longer wanted.
  */
-export function claimOf(object: JsonObject, { withLabels = false } = {}): JsonObject {
-  const { name, namespace, ownerReferences, labels: marks } = object["metadata"] as JsonObject;
-  const spec = object["spec"] as JsonObject | undefined;
+export function claimOf(object: k8s.AppliedObject, { withLabels = false } = {}) {
   // The lists of an EndpointSlice are replaced as a whole.
-  if (spec === undefined) return object;
+  if (object.kind === "EndpointSlice") return object;
+  const { apiVersion, kind } = object;
+  const { name, namespace, ownerReferences, labels } = object.metadata;
+  const metadata = { name, namespace, ownerReferences, ...(withLabels && { labels }) };
   // A headless Service without a selector would become one of two address families. Selectors are replaced as a whole.
-  const kept = ["clusterIP", "selector", "ports", "podSelector"].filter((field) => spec[field] !== undefined);
-  return {
-    apiVersion: object["apiVersion"] as Json,
-    kind: object["kind"] as Json,
-    metadata: {
-      name: name as Json,
-      namespace: namespace as Json,
-      ownerReferences: ownerReferences as Json,
-      ...(withLabels ? { labels: marks as Json } : {}),
-    },
-    spec: Object.fromEntries(kept.map((field) => [field, spec[field] as Json])),
-  };
+  const kept = Object.entries(object.spec).filter(([field]) =>
+    ["clusterIP", "selector", "ports", "podSelector"].includes(field),
+  );
+  return { apiVersion, kind, metadata, spec: Object.fromEntries(kept) };
 }
 
 export function peerServiceKey(cluster: Cluster): string {
   return `Service/${peerServiceName(cluster)}`;
 }
 
-function metadataOf({ cluster }: Observation, name: string, extra: JsonObject = {}): JsonObject {
+function metadataOf(
+  { cluster }: Observation,
+  name: string,
+  extra: Pick<k8s.ObjectMeta, "labels" | "annotations"> = {},
+): k8s.ObjectMeta {
   const { namespace } = cluster.metadata;
   return {
     name,
     namespace,
-    labels: {
-      ...cluster.spec.objectLabels,
-      ...(extra["labels"] as JsonObject | undefined),
-      ...clusterLabels(cluster.metadata.name),
-    },
-    ...(extra["annotations"] === undefined ? {} : { annotations: extra["annotations"] }),
-    ownerReferences: [{ ...ownerOf(cluster) }],
+    labels: { ...cluster.spec.objectLabels, ...extra.labels, ...clusterLabels(cluster.metadata.name) },
+    ...(extra.annotations && { annotations: extra.annotations }),
+    ownerReferences: [ownerOf(cluster)],
   };
 }
 
@@ -124,7 +111,7 @@ function selectorOf({ cluster, members, pods }: Observation): Readonly<Record<st
 }
 
 /** Names for the members. They find each other before they are ready. */
-function peerService(observation: Observation): JsonObject {
+function peerService(observation: Observation): k8s.Service {
   const { cluster } = observation;
   return {
     apiVersion: "v1",
@@ -142,17 +129,14 @@ function peerService(observation: Observation): JsonObject {
   };
 }
 
-function clientService(observation: Observation): JsonObject {
+function clientService(observation: Observation): k8s.Service {
   const { cluster } = observation;
-  const { type, labels: own, annotations: notes, ...more } = cluster.spec.services.client;
-  const extra: JsonObject = {
-    ...(own === undefined ? {} : { labels: own }),
-    ...(notes === undefined ? {} : { annotations: notes }),
-  };
+  const { client } = cluster.spec.services;
+  const { type, labels: _labels, annotations: _annotations, ...more } = client;
   return {
     apiVersion: "v1",
     kind: "Service",
-    metadata: metadataOf(observation, clientServiceName(cluster), extra),
+    metadata: metadataOf(observation, clientServiceName(cluster), client),
     spec: {
       type,
       ...more,
@@ -162,7 +146,7 @@ function clientService(observation: Observation): JsonObject {
   };
 }
 
-function aliasObjectsOf(observation: Observation, alias: Alias): readonly JsonObject[] {
+function aliasObjectsOf(observation: Observation, alias: Alias): readonly k8s.AppliedObject[] {
   const fields = sliceFieldsOf(observation, alias);
   const services = awaitsHandOver(observation, alias) ? [] : [aliasServiceOf(observation, alias)];
   if (fields === undefined) return services;
@@ -171,7 +155,7 @@ function aliasObjectsOf(observation: Observation, alias: Alias): readonly JsonOb
   return [...services, { apiVersion: "discovery.k8s.io/v1", kind: "EndpointSlice", metadata, ...fields }];
 }
 
-export function aliasServiceOf(observation: Observation, alias: Alias): JsonObject {
+export function aliasServiceOf(observation: Observation, alias: Alias): k8s.Service {
   const extra = {
     labels: alias.labels ?? {},
     annotations: { ...alias.annotations, [annotations.alias]: "true" },
@@ -203,7 +187,7 @@ export function objectNamesOf(cluster: Cluster, kind: string, found: readonly st
 }
 
 /** Evictions leave a quorum of the voters there are or are meant to be. */
-function disruptionBudget(observation: Observation, voters: number): JsonObject {
+function disruptionBudget(observation: Observation, voters: number): k8s.PodDisruptionBudget {
   const { cluster } = observation;
   const known = voters > 0 ? voters : (cluster.status?.votingMembers ?? 0);
   const members = Math.max(known, cluster.spec.replicas);
@@ -221,14 +205,14 @@ function disruptionBudget(observation: Observation, voters: number): JsonObject 
 }
 
 /** Beside those that spec lets in: the operator, wherever it runs, and the Jobs that take snapshots. */
-function clientsOf({ settings }: Observation, { from, peers = [] }: Reach): readonly Json[] {
+function clientsOf({ settings }: Observation, { from, peers = [] }: Reach): readonly k8s.NetworkPolicyPeer[] {
   if (from === "OwnNamespace") return [{ podSelector: {} }, operatorPeer(settings)];
   const jobs = { podSelector: { matchExpressions: [{ key: labels.snapshot, operator: "Exists" }] } };
   return [...peers, operatorPeer(settings), jobs];
 }
 
 /** By the labels that the chart gives to it. */
-function operatorPeer({ operator }: Observation["settings"]): JsonObject {
+function operatorPeer({ operator }: Observation["settings"]): k8s.NetworkPolicyPeer {
   const [namespace = ""] = operator.split("/");
   return {
     namespaceSelector: { matchLabels: { "kubernetes.io/metadata.name": namespace } },
@@ -237,7 +221,7 @@ function operatorPeer({ operator }: Observation["settings"]): JsonObject {
 }
 
 /** Members alone reach the peer port; without TLS nobody else may read what they send each other. */
-function networkPolicy(observation: Observation): JsonObject {
+function networkPolicy(observation: Observation): k8s.NetworkPolicy {
   const members = { matchLabels: selectorOf(observation) };
   const reach = reachOf(observation);
   const isOurs = reach.from !== "Unmanaged";

@@ -7,25 +7,16 @@ import type { Settings } from "../model/observation.ts";
 import { jobAround } from "./agent-job.ts";
 import { podOf } from "./pod.ts";
 
-interface Container {
-  readonly args: readonly string[];
-  readonly resources?: { readonly requests?: object; readonly limits?: object };
-}
-
 function specOf(settings: Partial<Settings>, spec: object = {}) {
   const observation = observationOf({ spec });
   const restoreFrom = { source: { pvc: { claimName: "backups", path: "a.db" } }, bumpRevision: 1 };
   const members = observation.members.map((one) => ({ ...one, spec: { ...one.spec, restoreFrom } }));
   const given = { ...observation, members, settings: { ...observation.settings, ...settings } };
-  return podOf(given, "c-0", "new")["spec"] as unknown as {
-    readonly containers: readonly [Container];
-    readonly initContainers: readonly [Container];
-    readonly securityContext: Readonly<Record<string, unknown>>;
-  };
+  return podOf(given, "c-0", "new").spec;
 }
 
 test("members listen on IPv6 where Pods have it first, and are reached by addresses in brackets", () => {
-  const { args } = specOf({ isIpv6: true }).containers[0];
+  const args = specOf({ isIpv6: true }).containers[0]?.args ?? [];
   assert.equal(args.filter((arg) => arg.includes("://[::]:")).length, 3);
   const observation = observationOf({});
   const pods = observation.pods.map((pod) => ({ ...pod, address: "fd00::7" }));
@@ -33,13 +24,13 @@ test("members listen on IPv6 where Pods have it first, and are reached by addres
 });
 
 test("ids are left to the platform on request", () => {
-  assert.equal(specOf({}).securityContext["runAsUser"], 65_532);
-  const { securityContext } = specOf({ leavesIdsToPlatform: true });
+  assert.equal(specOf({}).securityContext?.runAsUser, 65_532);
+  const { securityContext = {} } = specOf({ leavesIdsToPlatform: true });
   assert.deepEqual(Object.keys(securityContext), ["runAsNonRoot", "fsGroupChangePolicy", "seccompProfile"]);
 });
 
 test("the container that restores has resources, which spec can set", () => {
-  const resourcesOf = (spec?: object) => specOf({}, spec).initContainers[0].resources;
+  const resourcesOf = (spec?: object) => specOf({}, spec).initContainers?.[0]?.resources;
   assert.ok(resourcesOf()?.requests !== undefined && resourcesOf()?.limits !== undefined);
   const agentResources = { limits: { memory: "4Gi" } };
   const template = { terminationGracePeriodSeconds: 30, agentResources };
@@ -53,10 +44,8 @@ test("Pods of Jobs have labels and annotations of their own, and none of the mem
   };
   const { cluster } = observationOf({ spec: { template } });
   const owner = { kind: "EtcdLikeSnapshot", metadata: { name: "s", namespace: "n", uid: "u" } };
-  const job = jobAround({ name: "s-take", owner, activeDeadlineSeconds: 60, cluster }, {});
-  const { metadata } = (job["spec"] as unknown as { template: { metadata: Record<string, object> } })
-    .template;
-  const { app, team } = metadata["labels"] as { app?: string; team?: string };
-  assert.deepEqual([app, team], [undefined, "shop"]);
-  assert.equal((metadata["annotations"] as { inject?: string }).inject, "no");
+  const job = jobAround({ name: "s-take", owner, activeDeadlineSeconds: 60, cluster }, { containers: [] });
+  const { labels = {}, annotations = {} } = job.spec.template.metadata ?? {};
+  assert.deepEqual([labels["app"], labels["team"]], [undefined, "shop"]);
+  assert.equal(annotations["inject"], "no");
 });

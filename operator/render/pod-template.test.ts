@@ -26,21 +26,16 @@ test("containers, variables, mounts and a service account are added", () => {
     volumes: [{ name: "x", emptyDir: {} }],
   });
   assert.equal(problemOfPod(observation, "c-0"), undefined);
-  const spec = podOf(observation, "c-0", "existing")["spec"] as {
-    serviceAccountName: string;
-    securityContext: { runAsUser: number; runAsNonRoot: boolean };
-    containers: { name: string; image: string; env: { name: string }[]; volumeMounts: object[] }[];
-    volumes: { name: string }[];
-  };
+  const { spec } = podOf(observation, "c-0", "existing");
   assert.deepEqual(
     spec.containers.map(({ name }) => name),
     ["etcdlike", "log"],
   );
   assert.equal(spec.containers[0]?.image, "etcdlike:0.1.0");
-  assert.ok(spec.containers[0].env.some(({ name }) => name === "GOGC"));
-  assert.deepEqual([spec.serviceAccountName, spec.securityContext.runAsUser], ["db", 1_000]);
-  assert.equal(spec.securityContext.runAsNonRoot, true);
-  assert.deepEqual(spec.volumes.map(({ name }) => name).toSorted(), ["data", "tmp", "x"]);
+  assert.ok(spec.containers[0].env?.some(({ name }) => name === "GOGC"));
+  assert.deepEqual([spec.serviceAccountName, spec.securityContext?.runAsUser], ["db", 1_000]);
+  assert.equal(spec.securityContext?.runAsNonRoot, true);
+  assert.deepEqual(spec.volumes?.map(({ name }) => name).toSorted(), ["data", "tmp", "x"]);
   assert.notEqual(templateHashOf(observation, "c-0"), templateHashOf(observationOf({}), "c-0"));
 });
 

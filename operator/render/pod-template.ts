@@ -1,21 +1,21 @@
 // Merges spec.template.pod into the members' Pods. It must not change the member's own program, its identity and its
 // data.
-import type { Json } from "../api/schema.ts";
+
 import { canonical } from "../lib/canonical.ts";
+import type * as k8s from "../lib/manifests.ts";
 import { strategicMerge } from "../lib/strategic-merge.ts";
 import type { Cluster } from "../model/objects.ts";
 import type { Settings } from "../model/observation.ts";
 import { problemOfRepository, repositoryOf } from "./image.ts";
 
-type JsonObject = { readonly [key: string]: Json };
-
-export function withTemplate(spec: JsonObject, { spec: { template } }: Cluster): JsonObject {
-  return template.pod === undefined ? spec : (strategicMerge(spec, template.pod) as JsonObject);
+/** The patch is unvalidated user input. The result has the type PodSpec only if problemOfTemplate finds no problem. */
+export function withTemplate(spec: k8s.PodSpec, { spec: { template } }: Cluster): k8s.PodSpec {
+  return template.pod === undefined ? spec : (strategicMerge(spec, template.pod) as k8s.PodSpec);
 }
 
 /** `spec`: of the Pod without the template. */
 export function problemOfTemplate(
-  spec: JsonObject,
+  spec: k8s.PodSpec,
   cluster: Cluster,
   settings: Settings,
 ): string | undefined {
@@ -31,8 +31,9 @@ export function problemOfTemplate(
   if (misshapen !== undefined) return misshapen;
   const ofMember = misshapenOf(memberOf(merged), ["env", "volumeMounts"], "containers[0].");
   if (ofMember !== undefined) return ofMember;
-  const changed = keptParts.find(({ of }) => canonical(of(spec, spec)) !== canonical(of(merged, spec)));
-  if (changed !== undefined) return `spec.template.pod must not change ${changed.what}`;
+  const [before, after] = [protectedPartsOf(spec, spec), protectedPartsOf(merged, spec)];
+  const changed = Object.keys(before).find((part) => canonical(before[part]) !== canonical(after[part]));
+  if (changed !== undefined) return `spec.template.pod must not change ${changed}`;
   const own = imagesOf(spec);
   return imagesOf(merged)
     .filter((image) => !own.includes(image))
@@ -41,8 +42,8 @@ export function problemOfTemplate(
 }
 
 /** Checks the form of the fields that are read here; the API server checks the rest. */
-function misshapenOf(of: JsonObject, fields: readonly string[], path: string): string | undefined {
-  const isObject = (item: Json) => typeof item === "object" && item !== null && !Array.isArray(item);
+function misshapenOf<T>(of: T, fields: readonly (keyof T & string)[], path: string): string | undefined {
+  const isObject = (item: unknown) => typeof item === "object" && item !== null && !Array.isArray(item);
   const wrong = fields.find((field) => {
     const list = of[field];
     return list !== undefined && !(Array.isArray(list) && list.every(isObject));
@@ -51,46 +52,36 @@ function misshapenOf(of: JsonObject, fields: readonly string[], path: string): s
 }
 
 /** Returns the images of containers, and of volumes that are made from an image. */
-function imagesOf(spec: JsonObject): readonly string[] {
-  const listed = (field: string) => (spec[field] ?? []) as readonly JsonObject[];
+function imagesOf({ initContainers = [], containers, volumes = [] }: k8s.PodSpec): readonly string[] {
   const references = [
-    ...["initContainers", "containers"].flatMap(listed).map(({ image }) => image),
-    ...listed("volumes").map(({ image }) => (image as JsonObject | null | undefined)?.["reference"]),
+    ...[...initContainers, ...containers].map(({ image }) => image),
+    ...volumes.map(({ image }) => image?.reference),
   ];
   return references.filter((image) => typeof image === "string");
 }
 
-/** `of`: that part of a Pod's spec, of the things that `base` has. */
-const keptParts: readonly {
-  readonly what: string;
-  readonly of: (spec: JsonObject, base: JsonObject) => Json;
-}[] = [
-  ...["hostname", "subdomain", "restartPolicy"].map((field) => ({
-    what: field,
-    of: (spec: JsonObject) => spec[field] ?? null,
-  })),
-  { what: "the member's volumes", of: (spec, base) => named(spec["volumes"], base["volumes"], "name") },
-  ...["image", "command", "args", "ports"].map((field) => ({
-    what: `${field} of the member's container`,
-    of: (spec: JsonObject) => memberOf(spec)[field] ?? null,
-  })),
-  {
-    what: "environment variables that the operator sets",
-    of: (spec, base) => named(memberOf(spec)["env"], memberOf(base)["env"], "name"),
-  },
-  {
-    what: "the member's volume mounts",
-    of: (spec, base) => named(memberOf(spec)["volumeMounts"], memberOf(base)["volumeMounts"], "mountPath"),
-  },
-];
-
-/** It comes first, as it does before the merge. */
-function memberOf(spec: JsonObject): JsonObject {
-  return (spec["containers"] as readonly JsonObject[] | undefined)?.[0] ?? {};
+/** Returns the parts that the patch must not change, by their names in the error message. It may add to the lists of `base`. */
+function protectedPartsOf(spec: k8s.PodSpec, base: k8s.PodSpec): Readonly<Record<string, unknown>> {
+  const { image, command, args, ports, env, volumeMounts } = memberOf(spec);
+  return {
+    hostname: spec.hostname,
+    subdomain: spec.subdomain,
+    restartPolicy: spec.restartPolicy,
+    "the member's volumes": itemsAlsoIn(base.volumes, spec.volumes, "name"),
+    "image of the member's container": image,
+    "command of the member's container": command,
+    "args of the member's container": args,
+    "ports of the member's container": ports,
+    "environment variables that the operator sets": itemsAlsoIn(memberOf(base).env, env, "name"),
+    "the member's volume mounts": itemsAlsoIn(memberOf(base).volumeMounts, volumeMounts, "mountPath"),
+  };
 }
 
-/** The items of `list` that `base` has, too. */
-function named(list: Json | undefined, base: Json | undefined, key: string): Json {
-  const known = ((base ?? []) as readonly JsonObject[]).map((item) => item[key]);
-  return ((list ?? []) as readonly JsonObject[]).filter((item) => known.includes(item[key]));
+/** The merge keeps the member's container first, unless the patch deletes the whole list. */
+function memberOf({ containers }: Partial<k8s.PodSpec>): Partial<k8s.Container> {
+  return containers?.[0] ?? {};
+}
+
+function itemsAlsoIn<T>(base: readonly T[] | undefined, list: readonly T[] | undefined, key: keyof T) {
+  return (list ?? []).filter((item) => base?.some((one) => one[key] === item[key]));
 }

@@ -1,36 +1,22 @@
 // What the member's Pod looks like. The hash is part of what clusters out there carry: another operator that gave
 // another one for the same spec would restart every member.
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { ClusterStatus } from "../api/cluster-status.ts";
 import { observationOf, tlsOf } from "../clusters/decide/testing/situation.ts";
+import { must } from "../lib/assert.ts";
+import { archiverOf } from "./archive.ts";
+import { checkPodOf } from "./migration.ts";
+import { renderedObjects } from "./objects.ts";
 import { podOf, templateHashOf } from "./pod.ts";
 
-interface Container {
-  readonly image: string;
-  readonly args: readonly string[];
-  readonly env: readonly object[];
-  readonly livenessProbe: { readonly httpGet: { readonly path: string; readonly port: string } };
-  readonly securityContext: object;
-  readonly volumeMounts: readonly { readonly name: string; readonly mountPath: string }[];
+function specOf(situation: Parameters<typeof observationOf>[0]) {
+  return podOf(observationOf(situation), "c-0", "existing").spec;
 }
 
-interface PodSpec {
-  readonly containers: readonly [Container];
-  readonly securityContext: object;
-  readonly hostname: string;
-  readonly subdomain: string;
-  readonly automountServiceAccountToken: boolean;
-  readonly volumes: readonly { readonly name: string; readonly secret?: { readonly secretName: string } }[];
-  readonly topologySpreadConstraints?: readonly {
-    readonly whenUnsatisfiable: string;
-    readonly labelSelector: object;
-  }[];
-  readonly affinity?: object;
-}
-
-function specOf(situation: Parameters<typeof observationOf>[0]): PodSpec {
-  return podOf(observationOf(situation), "c-0", "existing")["spec"] as unknown as PodSpec;
+function containerOf(situation: Parameters<typeof observationOf>[0]) {
+  return { args: [], env: [], volumeMounts: [], ...specOf(situation).containers[0] };
 }
 
 test("the template's hash is the one that Pods of released operators carry", () => {
@@ -38,6 +24,68 @@ test("the template's hash is the one that Pods of released operators carry", () 
   assert.equal(hash({ tls: tlsOf("Mutual", "None") }), "2b8cc14b3485b262");
   assert.equal(hash({ tls: tlsOf("Mutual", "Mutual") }), "1e84a4a9b4961bb0");
   assert.equal(hash({ tls: tlsOf("None", "None") }), "6fee5eeda2109776");
+});
+
+const s3 = {
+  bucket: "b",
+  region: "r",
+  forcePathStyle: true,
+  credentialsSecretRef: { name: "keys" },
+  caSecretRef: { name: "ca" },
+};
+const fullSpec = {
+  version: "0.3.0",
+  image: { repository: "r.example/e", pullPolicy: "Always", pullSecrets: ["pull"] },
+  tls: tlsOf("Mutual", "Server", { allowPlaintext: true }),
+  auth: { enabled: true, jwt: { secretName: "jwt", key: "k", signMethod: "RS256", ttlSeconds: 300 } },
+  options: { logLevel: "debug", quotaBackendBytes: 1_000, corruptionCheck: { intervalSeconds: 60 } },
+  monitoring: { scrape: "Annotations" },
+  spread: { mode: "Required", topologyKeys: ["a", "b"] },
+  access: { from: "Listed", peers: [{ ipBlock: { cidr: "10.0.0.0/8" } }] },
+  objectLabels: { team: "a" },
+  services: {
+    client: { type: "NodePort", labels: { a: "b" }, annotations: { c: "d" } },
+    aliases: [{ name: "old", port: 2379, ordinals: { prefix: "old" } }],
+  },
+  template: {
+    terminationGracePeriodSeconds: 5,
+    labels: { app: "shop" },
+    resources: { limits: { cpu: 2 } },
+    nodeSelector: { disk: "ssd" },
+    tolerations: [{ key: "db", operator: "Exists" }],
+    affinity: { nodeAffinity: {} },
+    priorityClassName: "high",
+    pod: { containers: [{ name: "log", image: "log:1" }] },
+  },
+  backup: { continuous: { destination: { s3 }, window: "7d", baseInterval: "1d" } },
+  bootstrap: {
+    migrateFrom: { endpoints: ["http://old:2379"], peerTls: { source: "Secret", secretName: "old" } },
+  },
+};
+
+test("keeps the hashes of the Pods and other objects of a cluster that sets most options", () => {
+  const observation = observationOf({ spec: fullSpec });
+  const { cluster, settings } = observation;
+  const spec = must(cluster.spec.backup?.continuous, "the cluster has an archive");
+  const hashes = {
+    member: templateHashOf(observation, "c-0"),
+    archiver: archiverOf({ cluster, spec, settings }).hash,
+    peerCheck: checkPodOf(observation).hash,
+    objects: renderedObjects(observation, 3).map(({ hash }) => hash),
+  };
+  assert.deepEqual(hashes, {
+    member: "99649ec835dfa810",
+    archiver: "c2ksge",
+    peerCheck: "d0add05cd83a0da0",
+    objects: [
+      "39238d3584738251",
+      "20d4ec2da6e60e4c",
+      "aec73f1a7900593c",
+      "efa35398ef6ef3c4",
+      "37ebb0228d1ed407",
+      "5cb717b32c757b87",
+    ],
+  });
 });
 
 test("the hash changes with what an update brings in, and with nothing else", () => {
@@ -59,7 +107,7 @@ test("the hash changes with what an update brings in, and with nothing else", ()
 });
 
 test("a member is told to end when its peers are of another cluster, and to take learners while one is lost", () => {
-  const [{ env }] = specOf({}).containers;
+  const { env } = containerOf({});
   assert.deepEqual(env.slice(-3), [
     { name: "ETCD_EXIT_ON_CLUSTER_MISMATCH", value: "true" },
     { name: "ETCD_STRICT_LEARNER_CHECK", value: "false" },
@@ -73,11 +121,11 @@ test("Prometheus finds a member as monitoring says", () => {
       observationOf({ spec: { monitoring: { scrape }, template: { terminationGracePeriodSeconds: 30 } } }),
       "c-0",
       "existing",
-    )["metadata"] as unknown as Record<"labels" | "annotations", Record<string, string>>;
+    ).metadata;
   const mark = "etcdlike.io/scrape";
   const note = "prometheus.io/port";
   const found = ["PodMonitor", "Annotations", "None"].map((scrape) => {
-    const { labels, annotations } = metadata(scrape);
+    const { labels = {}, annotations = {} } = metadata(scrape);
     return [labels[mark], annotations[note]];
   });
   assert.deepEqual(found, [
@@ -97,7 +145,7 @@ test("the Pod is what the restricted security standard admits", () => {
     fsGroupChangePolicy: "OnRootMismatch",
     seccompProfile: { type: "RuntimeDefault" },
   });
-  assert.deepEqual(containers[0].securityContext, {
+  assert.deepEqual(containers[0]?.securityContext, {
     allowPrivilegeEscalation: false,
     readOnlyRootFilesystem: true,
     capabilities: { drop: ["ALL"] },
@@ -106,16 +154,16 @@ test("the Pod is what the restricted security standard admits", () => {
 });
 
 test("a member is known by names, never by an address, and liveness asks for no quorum", () => {
-  const { hostname, subdomain, containers } = specOf({});
+  const { hostname, subdomain } = specOf({});
   assert.deepEqual([hostname, subdomain], ["c-0", "c-peer"]);
-  const { args, livenessProbe } = containers[0];
+  const { args, livenessProbe } = containerOf({});
   assert.ok(args.includes("--initial-advertise-peer-urls=http://c-0.c-peer.default.svc:2380"));
   assert.ok(args.includes("--advertise-client-urls=http://c-0.c-peer.default.svc:2379"));
-  assert.deepEqual(livenessProbe.httpGet, { path: "/livez", port: "metrics" });
+  assert.deepEqual(livenessProbe?.httpGet, { path: "/livez", port: "metrics" });
 });
 
 function tlsArgs(tls: object): readonly string[] {
-  const { args } = specOf({ spec: { tls } }).containers[0];
+  const { args } = containerOf({ spec: { tls } });
   return args.filter((arg) => arg.includes("tls.") || /cert|trusted|ca\.crt|verification/.test(arg));
 }
 
@@ -138,7 +186,7 @@ test("each side has the flags that its mode asks for, and no others", () => {
 });
 
 test("URLs follow the mode of their side; health and metrics stay in clear text", () => {
-  const { args } = specOf({ spec: { tls: tlsOf("Mutual", "Server") } }).containers[0];
+  const { args } = containerOf({ spec: { tls: tlsOf("Mutual", "Server") } });
   for (const arg of [
     "--listen-client-urls=https://0.0.0.0:2379",
     "--advertise-client-urls=https://c-0.c-peer.default.svc:2379",
@@ -148,17 +196,17 @@ test("URLs follow the mode of their side; health and metrics stay in clear text"
   ]) {
     assert.ok(args.includes(arg), arg);
   }
-  const plain = specOf({ spec: { tls: tlsOf("Mutual", "None") } }).containers[0].args;
+  const plain = containerOf({ spec: { tls: tlsOf("Mutual", "None") } }).args;
   assert.ok(plain.includes("--advertise-client-urls=http://c-0.c-peer.default.svc:2379"));
 });
 
 test("a member mounts its own Secrets, or those that spec names", () => {
   const mounted = (tls: object) => {
-    const { volumes, containers } = specOf({ spec: { tls } });
+    const { volumes = [] } = specOf({ spec: { tls } });
     const secrets = volumes.flatMap(({ name, secret }) =>
       secret === undefined ? [] : [[name, secret.secretName]],
     );
-    const mounts = containers[0].volumeMounts.filter(({ name }) => name.endsWith("-tls"));
+    const mounts = containerOf({ spec: { tls } }).volumeMounts.filter(({ name }) => name.endsWith("-tls"));
     return [secrets, mounts.map(({ mountPath }) => mountPath)];
   };
   assert.deepEqual(mounted(tlsOf("None", "None")), [[], []]);
@@ -177,27 +225,25 @@ test("a member mounts its own Secrets, or those that spec names", () => {
 });
 
 test("a Pod of a formed cluster is told the members of now", () => {
-  const { metadata } = podOf(observationOf({}), "c-0", "existing") as unknown as {
-    metadata: { annotations: Record<string, string> };
-  };
+  const { annotations = {} } = podOf(observationOf({}), "c-0", "existing").metadata;
   const url = (name: string) => `${name}=http://${name}.c-peer.default.svc:2380`;
-  assert.equal(metadata.annotations["etcdlike.io/initial-cluster"], ["c-0", "c-1", "c-2"].map(url).join(","));
-  assert.equal(metadata.annotations["etcdlike.io/initial-cluster-state"], "existing");
+  assert.equal(annotations["etcdlike.io/initial-cluster"], ["c-0", "c-1", "c-2"].map(url).join(","));
+  assert.equal(annotations["etcdlike.io/initial-cluster-state"], "existing");
 });
 
 test("options become etcd's flags, and what is not set is not said", () => {
   const options = { quotaBackendBytes: 1_000, autoCompaction: { mode: "periodic", retention: "1h" } };
-  const { args } = specOf({ spec: { options } }).containers[0];
+  const { args } = containerOf({ spec: { options } });
   assert.ok(args.includes("--quota-backend-bytes=1000"));
   assert.ok(args.includes("--auto-compaction-mode=periodic"));
   assert.ok(args.includes("--auto-compaction-retention=1h"));
-  assert.ok(!specOf({}).containers[0].args.some((arg) => arg.startsWith("--quota")));
+  assert.ok(!containerOf({}).args.some((arg) => arg.startsWith("--quota")));
 });
 
 test("the image is the repository with the version, or the digest", () => {
-  assert.equal(specOf({}).containers[0].image, "etcdlike:0.1.0");
+  assert.equal(containerOf({}).image, "etcdlike:0.1.0");
   const image = { repository: "r.example/e", digest: `sha256:${"0".repeat(64)}`, pullPolicy: "Always" };
-  assert.equal(specOf({ spec: { image } }).containers[0].image, `r.example/e@sha256:${"0".repeat(64)}`);
+  assert.equal(containerOf({ spec: { image } }).image, `r.example/e@sha256:${"0".repeat(64)}`);
 });
 
 test("members keep apart as spread says", () => {

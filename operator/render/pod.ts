@@ -1,12 +1,10 @@
 // The Pod of a member. What decides its bytes is spec and the member's identity, never the operator's version:
 // another operator must not restart members. The hash of that part is what an update goes by.
 
-import { createHash } from "node:crypto";
 import type { RestoreOrigin } from "../api/artifact.ts";
 import { annotations, apiVersion, clusterLabels, labels, resources } from "../api/group.ts";
-import type { Json } from "../api/schema.ts";
 import { must } from "../lib/assert.ts";
-import { canonical } from "../lib/canonical.ts";
+import type * as k8s from "../lib/manifests.ts";
 import { isJoined, migrationUrlOf } from "../model/migration.ts";
 import {
   clientPort,
@@ -18,28 +16,32 @@ import {
   peerUrlOf,
   schemeOf,
 } from "../model/names.ts";
-import type { Member } from "../model/objects.ts";
-import type { Observation } from "../model/observation.ts";
+import type { Cluster, Member } from "../model/objects.ts";
+import type { Observation, Settings } from "../model/observation.ts";
 import { raisedBumpOf } from "../model/revisions.ts";
 import { secondsForStore, storeBytesOf } from "../model/time-limits.ts";
-import { agentResourcesOf } from "./agent-resources.ts";
 import { type Access, accessTo, identityEnvOf, latestArgsOf, pointArgsOf } from "./artifact.ts";
+import { hashOf } from "./hash.ts";
 import { imageOf } from "./image.ts";
 import { jwtPartsOf, jwtVolume, withJwtCopy } from "./jwt.ts";
 import { loginEnvOf, rootPasswordEnvOf } from "./login.ts";
 import { declaredVariablesOf, defaultVariablesOf, withVariables } from "./member-env.ts";
 import { migrationListenerOf, sourcePeerUrlsOf } from "./migration.ts";
+import {
+  agentResourcesOf,
+  commonPodFieldsOf,
+  restrictedContainer,
+  tmpMount,
+  tmpVolume,
+  withFastEviction,
+} from "./pod-parts.ts";
 import { problemOfTemplate, withTemplate } from "./pod-template.ts";
-import { restrictedContainer, restrictedPodOf } from "./restricted.ts";
 import { spreadOf, withPlacement } from "./spread.ts";
 import { tlsFlagsOf, tlsItems, tlsMountsOf, tlsVolumesOf } from "./tls.ts";
-import { withShortPatience } from "./tolerations.ts";
 
 /** A new member answers its probes only after it has received the store. */
 const startSecondsMax = 600;
 const startProbeSeconds = 2;
-
-type JsonObject = { readonly [key: string]: Json };
 
 /** Names of the containers, by which their states are found. */
 export const memberContainer = "etcdlike";
@@ -51,7 +53,7 @@ export function podOf(
   observation: Observation,
   name: string,
   initialClusterState: "new" | "existing",
-): JsonObject {
+): k8s.Pod {
   const { cluster } = observation;
   const member = must(
     observation.members.find((one) => one.metadata.name === name),
@@ -59,6 +61,11 @@ export function podOf(
     { name },
   );
   const marks = marksOf(cluster);
+  const startSeconds = secondsForStore(startSecondsMax, storeBytesOf(cluster));
+  // None of these additions is part of the template hash.
+  let spec = withJwtCopy(podSpecOf(observation, member, startSeconds), cluster);
+  spec = withPlacement(spec, cluster, name);
+  spec = withNamedKeys(withVariables(spec, defaultVariablesOf(cluster)));
   return {
     apiVersion: "v1",
     kind: "Pod",
@@ -84,44 +91,27 @@ export function podOf(
         },
       ],
     },
-    spec: withRestore(
-      withNamedKeys(
-        withVariables(
-          withPlacement(
-            withJwtCopy(
-              podSpecOf(observation, member, secondsForStore(startSecondsMax, storeBytesOf(cluster))),
-              cluster,
-            ),
-            cluster,
-            name,
-          ),
-          defaultVariablesOf(cluster),
-        ),
-      ),
-      observation,
-      member,
-      initialClusterState,
-    ),
+    spec: withRestore(spec, observation, member, initialClusterState),
   };
 }
 
 /** Mounts only the named keys of Secrets with certificates. This is not part of the hash: running members need no restart. */
-function withNamedKeys(spec: JsonObject): JsonObject {
-  const volumes = (spec["volumes"] as readonly JsonObject[]).map((volume) =>
-    volume["secret"] === undefined || volume["name"] === jwtVolume
+function withNamedKeys(spec: k8s.PodSpec): k8s.PodSpec {
+  const volumes = (spec.volumes ?? []).map((volume) =>
+    volume.secret === undefined || volume.name === jwtVolume
       ? volume
-      : { ...volume, secret: { ...(volume["secret"] as JsonObject), items: tlsItems } },
+      : { ...volume, secret: { ...volume.secret, items: tlsItems } },
   );
   return { ...spec, volumes };
 }
 
 /** Before a first member that begins with a snapshot. It is not part of the hash: no update takes it away. */
 function withRestore(
-  spec: JsonObject,
+  spec: k8s.PodSpec,
   observation: Observation,
   { metadata, spec: { restoreFrom, clusterToken } }: Member,
   initialClusterState: "new" | "existing",
-): JsonObject {
+): k8s.PodSpec {
   if (restoreFrom === undefined || initialClusterState === "existing") return spec;
   const { cluster, settings, passwords } = observation;
   const { name } = metadata;
@@ -130,7 +120,7 @@ function withRestore(
   // A new cluster has no revision ceiling, but its archive has the earlier timelines.
   const bumpsFromArchive = !isInPlace && archive !== undefined && bumpRevision > 0;
   const access = accessToOrigin(restoreFrom);
-  const container = {
+  const container: k8s.Container = {
     name: restoreContainer,
     image: imageOf(cluster, settings),
     imagePullPolicy: cluster.spec.image.pullPolicy,
@@ -153,16 +143,12 @@ function withRestore(
     ],
     resources: agentResourcesOf(cluster),
     securityContext: restrictedContainer,
-    volumeMounts: [
-      { name: "data", mountPath: dataFolder },
-      { name: "tmp", mountPath: "/tmp" },
-      ...access.mounts,
-    ],
+    volumeMounts: [{ name: "data", mountPath: dataFolder }, tmpMount, ...access.mounts],
   };
-  const volumes = [...(spec["volumes"] as readonly JsonObject[]), ...access.volumes];
-  const others = (spec["initContainers"] ?? []) as readonly JsonObject[];
-  const tolerations = withShortPatience((spec["tolerations"] ?? []) as readonly JsonObject[]);
-  return { ...spec, ...access.identity, initContainers: [container, ...others], volumes, tolerations };
+  const volumes = [...(spec.volumes ?? []), ...access.volumes];
+  const initContainers = [container, ...(spec.initContainers ?? [])];
+  const tolerations = withFastEviction(spec.tolerations);
+  return { ...spec, ...access.identity, initContainers, volumes, tolerations };
 }
 
 const survivorFolder = "/survivor";
@@ -203,12 +189,11 @@ function initialClusterFor(
 export function templateHashOf(observation: Observation, name: string): string {
   const member = observation.members.find((one) => one.metadata.name === name);
   if (member === undefined) return "";
-  const text = canonical({ spec: podSpecOf(observation, member), ...marksOf(observation.cluster) });
-  return createHash("sha256").update(text).digest("hex").slice(0, 16);
+  return hashOf({ spec: podSpecOf(observation, member), ...marksOf(observation.cluster) });
 }
 
 /** Returns the marks that spec puts on Pods: the template's own, and those by which metrics are found. */
-function marksOf({ spec: { template, monitoring, restartedAt } }: Observation["cluster"]): {
+function marksOf({ spec: { template, monitoring, restartedAt } }: Cluster): {
   readonly labels: Readonly<Record<string, string>>;
   readonly annotations: Readonly<Record<string, string>>;
 } {
@@ -229,10 +214,7 @@ function marksOf({ spec: { template, monitoring, restartedAt } }: Observation["c
 }
 
 /** All that its Pod is made with. */
-export function labelsOfPod(
-  cluster: Observation["cluster"],
-  { metadata, spec }: Member,
-): Record<string, string> {
+export function labelsOfPod(cluster: Cluster, { metadata, spec }: Member): Record<string, string> {
   return {
     ...marksOf(cluster).labels,
     ...podLabels(cluster.metadata.name, metadata.name),
@@ -246,7 +228,7 @@ export function podLabels(cluster: string, member: string): Record<string, strin
 }
 
 /** The time for the start is not part of the template's hash, so that a growing store restarts no member. */
-function podSpecOf(observation: Observation, member: Member, startSeconds = startSecondsMax): JsonObject {
+function podSpecOf(observation: Observation, member: Member, startSeconds = startSecondsMax): k8s.PodSpec {
   const { cluster } = observation;
   const declared = withVariables(
     plainSpecOf(observation, member, startSeconds),
@@ -266,7 +248,7 @@ function plainSpecOf(
   { cluster, settings }: Observation,
   member: Member,
   startSeconds = startSecondsMax,
-): JsonObject {
+): k8s.PodSpec {
   const { spec } = cluster;
   const { template, image } = spec;
   const name = member.metadata.name;
@@ -278,13 +260,8 @@ function plainSpecOf(
     automountServiceAccountToken: false,
     enableServiceLinks: false,
     terminationGracePeriodSeconds: template.terminationGracePeriodSeconds,
-    securityContext: restrictedPodOf(settings),
-    ...(image.pullSecrets === undefined
-      ? {}
-      : { imagePullSecrets: image.pullSecrets.map((secret) => ({ name: secret })) }),
-    ...(template.nodeSelector === undefined ? {} : { nodeSelector: template.nodeSelector }),
-    ...(template.tolerations === undefined ? {} : { tolerations: template.tolerations }),
-    ...(template.affinity === undefined ? {} : { affinity: template.affinity }),
+    ...commonPodFieldsOf(cluster, settings),
+    ...(template.affinity && { affinity: template.affinity }),
     ...(template.priorityClassName === undefined ? {} : { priorityClassName: template.priorityClassName }),
     ...spreadOf(cluster),
     containers: [
@@ -305,7 +282,7 @@ function plainSpecOf(
           { name: "metrics", containerPort: metricsPort, protocol: "TCP" },
           ...(migration?.ports ?? []),
         ],
-        ...(template.resources === undefined ? {} : { resources: template.resources as unknown as Json }),
+        ...(template.resources && { resources: template.resources }),
         securityContext: restrictedContainer,
         // Liveness never needs a quorum: restarting a member does not bring one back.
         startupProbe: {
@@ -329,7 +306,7 @@ function plainSpecOf(
         },
         volumeMounts: [
           { name: "data", mountPath: dataFolder },
-          { name: "tmp", mountPath: "/tmp" },
+          tmpMount,
           ...tlsMountsOf(cluster),
           ...jwt.mounts,
           ...(migration?.mounts ?? []),
@@ -338,7 +315,7 @@ function plainSpecOf(
     ],
     volumes: [
       { name: "data", persistentVolumeClaim: { claimName: member.spec.volumeName } },
-      { name: "tmp", emptyDir: { sizeLimit: "64Mi" } },
+      tmpVolume,
       ...tlsVolumesOf(cluster, name),
       ...jwt.volumes,
       ...(migration?.volumes ?? []),
@@ -347,19 +324,15 @@ function plainSpecOf(
 }
 
 /** The first member of a restore never meets the source of a migration. */
-function listenerOf(cluster: Observation["cluster"], { spec }: Member, settings: Observation["settings"]) {
+function listenerOf(cluster: Cluster, { spec }: Member, settings: Settings) {
   return isJoined(cluster) && spec.role !== "Seed" ? migrationListenerOf(cluster, settings) : undefined;
 }
 
-function fromAnnotation(name: string, annotation: string): JsonObject {
+function fromAnnotation(name: string, annotation: string): k8s.EnvVar {
   return { name, valueFrom: { fieldRef: { fieldPath: `metadata.annotations['${annotation}']` } } };
 }
 
-function argsOf(
-  cluster: Observation["cluster"],
-  member: Member,
-  settings: Observation["settings"],
-): readonly string[] {
+function argsOf(cluster: Cluster, member: Member, settings: Settings): readonly string[] {
   const migration = listenerOf(cluster, member, settings);
   // All addresses of the Pod: where the first family is IPv6, this one takes both.
   const any = settings.isIpv6 === true ? "[::]" : "0.0.0.0";

@@ -1,15 +1,16 @@
 // Keeps the Pods of members apart, so that one node or zone that fails does not take the quorum.
+
 import { labels } from "../api/group.ts";
-import type { Json } from "../api/schema.ts";
+import type * as k8s from "../lib/manifests.ts";
 import type { Cluster } from "../model/objects.ts";
 
-type JsonObject = { readonly [key: string]: Json };
-
-const preferred = "preferredDuringSchedulingIgnoredDuringExecution";
 const highestWeight = 100;
 
 /** Returns the fields of a Pod's spec that follow from spec.spread. They are part of the template's hash. */
-export function spreadOf({ metadata, spec: { spread } }: Cluster): JsonObject {
+export function spreadOf({
+  metadata,
+  spec: { spread },
+}: Cluster): Pick<k8s.PodSpec, "topologySpreadConstraints"> {
   if (spread.mode === "None") return {};
   return {
     topologySpreadConstraints: spread.topologyKeys.map((topologyKey) => ({
@@ -30,22 +31,21 @@ export function spreadOf({ metadata, spec: { spread } }: Cluster): JsonObject {
  * that lack one of their keys, as nodes without zones do, so the same wish is given as an anti-affinity, too.
  */
 export function withPlacement(
-  spec: JsonObject,
+  spec: k8s.PodSpec,
   { metadata, spec: { spread }, status }: Cluster,
   name: string,
-): JsonObject {
+): k8s.PodSpec {
   if (spread.mode === "None") return spec;
   const replaced = status?.operation?.replacement === name ? status.operation.member : undefined;
-  const withoutReplaced = (selector: JsonObject): JsonObject =>
-    replaced === undefined
-      ? selector
-      : appended(selector, "matchExpressions", [
-          { key: labels.member, operator: "NotIn", values: [replaced] },
-        ]);
-  const topologySpreadConstraints = listIn(spec, "topologySpreadConstraints").map((constraint) =>
-    constraint["labelSelector"] === undefined
+  const withoutReplaced = (selector: k8s.LabelSelector): k8s.LabelSelector => {
+    if (replaced === undefined) return selector;
+    const exclusion = { key: labels.member, operator: "NotIn", values: [replaced] };
+    return { ...selector, matchExpressions: [...listOf(selector.matchExpressions), exclusion] };
+  };
+  const topologySpreadConstraints = listOf(spec.topologySpreadConstraints).map((constraint) =>
+    constraint.labelSelector === undefined
       ? constraint
-      : { ...constraint, labelSelector: withoutReplaced(objectIn(constraint, "labelSelector")) },
+      : { ...constraint, labelSelector: withoutReplaced(constraint.labelSelector ?? {}) },
   );
   if (spread.mode === "Required") return { ...spec, topologySpreadConstraints };
   const labelSelector = withoutReplaced({ matchLabels: { [labels.cluster]: metadata.name } });
@@ -53,20 +53,13 @@ export function withPlacement(
     weight: highestWeight,
     podAffinityTerm: { topologyKey, labelSelector },
   }));
-  const affinity = objectIn(spec, "affinity");
-  const podAntiAffinity = appended(objectIn(affinity, "podAntiAffinity"), preferred, terms);
-  return { ...spec, topologySpreadConstraints, affinity: { ...affinity, podAntiAffinity } };
+  const own = spec.affinity?.podAntiAffinity;
+  const preferred = [...listOf(own?.preferredDuringSchedulingIgnoredDuringExecution), ...terms];
+  const podAntiAffinity = { ...own, preferredDuringSchedulingIgnoredDuringExecution: preferred };
+  return { ...spec, topologySpreadConstraints, affinity: { ...spec.affinity, podAntiAffinity } };
 }
 
-function appended(object: JsonObject, field: string, items: readonly JsonObject[]): JsonObject {
-  return { ...object, [field]: [...listIn(object, field), ...items] };
-}
-
-function objectIn(object: JsonObject, field: string): JsonObject {
-  return (object[field] ?? {}) as JsonObject;
-}
-
-/** Users write these fields, and nothing has checked them yet: what is no list counts as one item. */
-function listIn(object: JsonObject, field: string): readonly JsonObject[] {
-  return [object[field] ?? []].flat() as readonly JsonObject[];
+/** These fields are unvalidated user input. A value that is not a list is treated as one item. */
+function listOf<T>(value: readonly T[] | undefined): readonly T[] {
+  return [value ?? []].flat();
 }

@@ -1,11 +1,9 @@
 // Adds TLS to a member's Pod: the Secrets it mounts and the flags that name the files. The member reads files anew when
 // they change, so what is in a Secret is no part of the Pod.
-import type { Json } from "../api/schema.ts";
+import type * as k8s from "../lib/manifests.ts";
 import type { Plane } from "../model/names.ts";
 import type { Cluster } from "../model/objects.ts";
 import { hasTls, memberSecretNameOf, peerNameOf, planes } from "../model/tls-names.ts";
-
-type JsonObject = { readonly [key: string]: Json };
 
 const folderOf = (plane: Plane) => `/etc/etcdlike/${plane}`;
 /** Readable by the member's group, which fsGroup gives to the files. */
@@ -13,14 +11,14 @@ export const fileMode = 0o440;
 /** Only these keys of a Secret with certificates are mounted. */
 export const tlsItems = ["tls.crt", "tls.key", "ca.crt"].map((key) => ({ key, path: key }));
 
-export function tlsVolumesOf(cluster: Cluster, member: string): readonly JsonObject[] {
+export function tlsVolumesOf(cluster: Cluster, member: string): readonly k8s.Volume[] {
   return planesOf(cluster).map((plane) => ({
     name: `${plane}-tls`,
     secret: { secretName: memberSecretNameOf(cluster, plane, member), defaultMode: fileMode },
   }));
 }
 
-export function tlsMountsOf(cluster: Cluster): readonly JsonObject[] {
+export function tlsMountsOf(cluster: Cluster): readonly k8s.VolumeMount[] {
   return planesOf(cluster).map((plane) => ({
     name: `${plane}-tls`,
     mountPath: folderOf(plane),

@@ -11,24 +11,23 @@ test("a claim asks for the size of its member, the access mode of spec, and belo
       }),
       "c-1",
     );
-  const { labels } = claim({})["metadata"] as { labels: Readonly<Record<string, string>> };
+  const { labels = {} } = claim({}).metadata;
   assert.equal(labels["app.kubernetes.io/instance"], undefined);
-  assert.deepEqual(claim({})["spec"], {
+  assert.deepEqual(claim({}).spec, {
     accessModes: ["ReadWriteOnce"],
     resources: { requests: { storage: "1Gi" } },
   });
-  const { spec } = claim({ accessMode: "ReadWriteOncePod" }) as { spec: { accessModes: unknown } };
+  const { spec } = claim({ accessMode: "ReadWriteOncePod" });
   assert.deepEqual(spec.accessModes, ["ReadWriteOncePod"]);
-  const owners = (storage: object) =>
-    (claim(storage)["metadata"] as { ownerReferences: readonly unknown[] }).ownerReferences.length;
+  const owners = (storage: object) => claim(storage).metadata.ownerReferences?.length;
   assert.deepEqual([owners({}), owners({ reclaimPolicy: "Delete" })], [0, 1]);
 });
 
 test("a claim that is not of a formed cluster yet goes with its member", () => {
   const formed = observationOf({});
   const members = formed.members.map(({ metadata, spec: { clusterId: _, ...spec } }) => ({ metadata, spec }));
-  const { metadata } = volumeClaimOf({ ...formed, members }, "c-1") as { metadata: Record<string, unknown> };
-  assert.deepEqual(metadata["ownerReferences"], [
+  const { metadata } = volumeClaimOf({ ...formed, members }, "c-1");
+  assert.deepEqual(metadata.ownerReferences, [
     { apiVersion: "etcdlike.io/v1alpha1", kind: "EtcdLikeMember", name: "c-1", uid: "uid-of-c-1" },
   ]);
 });

@@ -1,15 +1,13 @@
 import { annotations, apiVersion, instanceLabel, labels, resources } from "../api/group.ts";
-import type { Json } from "../api/schema.ts";
 import { must } from "../lib/assert.ts";
+import type * as k8s from "../lib/manifests.ts";
 import { amountOf } from "../lib/quantity.ts";
+import type { Cluster } from "../model/objects.ts";
 import type { Observation } from "../model/observation.ts";
 import { podLabels } from "./pod.ts";
 
 /** The volume claim of a member. Until it is latched there is nothing on it to be kept: it goes with the member. */
-export function volumeClaimOf(
-  { cluster, members }: Observation,
-  name: string,
-): { readonly [key: string]: Json } {
+export function volumeClaimOf({ cluster, members }: Observation, name: string): k8s.PersistentVolumeClaim {
   const { metadata: of, spec } = must(
     members.find((one) => one.metadata.name === name),
     "a volume is made for a member that exists",
@@ -45,7 +43,7 @@ export function volumeClaimOf(
 
 /** Volumes outlive their cluster, and then have no owner. */
 export function volumeLabelsOf(
-  { metadata, spec }: Observation["cluster"],
+  { metadata, spec }: Cluster,
   member: { readonly name: string; readonly slot: number },
 ): Labels {
   const { [instanceLabel]: _, ...others }: Labels = {
@@ -59,10 +57,7 @@ export function volumeLabelsOf(
 type Labels = Readonly<Record<string, string>>;
 
 /** Returns the owners of a volume with a cluster's data: only under Delete it goes with its cluster. */
-export function volumeOwnersOf({
-  metadata,
-  spec,
-}: Observation["cluster"]): readonly { readonly [key: string]: Json }[] {
+export function volumeOwnersOf({ metadata, spec }: Cluster): readonly k8s.OwnerReference[] {
   if (spec.storage.reclaimPolicy !== "Delete") return [];
   return [{ apiVersion, kind: resources.cluster.kind, name: metadata.name, uid: metadata.uid }];
 }

@@ -1,10 +1,12 @@
 // Writes Kubernetes Events, which tell in `kubectl describe` what happened to an object. When the same event happens
 // again, only its count goes up. Events are for information, so a failure to write one is logged and never stops the
 // work.
+
 import { isStatus, type KubeClient, patchTypes } from "../kube/client.ts";
 import { type KubeObject, kinds, type Resource, resourcePath } from "../kube/objects.ts";
 import type { Clock } from "../lib/clock.ts";
 import { describeError, type Logger } from "../lib/log.ts";
+import type * as k8s from "../lib/manifests.ts";
 import { plainLine } from "../lib/plain-text.ts";
 import { secondTime } from "../lib/time.ts";
 
@@ -108,9 +110,9 @@ export class EventRecorder {
           apiVersion: resource.apiVersion,
           kind: resource.kind,
           name,
-          namespace,
-          uid,
-          resourceVersion,
+          ...(namespace && { namespace }),
+          ...(uid && { uid }),
+          ...(resourceVersion && { resourceVersion }),
         },
         type: event.type,
         reason: event.reason,
@@ -121,7 +123,7 @@ export class EventRecorder {
         firstTimestamp: now,
         lastTimestamp: now,
         count: 1,
-      },
+      } satisfies k8s.Event,
     });
     return { name: eventName, count: 1, writtenAtMs: clock.nowMs() };
   }

@@ -147,7 +147,7 @@ async function act(
     else if (action.replaces !== undefined) {
       const body = {
         ...action.body,
-        metadata: { ...Object(action.body["metadata"]), resourceVersion: action.replaces },
+        metadata: { ...action.body.metadata, resourceVersion: action.replaces },
       };
       const path = resourcePath(kinds.deployment, { namespace, name });
       await unless([404, 409], () => client.request({ method: "PUT", path, query: { fieldManager }, body }));

@@ -1,8 +1,17 @@
 // Changes of objects for snapshots and restores. Repeating one changes nothing more.
+
 import { annotations } from "../api/group.ts";
 import { fieldManager, isStatus, type KubeClient, patchTypes } from "../kube/client.ts";
-import { type KubeObject, kinds, type Resource, resourcePath } from "../kube/objects.ts";
+import {
+  deleteOptionsOf,
+  type KubeObject,
+  kinds,
+  listByName,
+  type Resource,
+  resourcePath,
+} from "../kube/objects.ts";
 import { nameTaken } from "../kube/refusal.ts";
+import type * as k8s from "../lib/manifests.ts";
 import type { Restore, Snapshot, StoredMeta } from "../model/snapshot-objects.ts";
 
 /**
@@ -34,17 +43,13 @@ export async function withOrigin<T extends Snapshot | Restore>(
 /** Creates a Job for a snapshot, a restore or an archive. Rejects when something else has the name. */
 export async function createJob(
   client: KubeClient,
-  body: { readonly [key: string]: unknown },
+  body: k8s.Job,
   { metadata: owner }: { readonly metadata: StoredMeta },
 ): Promise<void> {
   const { namespace } = owner;
   if (await create(client, kinds.job, namespace, body)) return;
-  const { name } = (body as unknown as KubeObject).metadata;
-  const { items } = (await client.request({
-    method: "GET",
-    path: resourcePath(kinds.job, { namespace }),
-    query: { fieldSelector: `metadata.name=${name}` },
-  })) as { readonly items: readonly KubeObject[] };
+  const { name } = body.metadata;
+  const items = await listByName<KubeObject>(client, kinds.job, { namespace, name });
   const isOurs = ({ metadata }: KubeObject) => metadata.ownerReferences?.some(({ uid }) => uid === owner.uid);
   // An attempt whose answer was lost may have made it.
   if (!items.every(isOurs)) throw nameTaken(kinds.job.kind, name, "object");
@@ -73,13 +78,7 @@ export async function remove(
   uid: string,
   options: { readonly gracePeriodSeconds?: number } = {},
 ): Promise<void> {
-  const body = {
-    ...options,
-    apiVersion: "v1",
-    kind: "DeleteOptions",
-    propagationPolicy: "Background",
-    preconditions: { uid },
-  };
+  const body = { ...options, ...deleteOptionsOf(uid) };
   await unless([404, 409], () => client.request({ method: "DELETE", path, body }));
 }
 

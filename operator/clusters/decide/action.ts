@@ -1,9 +1,10 @@
 // Declares the actions that a decision may demand. Every action is idempotent: doing it again after a crash changes
 // nothing more.
+
 import type { AccountsRecord } from "../../api/cluster-status.ts";
 import type { DefragSpec, DefragStatus } from "../../api/defrag.ts";
 import type { MemberSpec } from "../../api/member.ts";
-import type { Json } from "../../api/schema.ts";
+import type * as k8s from "../../lib/manifests.ts";
 import type { AuthChange, PasswordPlace } from "../../model/accounts.ts";
 import type { BindingPlace } from "../../model/bindings.ts";
 import type { AuthorityPhase } from "../../model/certificates.ts";
@@ -15,9 +16,9 @@ import { objectKey } from "../../render/objects.ts";
 export type Action = { readonly why: string } & (
   | CertificateAction
   /** Takes the name; never touches what has it already. */
-  | { readonly kind: "CreateObject"; readonly object: { readonly [key: string]: Json } }
+  | { readonly kind: "CreateObject"; readonly object: k8s.AppliedObject }
   /** `uid`: of the one that was seen, and no other. */
-  | { readonly kind: "ApplyObject"; readonly object: { readonly [key: string]: Json }; readonly uid: string }
+  | { readonly kind: "ApplyObject"; readonly object: k8s.AppliedObject; readonly uid: string }
   /** Deletes a Service of spec.services.aliases, with its EndpointSlice. */
   | { readonly kind: "DeleteAlias"; readonly name: string; readonly uid: string }
   /** Points a Service of a migration's source to the members, and makes the cluster its owner. */

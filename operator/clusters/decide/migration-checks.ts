@@ -3,7 +3,6 @@
 import { annotations } from "../../api/group.ts";
 import type { MigrationSpec } from "../../api/migration-spec.ts";
 import { type MigrationCheck, sourceMembersMax } from "../../api/migration-status.ts";
-import type { Json } from "../../api/schema.ts";
 import { plainLine } from "../../lib/plain-text.ts";
 import { amountOf } from "../../lib/quantity.ts";
 import { credentialsRefOf, passwordKeyOf, rootPlaceOf } from "../../model/accounts.ts";
@@ -248,10 +247,7 @@ function servicesProblemOf(
     const what = `Service ${alias.name}`;
     if (!named.includes(alias.name))
       return `${what} exists: name it in takeOver.services to let the operator change it`;
-    const { clusterIP, ports = [] } = fact.content["spec"] as {
-      clusterIP?: string;
-      ports?: readonly { port: Json }[];
-    };
+    const { clusterIP, ports = [] } = fact.content.spec ?? {};
     if ((clusterIP === "None") !== (alias.ordinals !== undefined)) {
       return `the alias of ${what} must have ordinals if the Service is headless, and only then`;
     }

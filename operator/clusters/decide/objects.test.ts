@@ -85,7 +85,7 @@ test("Services select by the cluster's uid once every Pod carries it", () => {
       Object.entries(observation.objects).map(([key]) => {
         const { [key]: _, ...objects } = observation.objects;
         const { action } = decide({ ...observation, objects });
-        return action?.kind === "CreateObject" ? action.object["spec"] : undefined;
+        return action?.kind === "CreateObject" && "spec" in action.object ? action.object.spec : undefined;
       }),
     ).includes("etcdlike.io/cluster-uid");
   const observation = observationOf({});

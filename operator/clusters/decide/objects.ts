@@ -6,7 +6,7 @@ import { annotations, labels, takeoverRevision } from "../../api/group.ts";
 import type { ClusterVerdictOf } from "../../api/reasons.ts";
 import type { Json } from "../../api/schema.ts";
 import { canonical } from "../../lib/canonical.ts";
-import type { Cluster } from "../../model/objects.ts";
+import type * as k8s from "../../lib/manifests.ts";
 import type { ObjectFact } from "../../model/observation.ts";
 import { aliasStatusOf } from "../../render/aliases.ts";
 import { objectKey, peerServiceKey, renderedObjects } from "../../render/objects.ts";
@@ -18,11 +18,9 @@ import type { View } from "./view.ts";
 const correctionMs = 60_000;
 const aliasCorrectionMs = 1_000;
 
-type JsonObject = { readonly [key: string]: Json };
-
 interface Compared {
   readonly key: string;
-  readonly object: JsonObject;
+  readonly object: k8s.AppliedObject;
   readonly fact: ObjectFact | undefined;
   /** Which field differs from what spec asks for. */
   readonly difference: string | undefined;
@@ -46,7 +44,7 @@ function compare({ observation, voters }: View): readonly Compared[] {
     const difference =
       fact &&
       (differenceOf(comparedPartOf(object), fact.content) ??
-        (object["kind"] === "Service" && hasOtherSelector(object, fact) ? "spec.selector" : undefined));
+        (hasOtherSelector(object, fact) ? "spec.selector" : undefined));
     return { key, object, fact, difference, isChanged: fact?.hash === hash };
   });
 }
@@ -85,11 +83,7 @@ export function aliasRecordOf({ observation }: View): Pick<ClusterStatus, "alias
 function* stepsToDeleteAliases({ observation: { cluster, objects } }: View): Generator<Step> {
   for (const [key, { uid, owner, content }] of Object.entries(objects)) {
     if (owner !== "Ours" || !key.startsWith("Service/")) continue;
-    const {
-      name,
-      annotations: notes,
-      deletionTimestamp,
-    } = content["metadata"] as unknown as Cluster["metadata"];
+    const { name = "", annotations: notes, deletionTimestamp } = content.metadata ?? {};
     if (notes?.[annotations.alias] === undefined || deletionTimestamp !== undefined) continue;
     if (cluster.spec.services.aliases?.some((alias) => alias.name === name) === true) continue;
     yield act({ kind: "DeleteAlias", name, uid, why: `spec.services.aliases does not list Service ${name}` });
@@ -97,18 +91,18 @@ function* stepsToDeleteAliases({ observation: { cluster, objects } }: View): Gen
 }
 
 /** With a further label, such as one that an upgrade of the source's chart puts back, a Service selects no member. */
-function hasOtherSelector(object: JsonObject, { content }: ObjectFact): boolean {
-  const selectorOf = (one: JsonObject) =>
-    canonical((one["spec"] as JsonObject | undefined)?.["selector"] ?? {});
-  return selectorOf(content) !== selectorOf(object);
+function hasOtherSelector(object: k8s.AppliedObject, { content }: ObjectFact): boolean {
+  return (
+    object.kind === "Service" &&
+    canonical(content.spec?.selector ?? {}) !== canonical(object.spec.selector ?? {})
+  );
 }
 
 /** Whether a Service of the cluster still selects Pods by the uid of one before. */
 export function selectsByOther({ observation: { cluster, objects } }: View): boolean {
   return Object.entries(objects).some(([key, { owner, content }]) => {
     if (owner !== "Ours" || !key.startsWith("Service/")) return false;
-    const { selector } = (content["spec"] ?? {}) as { readonly selector?: Readonly<Record<string, string>> };
-    const uid = selector?.[labels.clusterUid];
+    const uid = content.spec?.selector?.[labels.clusterUid];
     return uid !== undefined && uid !== cluster.metadata.uid;
   });
 }
@@ -154,8 +148,8 @@ export function objectsVerdict(view: View): ClusterVerdictOf<"ObjectsReady"> {
 }
 
 /** Lists leave out what kind their items are, and whose an object is decides whether it is compared at all. */
-function comparedPartOf(object: JsonObject): JsonObject {
-  const { labels = {}, annotations = {} } = object["metadata"] as JsonObject;
+function comparedPartOf(object: k8s.AppliedObject): Json {
+  const { labels = {}, annotations = {} } = object.metadata;
   const { apiVersion: _version, kind: _kind, ...fields } = object;
   return { ...fields, metadata: { labels, annotations } };
 }
@@ -166,26 +160,16 @@ export function differenceOf(wanted: Json, found: Json | undefined, path = ""): 
     // The API server returns an empty list as null.
     if (wanted.length === 0 && (found ?? null) === null) return undefined;
     if (!Array.isArray(found) || found.length !== wanted.length) return path;
-    return first(wanted.map((one, i) => () => differenceOf(one, found[i], `${path}[${i}]`)));
+    return wanted.map((one, i) => differenceOf(one, found[i], `${path}[${i}]`)).find(isDefined);
   }
   if (typeof wanted !== "object" || wanted === null) return wanted === found ? undefined : path;
   if (typeof found !== "object" || found === null || Array.isArray(found)) {
     return Object.keys(wanted).length === 0 ? undefined : path;
   }
   const given = found as { readonly [key: string]: Json };
-  return first(
-    Object.entries(wanted).map(
-      ([name, one]) =>
-        () =>
-          differenceOf(one, given[name], path === "" ? name : `${path}.${name}`),
-    ),
-  );
+  return Object.entries(wanted)
+    .map(([name, one]) => differenceOf(one, given[name], path === "" ? name : `${path}.${name}`))
+    .find(isDefined);
 }
 
-function first(checks: readonly (() => string | undefined)[]): string | undefined {
-  for (const check of checks) {
-    const found = check();
-    if (found !== undefined) return found;
-  }
-  return undefined;
-}
+const isDefined = (path: string | undefined) => path !== undefined;

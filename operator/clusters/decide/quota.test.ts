@@ -34,8 +34,8 @@ test("a new cluster whose quota does not fit its volumes is refused, and one wit
 
 function quotaFlag(situation: Situation): string | undefined {
   const pod = podOf(observationOf(situation), "c-0", "existing");
-  const { containers } = pod["spec"] as { containers: { args: string[] }[] };
-  return containers[0]?.args.find((arg) => arg.startsWith("--quota-backend-bytes="));
+  const { containers } = pod.spec;
+  return containers[0]?.args?.find((arg) => arg.startsWith("--quota-backend-bytes="));
 }
 
 test("clusters of before get no other quota, and are told when theirs does not fit", () => {

@@ -1,4 +1,5 @@
 // Decides the next step for the Deployment that runs a cluster's archiver. The function is pure.
+import type * as k8s from "../../lib/manifests.ts";
 import type { ArchiverReport } from "../../model/archiver-report.ts";
 import type { ArchiverFact, ArchiverPod, JobFact } from "../../model/snapshot-objects.ts";
 import { type Archived, type ArchiveJob, archiverOf, dueMsOfJob } from "../../render/archive.ts";
@@ -7,7 +8,7 @@ export type ArchiveAction =
   | { readonly kind: "CreateJob"; readonly job: ArchiveJob }
   | {
       readonly kind: "PutDeployment";
-      readonly body: ArchiveJob["body"];
+      readonly body: k8s.Deployment;
       readonly replaces: string | undefined;
     }
   | {

@@ -326,8 +326,7 @@ test("only the Pod that forms the cluster restores, and no update follows from i
   const restoreFrom = { source: { ...source, sha256 }, bumpRevision: 1_000 };
   const members = plain.members.map((one) => ({ ...one, spec: { ...one.spec, restoreFrom } }));
   const observation = { ...plain, members };
-  const initOf = (state: "new" | "existing") =>
-    (podOf(observation, "c-0", state)["spec"] as { initContainers?: { args: string[] }[] }).initContainers;
+  const initOf = (state: "new" | "existing") => podOf(observation, "c-0", state).spec.initContainers;
   assert.equal(initOf("existing"), undefined);
   assert.deepEqual(initOf("new")?.[0]?.args, [
     ...["snapshot", "bootstrap", "/artifacts/a.db", `--sha256=${sha256}`],

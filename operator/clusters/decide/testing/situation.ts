@@ -5,7 +5,7 @@ import type { SecretFact } from "../../../model/certificates.ts";
 import type { ExitReason } from "../../../model/exits.ts";
 import { initialClusterOf, peerUrlOf } from "../../../model/names.ts";
 import type { Cluster, Defrag, Member, Role, User } from "../../../model/objects.ts";
-import type { Observation, Probe, RosterEntry } from "../../../model/observation.ts";
+import type { ObjectFact, Observation, Probe, RosterEntry } from "../../../model/observation.ts";
 import type { Restore, Snapshot } from "../../../model/snapshot-objects.ts";
 import { objectKey, renderedObjects } from "../../../render/objects.ts";
 import { templateHashOf } from "../../../render/pod.ts";
@@ -201,10 +201,8 @@ export function objectsOf(observation: Observation, voters: number): Observation
   return Object.fromEntries(
     renderedObjects(observation, voters).map(({ object, hash }) => {
       const key = objectKey(object);
-      return [
-        key,
-        { uid: `uid-of-${key}`, owner: "Ours" as const, hash, writtenAtMs: undefined, content: object },
-      ];
+      const content = object as ObjectFact["content"];
+      return [key, { uid: `uid-of-${key}`, owner: "Ours" as const, hash, writtenAtMs: undefined, content }];
     }),
   );
 }
