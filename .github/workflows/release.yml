@@ -26,11 +26,17 @@ jobs:
       - uses: actions/setup-node@v4
         with:
           node-version: 24
-      - name: Check that the tag is the version
+      # A prerelease has the final version inside, so it gets a registry path of its own.
+      - name: Check the tag, and choose the registry
         run: |
           version=$(node --print 'require("./package.json").version')
-          if [ "$GITHUB_REF_NAME" != "v$version" ]; then
-            echo "the tag is $GITHUB_REF_NAME, but package.json has version $version" >&2
+          registry="ghcr.io/${GITHUB_REPOSITORY_OWNER,,}"
+          if [ "$GITHUB_REF_NAME" = "v$version" ]; then
+            printf 'REGISTRY=%s\nIS_PRERELEASE=false\n' "$registry" >>"$GITHUB_ENV"
+          elif [[ $GITHUB_REF_NAME =~ ^"v$version"-([a-z0-9]+([.-][a-z0-9]+)*)$ ]]; then
+            printf 'REGISTRY=%s\nIS_PRERELEASE=true\n' "$registry/prerelease/${BASH_REMATCH[1]}" >>"$GITHUB_ENV"
+          else
+            echo "the tag is $GITHUB_REF_NAME, but package.json needs v$version or a prerelease such as v$version-rc.1" >&2
             exit 1
           fi
       - uses: docker/setup-qemu-action@v3
@@ -45,7 +51,7 @@ jobs:
         run: |
           docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$TOKEN"
           helm registry login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$TOKEN"
-      - run: npm run release -- --registry "ghcr.io/${GITHUB_REPOSITORY_OWNER,,}"
+      - run: npm run release -- --registry "$REGISTRY"
       - name: Sign the images, the chart and the checksums
         working-directory: .tmp/release
         run: |
@@ -54,4 +60,4 @@ jobs:
       - name: Publish the files
         env:
           GH_TOKEN: ${{ github.token }}
-        run: gh release create "$GITHUB_REF_NAME" --verify-tag --generate-notes .tmp/release/*
+        run: gh release create "$GITHUB_REF_NAME" --prerelease="$IS_PRERELEASE" --verify-tag --generate-notes .tmp/release/*
