@@ -27,7 +27,7 @@ async function build() {
     console.error(`Building etcdlike needs Node 24; this is ${process.versions.node}.`);
     process.exit(1);
   }
-  // Loaded here, since `npm ci --omit=dev` leaves it out and needs no build.
+  // Loaded here, since `npm ci` runs this file too, with any Node, and needs no build.
   const { rolldown } = await import("rolldown");
   const { isolatedDeclarationSync } = await import("rolldown/experimental");
   const { bundlePage } = await import("./tools/console/bundle-page.ts");

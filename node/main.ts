@@ -2,9 +2,7 @@
 
 import { readFileSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
-import { wordsFirst } from "./commands/command-words.ts";
-import type { CommandResult } from "./commands/snapshot-command.ts";
-import { decide, defaultLog } from "./config/command-line.ts";
+import { type Decision, decide, defaultLog } from "./config/command-line.ts";
 import type { LogConfig } from "./config/log-config.ts";
 import type { MemberConfig } from "./config/member-config.ts";
 import type { Environment, Notice } from "./config/sources.ts";
@@ -36,106 +34,29 @@ const startGraceMs = 3_000;
 /** This leaves a large store time to write its postponed index, and ends before systemd's default of 90 s. */
 const shutdownSecondsMax = 60;
 
-/** These words may follow "snapshot", besides etcdutl's commands. */
-const backupWords: readonly string[] = [
-  "upload",
-  "list",
-  "verify",
-  "fetch",
-  "bootstrap",
-  "salvage",
-  "delete",
-];
-
-/** `argv` is without the program's own name. A word that is no flag's value names a command on files. */
+/** `argv` is without the program's own name. */
 export async function main(argv: readonly string[], environment: Environment): Promise<void> {
   ignoreSignals();
   configureCollector();
-  const [word, ...rest] = wordsFirst(argv);
-  const command = await offlineCommand(environment, word, rest[0]);
-  if (command === undefined) await runMember(argv, environment);
-  else printAndExit(await command(rest));
-}
-
-type OfflineCommand = (argv: readonly string[]) => Promise<CommandResult>;
-
-/** Loaded when it is asked for: a member needs nothing of it. Undefined for a word that names none. */
-async function offlineCommand(
-  environment: Environment,
-  word: string | undefined,
-  next = "",
-): Promise<OfflineCommand | undefined> {
-  const log = (): Logger => createLogger(defaultLog);
-  switch (word) {
-    case "snapshot": {
-      if (backupWords.includes(next)) {
-        const { runBackupCommand } = await import("./commands/backup-command.ts");
-        return (argv) => runBackupCommand(argv, { log: log(), environment });
-      }
-      const { runSnapshotCommand } = await import("./commands/snapshot-command.ts");
-      return (argv) => runSnapshotCommand(argv, log());
+  const decision = decisionOf(argv, environment);
+  // A command's name is not a valid argument of a member, so a member that starts never loads the tools.
+  if (decision.kind !== "run") {
+    const { runTool } = await import("./tools/commands.ts");
+    const result = await runTool(argv, { log: createLogger(defaultLog), environment, write: writeAll });
+    if (result !== undefined) {
+      writeAll(1, result.stdout);
+      printToAndExit(2, result.stderr, result.exitCode);
     }
-    case "archive": {
-      const { runArchiveCommand } = await import("./commands/archive-command.ts");
-      return (argv) => runArchiveCommand(argv, { log: log(), environment, write: writeAll });
-    }
-    case "undo": {
-      const { runUndo } = await import("./commands/undo-command.ts");
-      return (argv) => runUndo(argv, { log: log(), environment, write: writeAll });
-    }
-    case "console": {
-      const { runConsole } = await import("./commands/console-command.ts");
-      return (argv) => runConsole(argv, { log: log(), environment, write: writeAll });
-    }
-    case "usage":
-    case "top": {
-      const { runTop, runUsage } = await import("./commands/usage-command.ts");
-      return (argv) => (word === "top" ? runTop : runUsage)(argv, environment);
-    }
-    case "check-peers": {
-      const { runCheckPeers } = await import("./commands/check-peers-command.ts");
-      return (argv) => runCheckPeers(argv, log());
-    }
-    case "inspect": {
-      const { runInspect } = await import("./commands/data-dir-command.ts");
-      return runInspect;
-    }
-    case "defrag": {
-      const { runDefrag } = await import("./commands/data-dir-command.ts");
-      return (argv) => runDefrag(argv, log());
-    }
-    case "export-datadir": {
-      const { runExport } = await import("./commands/data-dir-command.ts");
-      return (argv) => runExport(argv, log());
-    }
-    case "hashkv":
-    case "version":
-    case "completion":
-    case "migrate": {
-      const { runToolCommand } = await import("./commands/tool-commands.ts");
-      return async (argv) => runToolCommand(word, argv);
-    }
-    case "gateway":
-    case "grpc-proxy":
-      return async () => ({
-        exitCode: 1,
-        stdout: "",
-        stderr: `Error: etcdlike has no ${word} command. Run etcd's own "etcd ${word} start" with the same flags: it works in front of etcdlike members.\n`,
-      });
-    default:
-      return undefined;
   }
+  await runMember(start(argv, environment, decision), environment);
 }
 
-function printAndExit({ exitCode, stdout, stderr }: CommandResult): never {
-  writeAll(1, stdout);
-  writeAll(2, stderr);
-  endProcess(exitCode);
+function decisionOf(argv: readonly string[], environment: Environment): Decision {
+  return decide({ argv, environment, readFile: (path) => readFileSync(path) });
 }
 
 /** Runs a member until it is told to stop or cannot go on. */
-async function runMember(argv: readonly string[], environment: Environment): Promise<void> {
-  const { config, log, fatalExit } = start(argv, environment);
+async function runMember({ config, log, fatalExit }: Started, environment: Environment): Promise<void> {
   const end = (error: unknown): never => exitWith(error, fatalExit);
   onBusError(config.dataDir, end);
   const starting = openFailpoints(environment, log).then(() =>
@@ -167,8 +88,11 @@ export interface Started {
 }
 
 /** Returns only when there is a member to run; every other outcome ends the process with its exit code. */
-export function start(argv: readonly string[], environment: Environment): Started {
-  const decision = decide({ argv, environment, readFile: (path) => readFileSync(path) });
+export function start(
+  argv: readonly string[],
+  environment: Environment,
+  decision = decisionOf(argv, environment),
+): Started {
   switch (decision.kind) {
     case "print":
       return printToAndExit(1, decision.text, 0);

@@ -10,6 +10,7 @@ import { decide } from "../node/config/command-line.ts";
 import { exitCodes } from "../node/lib/fatal.ts";
 import { nodeId } from "../node/lib/ids.ts";
 import { createMetrics } from "../node/observe/registry.ts";
+import { program } from "../node/tools/commands.ts";
 import { chartValues } from "./docs/chart-values.ts";
 import { helpTexts } from "./docs/commands.ts";
 import { code, prose, table } from "./docs/markdown.ts";
@@ -114,13 +115,13 @@ test("a member takes every command line that is shown for it", () => {
 
 test("commands on files have every flag that is shown for them", async () => {
   const shown = commands.flatMap(({ path, command }) => {
-    const match = /^etcdlike ((?:snapshot )?[a-z][a-z-]*)( .*)?$/.exec(command);
+    const match = /^etcdlike ((?:snapshot |archive )?[a-z][a-z-]*)( .*)?$/.exec(command);
     return match === null ? [] : [{ path, words: match[1] ?? "", rest: match[2] ?? "" }];
   });
   assert.ok(new Set(shown.map(({ words }) => words)).size >= 5);
-  const helps = [...(await helpTexts()).values()];
+  const helps = await helpTexts(program);
   for (const { path, words, rest } of shown) {
-    const help = helps.find((text) => new RegExp(`^  etcdlike ${words}\\s`, "m").test(text));
+    const help = helps.get(`etcdlike ${words}`);
     assert.ok(help !== undefined, `${path}: there is no command ${words}`);
     for (const [flag] of rest.matchAll(/(?<= )--?[a-z][a-z-]*/g)) {
       assert.ok(help.includes(flag), `${path}: ${words} has no ${flag}`);
@@ -150,16 +151,6 @@ test("the generated reference is up to date", () => {
 test("every field, chart value, operator metric and flag has a description", () => {
   assert.deepEqual(
     [...reference].flatMap(([path, { undescribed }]) => undescribed.map((name) => `${path}: ${name}`)),
-    [],
-  );
-});
-
-test("the reference has every command that --help names", () => {
-  const text = reference.get("docs/reference/commands.md")?.text ?? "";
-  const named = /etcdlike COMMAND +Run ([^.]+)\./.exec(text)?.[1]?.split(/, | or /) ?? [];
-  assert.ok(named.length > 5);
-  assert.deepEqual(
-    named.filter((command) => !text.includes(`\n## ${command}`)),
     [],
   );
 });

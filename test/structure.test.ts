@@ -29,6 +29,8 @@ const belowTools = [
   ...core,
   "node/storage",
   "node/datadir",
+  "node/observe",
+  "node/common/cli",
   "node/common/etcd-client",
 ];
 const tools = (...names: readonly string[]) => names.map((name) => `node/tools/${name}`);
@@ -67,6 +69,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   "node/network/tls": ["node/lib", "node/config"],
   "node/observe": ["node/lib", "node/wire", "node/api"],
   "node/datadir": ["node/lib", "node/wire", "node/config", ...core, "node/storage"],
+  "node/common/cli": ["node/lib"],
   "node/common/etcd-client": ["node/lib", "node/wire"],
   "node/member": [
     "node/lib",
@@ -91,13 +94,12 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   "node/tools/usage": belowTools,
   "node/tools/console/web": [],
   "node/tools/console": [...belowTools, ...tools("archive", "undo", "usage")],
-  "node/commands": [
+  "node/tools": [
     ...belowTools,
-    ...tools("datadir", "object-store", "snapshot", "archive", "undo", "usage", "console"),
-    "node/observe",
+    ...tools("datadir", "snapshot", "archive", "undo", "usage", "console"),
     "node/member",
   ],
-  node: ["node/lib", "node/config", "node/observe", "node/member", "node/commands"],
+  node: ["node/lib", "node/config", "node/observe", "node/member", "node/tools"],
 
   "operator/lib": [],
   "operator/api": ["operator/lib"],
@@ -129,6 +131,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     "operator/snapshots/decide",
   ],
   "operator/plugin": [
+    "node/common/cli",
     "operator/lib",
     "operator/api",
     "operator/kube",
@@ -153,6 +156,8 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
 /** Files that declare a port: adapters may import them wherever they stand. */
 const ports: readonly string[] = [
   "node/tools/archive/format.ts",
+  "node/tools/command.ts",
+  "node/tools/connection.ts",
   "node/tools/console/calls.ts",
   "node/core/replica/log-store.ts",
   "node/api/snapshot-port.ts",
@@ -240,6 +245,55 @@ test("every folder imports only what lies below it", () => {
     }
   }
   assert.deepEqual(wrong, []);
+});
+
+/** Returns the files that these import, directly or not, and themselves. */
+function reachedFrom(paths: readonly string[]): readonly string[] {
+  const targetsOf = new Map(sources.map(({ path, targets }) => [path, targets]));
+  const reached = new Set(paths);
+  for (const path of reached) for (const target of targetsOf.get(path) ?? []) reached.add(target);
+  return [...reached];
+}
+
+test("a member imports nothing from tools/, and main.ts loads only their list, on demand", () => {
+  const main = read("node/main.ts");
+  const isTool = (path: string) => path.startsWith("node/tools/");
+  assert.deepEqual(main.targets.filter(isTool), ["node/tools/commands.ts"]);
+  const others = main.targets.filter((path) => !isTool(path));
+  assert.match(main.text, /await import\("\.\/tools\/commands\.ts"\)/);
+  assert.deepEqual(reachedFrom(others).filter(isTool), []);
+});
+
+test("the operator imports only common/ from node/, and gets none of a member's code with it", () => {
+  const direct = sources.filter(({ path }) => path.startsWith("operator/")).flatMap(({ targets }) => targets);
+  assert.deepEqual(
+    direct.filter((path) => /^node\/(?!common\/)/.test(path)),
+    [],
+  );
+  assert.deepEqual(
+    reachedFrom(direct).filter((path) => /^node\/(?!common\/|lib\/)/.test(path)),
+    [],
+  );
+});
+
+test("only the common client and the exporter of traces use the gRPC library", () => {
+  const folders = sources.filter(({ text }) => text.includes('"@grpc/grpc-js"')).map(({ folder }) => folder);
+  assert.deepEqual([...new Set(folders)], ["node/common/etcd-client", "node/observe"]);
+});
+
+test("every package that the product imports is a production dependency, and so in the release's SBOM", () => {
+  const { packages } = JSON.parse(readFileSync(join(root, "package-lock.json"), "utf8"));
+  const declared = { ...packages[""].dependencies, ...packages[""].optionalDependencies };
+  const pattern =
+    /(?:^import |^(?:import|export|\}).* from |\bimport(?:\.meta\.resolve)?\()"((?:@[\w-]+\/)?[\w-]+)["/]/gm;
+  const imported = new Set(
+    sources.flatMap(({ text }) => [...text.matchAll(pattern)].map(([, name = ""]) => name)),
+  );
+  assert.ok(imported.has("fastify") && imported.has("preact"));
+  assert.deepEqual(
+    [...imported].filter((name) => !(name in declared)),
+    [],
+  );
 });
 
 test("the table of directions has no circle", () => {

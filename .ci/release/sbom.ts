@@ -14,7 +14,10 @@ export function writeImageSboms(release: Release, { name, image }: { name: strin
   }
 }
 
-/** `npm sbom --omit=dev` is not used, because it also omits the dependencies that a development tool shares with us. */
+/**
+ * Lists the production dependencies, which include every bundled package; test/structure.test.ts checks that. `npm sbom
+ * --omit=dev` is not used, because it also omits the dependencies that a development tool shares with us.
+ */
 export function writePackageSbom(release: Release): void {
   const { version } = release;
   const source = ["file:package-lock.json", "--source-name=etcdlike", `--source-version=${version}`];

@@ -2,12 +2,13 @@
 // decodes the JSON into a struct. So keys match in any letter case; of two keys that differ in case alone, the one that
 // is last in byte order counts.
 
+import { closest } from "../lib/text/closest.ts";
 import { type FileKey, type FileKeys, fileKeys, findKey, placesInSections } from "./file-keys.ts";
 import { fileValue, isNull } from "./file-value.ts";
 import type { FlagSpec } from "./flag-spec.ts";
 import { flagTable } from "./flags.ts";
 import { ConfigError, type FlagValue, type Notice, type Settings } from "./sources.ts";
-import { closest, keyObjection } from "./unknown-name.ts";
+import { keyObjection } from "./unknown-name.ts";
 import { readYaml, YamlError, type YamlMapping, type YamlValue } from "./yaml/document.ts";
 
 /** Returns the settings of a configuration file. Throws ConfigError. */

@@ -2,6 +2,7 @@
 // unknown names, and etcd ignores them. But a name that says who may connect, or which cluster is joined, must not be
 // ignored: whoever wrote it believes that access is restricted.
 
+import { closest } from "../lib/text/closest.ts";
 import { fileKeys, placesInSections } from "./file-keys.ts";
 import { environmentName, flagTable } from "./flags.ts";
 import type { YamlValue } from "./yaml/document.ts";
@@ -42,28 +43,4 @@ export function variableObjection(variable: string): string | undefined {
   if (ofService.test(variable)) return undefined;
   if (removedVariables.includes(variable)) return variable.replace("CA_FILE", "TRUSTED_CA_FILE");
   return closest(variable, guarding.map(environmentName));
-}
-
-/** Returns the first name that differs in at most two letters; two swapped letters count as one difference. */
-export function closest(name: string, names: readonly string[]): string | undefined {
-  return names.find((other) => Math.abs(other.length - name.length) <= 2 && distance(name, other) <= 2);
-}
-
-function distance(a: string, b: string): number {
-  let before: number[] = [];
-  let last = Array.from({ length: b.length + 1 }, (_, j) => j);
-  for (let i = 1; i <= a.length; i++) {
-    const row = [i];
-    for (let j = 1; j <= b.length; j++) {
-      const isSame = a[i - 1] === b[j - 1];
-      const [above, left, diagonal] = [last[j], row[j - 1], last[j - 1]] as [number, number, number];
-      let least = Math.min(above + 1, left + 1, diagonal + (isSame ? 0 : 1));
-      const isSwap = i > 1 && j > 1 && a[i - 1] === b[j - 2] && a[i - 2] === b[j - 1];
-      if (isSwap) least = Math.min(least, (before[j - 2] as number) + 1);
-      row.push(least);
-    }
-    before = last;
-    last = row;
-  }
-  return last[b.length] as number;
 }

@@ -9,7 +9,7 @@ const usageLines = [
   "  etcdlike [flags]        Start a member.",
   "  etcdlike --version      Print version information.",
   "  etcdlike --help         List all flags.",
-  "  etcdlike COMMAND        Run archive, check-peers, completion, console, defrag, export-datadir, hashkv, inspect, snapshot, top, undo, usage or version. Each has --help.",
+  '  etcdlike COMMAND        Run a command. "etcdlike help" lists them.',
   "",
 ];
 
@@ -18,9 +18,9 @@ export function briefUsage(reason: string): string {
   return `${usageLines.join("\n")}\n${reason}\n`;
 }
 
-/** Returns the text of --help. */
-export function usage(): string {
-  const lines = [...usageLines];
+/** Returns the text of --help. `commands` is their list, which only the tools know. */
+export function usage(commands?: string): string {
+  const lines = [...usageLines, ...(commands === undefined ? [] : [commands, ""])];
   for (const [title, specs] of flagGroups) {
     lines.push(`${title}:`);
     for (const spec of specs) lines.push(`  --${spec.name} '${spec.default}'`, `    ${describe(spec)}`);

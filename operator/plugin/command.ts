@@ -1,9 +1,11 @@
 // The shape of a command, and the wait for work that the operator does.
 
 import { setTimeout as sleep } from "node:timers/promises";
+import type { Arguments, Flags } from "../../node/common/cli/flags.ts";
+import type { Declaration } from "../../node/common/cli/program.ts";
 import { ApiError } from "../kube/client.ts";
 import { type Api, explain } from "./api.ts";
-import type { Arguments, Flags } from "./flags.ts";
+import { timeLimitMsOf } from "./flags.ts";
 import { note, print, printJson } from "./terminal.ts";
 import { durationText } from "./text.ts";
 
@@ -16,16 +18,7 @@ export interface Context {
   readonly isJson: boolean;
 }
 
-export interface Command {
-  /** The arguments in its usage line. */
-  readonly synopsis: string;
-  readonly summary: string;
-  readonly details: string;
-  /** The least and the most positional arguments. */
-  readonly wordCount: readonly [number, number];
-  /** It needs the arguments of another program after `--`. */
-  readonly takesRest?: true;
-  readonly flags: Flags;
+export interface Command extends Declaration {
   /** Resolves with the exit code. Rejects with UsageError for wrong arguments, and with an Error for a failure. */
   run(context: Context): Promise<number>;
 }
@@ -37,7 +30,7 @@ export async function finish({ isJson }: Context, value: unknown, lines: readonl
 }
 
 export const waitFlags: Flags = {
-  wait: { help: "wait for the result, and show progress (default: true)" },
+  wait: { default: "true", help: "wait for the result, and show progress" },
   timeout: { value: "DURATION", help: "stop waiting after this time; the operator continues (default: 1h)" },
 };
 
@@ -46,8 +39,8 @@ const repeatMs = 30_000;
 
 /** Returns how long to wait in milliseconds; undefined with `--wait=false`. Call it before anything is changed. */
 export function patienceMsOf(given: Arguments): number | undefined {
-  const timeoutMs = given.durationMs("timeout") ?? 3_600_000;
-  return given.text("wait") === "false" ? undefined : timeoutMs;
+  const timeoutMs = timeLimitMsOf(given, "timeout") ?? 3_600_000;
+  return given.isSet("wait") ? timeoutMs : undefined;
 }
 
 /**

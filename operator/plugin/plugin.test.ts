@@ -2,6 +2,8 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { Arguments } from "../../node/common/cli/flags.ts";
+import { findCommand } from "../../node/common/cli/program.ts";
 import type { ArchiveStatus } from "../api/backup-spec.ts";
 import { labels } from "../api/group.ts";
 import { nowMs, type Situation } from "../clusters/decide/testing/situation.ts";
@@ -9,7 +11,9 @@ import { secondTime } from "../lib/time.ts";
 import { proxyOf } from "./access/proxy.ts";
 import { storageOf } from "./commands/backup.ts";
 import { fencedMembersAfter } from "./commands/members.ts";
-import { Arguments, commandWordOf, type Flags, globalFlags } from "./flags.ts";
+import { restore } from "./commands/restore.ts";
+import { globalFlags, timeLimitMsOf } from "./flags.ts";
+import { program } from "./main.ts";
 import { concerns, logLineOf } from "./pods.ts";
 import { redactedLine, redactedObject } from "./redact.ts";
 import { type Present, planOf, wishOf } from "./restore-plan.ts";
@@ -17,17 +21,11 @@ import type { Facts } from "./status/facts.ts";
 import { pageLines, pageOf } from "./status/page.ts";
 import { clusterIn, scheduleNamed, snapshotNamed } from "./testing/objects.ts";
 
-const named = (names: string, flag: Flags[string]) =>
-  Object.fromEntries(names.split(" ").map((name) => [name, flag]));
-const flags = {
-  ...globalFlags,
-  ...named("snapshot to-time to-revision timeline member", { value: "X", help: "" }),
-  ...named("latest survivor accept-behind dry-run", { help: "" }),
-};
+const flags = { ...globalFlags, ...restore.flags };
 const read = (...argv: readonly string[]) => new Arguments(argv, flags);
 const healthy = clusterIn({});
 
-test("flags have kubectl's forms, and the words after -- stay as they are", () => {
+test("flags have kubectl's forms, and the words after -- stay as they are", async () => {
   for (const form of [["-n", "a"], ["-na"], ["-n=a"], ["--namespace=a"], ["--namespace", "b", "-n", "a"]])
     assert.equal(read("status", ...form).text("namespace"), "a");
   const given = read("etcdctl", "--user", "a", "c", "--", "get", "--user", "b");
@@ -35,26 +33,34 @@ test("flags have kubectl's forms, and the words after -- stay as they are", () =
     [given.positionals, given.text("user"), given.rest],
     [["etcdctl", "c"], "a", ["get", "--user", "b"]],
   );
-  assert.equal(commandWordOf(["-n", "apps", "status"]), "status");
-  assert.equal(read("--request-timeout=1m30s").durationMs("request-timeout"), 90_000);
+  assert.equal((await findCommand(program, ["-n", "logs", "status", "--", "logs"]))?.name, "status");
+  assert.equal(timeLimitMsOf(read("--request-timeout=1m30s"), "request-timeout"), 90_000);
+  assert.equal(timeLimitMsOf(read("--request-timeout=90"), "request-timeout"), 90_000);
 });
 
 test("a wrong argument is rejected with its value", () => {
   const wrong: readonly (readonly [readonly string[], RegExp])[] = [
     [[], /choose what to restore/],
-    [["--constructor"], /unknown flag --constructor/],
-    [["--snapshot", "--dry-run"], /--snapshot needs a value/],
+    [["--constructor"], /unknown flag: --constructor/],
+    [["--snapshot", "--dry-run"], /flag needs an argument: --snapshot NAME/],
     [["--latest", "--dry-run=yes"], /true or false, not "yes"/],
     [["--latest", "--snapshot=a"], /exclude each other/],
     [["--to-revision=1e3"], /whole number .* not "1e3"/],
     [["--to-time=2025-02-30T00:00:00Z"], /not "2025-02-30/],
     [["--to-time=2025-02-03T00:00:00"], /a time with a zone/],
     [["--to-time=2030-01-01T00:00:00Z"], /in the future/],
+    [["--to-time="], /choose what to restore/],
     [["--snapshot=a", "--timeline=2"], /--timeline needs/],
     [["--survivor", "--accept-behind"], /needs --survivor and --member/],
   ];
   for (const [argv, message] of wrong)
     assert.throws(() => wishOf(read(...argv), nowMs), { name: "UsageError", message });
+});
+
+test("restore accepts the times that undo accepts", () => {
+  const wish = { kind: "time", timeMs: nowMs - 600_000, timeline: undefined };
+  for (const time of ["10 minutes ago", "10m ago", "2026-01-01 12:50:00 +01:00"])
+    assert.deepEqual(wishOf(read("--to-time", time), nowMs), wish);
 });
 
 test("NO_PROXY has Go's rules for domains, ports and IPv6", () => {

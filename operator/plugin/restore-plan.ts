@@ -1,11 +1,11 @@
 // Decides what a restore asks of the operator, and says what it would discard. Pure.
 
+import { type Arguments, UsageError } from "../../node/common/cli/flags.ts";
 import type { RestoreSpec } from "../api/restore.ts";
 import { secondTime } from "../lib/time.ts";
 import type { Cluster } from "../model/objects.ts";
 import { type Snapshot, takenMsOf } from "../model/snapshot-objects.ts";
 import { namesOf } from "./api.ts";
-import { type Arguments, UsageError } from "./flags.ts";
 import { conditionOf, failureOf, newestFirst } from "./status/facts.ts";
 import { countText, timeText } from "./text.ts";
 

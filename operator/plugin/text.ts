@@ -1,21 +1,6 @@
 // Formats tables, sizes and times for people, and reads JSON that may be other text.
 
-import { plainLine } from "../lib/plain-text.ts";
-
-type Cell = string | number | undefined;
-
-/** Returns aligned lines. `-` stands for an undefined cell. */
-export function tableLines(cells: readonly (readonly Cell[])[]): readonly string[] {
-  const rows = cells.map((row) => row.map((cell) => plainLine(String(cell ?? "-"))));
-  const widthOf = (column: number) => rows.reduce((most, row) => Math.max(most, row[column]?.length ?? 0), 0);
-  const widths = (rows[0] ?? []).map((_, column) => widthOf(column));
-  return rows.map((row) =>
-    row
-      .map((cell, column) => cell.padEnd(widths[column] ?? 0))
-      .join("  ")
-      .trimEnd(),
-  );
-}
+export { tableLines } from "../../node/common/cli/table.ts";
 
 export function bytesText(bytes: number): string {
   const power = Math.min(4, Math.floor(Math.log2(Math.max(1, bytes)) / 10));

@@ -9,6 +9,7 @@ import {
   type ArtifactStore,
   MissingArtifact,
   type StoredFile,
+  StoreError,
 } from "../object-store/store.ts";
 import { DigestOf } from "../snapshot/digest.ts";
 import { unpack } from "../snapshot/packing.ts";
@@ -58,7 +59,7 @@ export class Archive {
     try {
       for await (const file of this.at(folder).list()) yield { ...file, name: folder + file.name };
     } catch (error) {
-      if ((error as NodeJS.ErrnoException).code !== "ENOENT") throw error;
+      if (!(error instanceof StoreError && error.reason === "missing")) throw error;
     }
   }
 

@@ -11,12 +11,12 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { runInspect } from "../../commands/data-dir-command.ts";
 import { utf8 } from "../../lib/bytes.ts";
 import { nodeId } from "../../lib/ids.ts";
 import { nodeDisk } from "../../storage/disk.ts";
 import { createLog, type LogOptions, walOptions } from "../../storage/wal/open-log.ts";
 import { Wal } from "../../storage/wal/wal.ts";
+import { runInProcess } from "../testing/run.ts";
 import { endOfLog } from "./end-of-log.ts";
 
 function folderFor(t: TestContext): string {
@@ -48,7 +48,7 @@ test("a log ends with its last entry, committed or not, whatever was voted on la
   const dataDir = dataDirFor(t);
   const log = { lastTerm: 4, lastIndex: 3, commit: 2 };
   assert.deepEqual(endOfLog(dataDir), { log });
-  const { stdout } = await runInspect([dataDir, `--result-file=${join(dataDir, "result")}`]);
+  const { stdout } = await runInProcess(["inspect", dataDir, `--result-file=${join(dataDir, "result")}`]);
   assert.deepEqual(JSON.parse(stdout).log.lastTerm, 4);
   assert.deepEqual(JSON.parse(readFileSync(join(dataDir, "result"), "utf8")), { log });
 });

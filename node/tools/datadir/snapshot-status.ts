@@ -4,6 +4,7 @@ import { keyOfRecord } from "../../core/mvcc/records.ts";
 import { isTombstoneKey, mainOf, recordKeyBytes } from "../../core/mvcc/revision.ts";
 import { textOf, utf8 } from "../../lib/bytes.ts";
 import { updateCrc32c } from "../../lib/crc32c.ts";
+import { humanBytes } from "../../lib/text/human-bytes.ts";
 import { plainLine } from "../../lib/text/plain-text.ts";
 import { BoltReader, type ByteSource } from "../../storage/bbolt/reader.ts";
 
@@ -89,19 +90,4 @@ export function tableOf(header: readonly string[], row: readonly string[]): stri
 function centered(text: string, width: number): string {
   const before = Math.floor((width - text.length) / 2);
   return text.padStart(text.length + before).padEnd(width);
-}
-
-/** Prints a size with a unit that is a power of 1000, and with one decimal place when the number is below ten. */
-export function humanBytes(bytes: number): string {
-  const units = ["B", "kB", "MB", "GB", "TB", "PB"];
-  if (bytes < 10) return `${bytes} B`;
-  const power = Math.min(units.length - 1, Math.floor(Math.log10(bytes) / 3));
-  const value = Math.floor((bytes / 1000 ** power) * 10 + 0.5) / 10;
-  return `${value < 10 ? value.toFixed(1) : halfToEven(value)} ${units[power]}`;
-}
-
-/** Rounds a number as Go does when it prints one without decimal places. */
-function halfToEven(value: number): number {
-  const below = Math.floor(value);
-  return value - below === 0.5 ? below + (below % 2) : Math.round(value);
 }

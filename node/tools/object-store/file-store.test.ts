@@ -7,6 +7,7 @@ import { scratchFolder } from "../../lib/testing/scratch.ts";
 import { readManifest } from "../snapshot/manifest.ts";
 import { FileStore } from "./file-store.ts";
 import { MissingArtifact } from "./store.ts";
+import { checkStoreContract } from "./testing/store-contract.ts";
 
 const part = ".0123456789abcdef.part";
 
@@ -19,6 +20,9 @@ function create(folder: string, name: string, ageHours = 0): void {
 }
 
 const namesIn = (folder: string) => readdirSync(folder, { recursive: true }).sort();
+
+test("the file store keeps the contract of all stores", (t) =>
+  checkStoreContract(t, new FileStore(`${scratchFolder(t)}/`)));
 
 test("the probe reports exclusive creates and the file system's time, and leaves no file", async (t) => {
   const folder = scratchFolder(t);
@@ -66,7 +70,7 @@ test("a listing skips a subfolder that is deleted meanwhile, and fails for a mis
   assert.equal((await listing.next()).done, false);
   for (const name of ["a", "b"]) rmSync(join(folder, name), { recursive: true });
   assert.equal((await listing.next()).done, true);
-  await assert.rejects(new FileStore(`${folder}/a/`).list().next(), { code: "ENOENT" });
+  await assert.rejects(new FileStore(`${folder}/a/`).list().next(), { reason: "missing" });
 });
 
 test("a manifest that is deleted just before it is read counts as absent", async (t) => {

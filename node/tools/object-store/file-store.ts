@@ -13,6 +13,7 @@ import {
   type Pieces,
   type Probe,
   type StoredFile,
+  StoreError,
   unfinishedMsMax,
 } from "./store.ts";
 
@@ -35,22 +36,22 @@ export class FileStore implements ArtifactStore {
   }
 
   async exists(): Promise<boolean> {
-    return (await sizeOf(this.#path)) !== undefined;
+    return (await sizeOf(this.#path).catch(failed)) !== undefined;
   }
 
   write(pieces: Pieces): Promise<boolean> {
-    return this.#writePart(pieces, (part) => this.#publish(part));
+    return this.#writePart(pieces, (part) => this.#publish(part)).catch(failed);
   }
 
   replace(bytes: Uint8Array): Promise<void> {
     return this.#writePart([bytes], async (part) => {
       await rename(part, this.#path);
       syncParent(nodeDisk, this.#path);
-    });
+    }).catch(failed);
   }
 
   async modifiedMs(): Promise<number> {
-    return (await stat(this.#path)).mtimeMs;
+    return (await stat(this.#path).catch(failed)).mtimeMs;
   }
 
   list(): AsyncGenerator<StoredFile> {
@@ -89,15 +90,17 @@ export class FileStore implements ArtifactStore {
       yield* createReadStream(this.#path, { highWaterMark: blockBytes });
     } catch (cause) {
       // Retention may have deleted the file meanwhile.
-      throw (await sizeOf(this.#path)) === undefined ? new MissingArtifact(this.#path, { cause }) : cause;
+      if ((await sizeOf(this.#path).catch(failed)) === undefined)
+        throw new MissingArtifact(this.#path, { cause });
+      failed(cause);
     }
   }
 
   async remove({ isPermanent } = { isPermanent: false }): Promise<void> {
     // A folder that is not empty stays.
     if (this.#path.endsWith("/")) return rmdir(this.#path).catch(() => {});
-    await unlink(this.#path).catch(ignoreMissing);
-    if (isPermanent) await this.#removeParts();
+    await unlink(this.#path).catch(ignoreMissing).catch(failed);
+    if (isPermanent) await this.#removeParts().catch(failed);
   }
 
   async removeUnfinished(): Promise<void> {
@@ -105,11 +108,13 @@ export class FileStore implements ArtifactStore {
     try {
       for await (const { name, modifiedMs } of filesBelow(this.#path, "", (one) => partPattern.test(one))) {
         // A file server has its own clock, which only a new file shows.
-        nowMs ??= await this.extendedBy("clock").#writePart([], async (part) => (await stat(part)).mtimeMs);
+        nowMs ??= await this.extendedBy("clock")
+          .#writePart([], async (part) => (await stat(part)).mtimeMs)
+          .catch(failed);
         if (nowMs - modifiedMs > unfinishedMsMax) await unlink(join(this.#path, name)).catch(() => {});
       }
     } catch (error) {
-      if (!isUnlistable(error as Error) && !isCode(error, "EROFS")) throw error;
+      if (!isUnlistable(error as Error)) throw error;
     }
   }
 
@@ -118,7 +123,7 @@ export class FileStore implements ArtifactStore {
       const isExclusive = (await this.#link(part)) === "linked" && (await this.#link(part)) === "exists";
       await unlink(this.#path).catch(() => {});
       return { isExclusive, modifiedMs: (await stat(part)).mtimeMs };
-    });
+    }).catch(failed);
   }
 
   async #publish(part: string): Promise<boolean> {
@@ -173,7 +178,7 @@ async function* filesBelow(
 ): AsyncGenerator<StoredFile> {
   const entries = await readdir(join(folder, prefix), { withFileTypes: true }).catch((error: unknown) => {
     // Retention may delete a subfolder meanwhile.
-    if (prefix === "" || !isCode(error, "ENOENT")) throw error;
+    if (prefix === "" || !isCode(error, "ENOENT")) failed(error);
     return [];
   });
   for (const entry of entries) {
@@ -182,7 +187,7 @@ async function* filesBelow(
     if (entry.isDirectory() && entry.name !== "lost+found") yield* filesBelow(folder, `${name}/`, isWanted);
     if (!entry.isFile() || !isWanted(name)) continue;
     // Retention may delete a file meanwhile.
-    const found = await stat(join(folder, name)).catch(ignoreMissing);
+    const found = await stat(join(folder, name)).catch(ignoreMissing).catch(failed);
     if (found !== undefined) yield { name, sizeBytes: found.size, modifiedMs: found.mtimeMs };
   }
 }
@@ -194,6 +199,14 @@ async function sizeOf(path: string): Promise<number | undefined> {
     ignoreMissing(error);
     return undefined;
   }
+}
+
+/** Throws the StoreError for an error of the file system. Other errors, such as those of the bytes' source, pass through. */
+function failed(cause: unknown): never {
+  const { code = "", syscall, message } = cause as NodeJS.ErrnoException;
+  if (syscall === undefined) throw cause;
+  const reason = code === "ENOENT" ? "missing" : ["EACCES", "EROFS"].includes(code) ? "denied" : "failed";
+  throw new StoreError(message, reason, { cause });
 }
 
 function ignoreMissing(error: unknown): undefined {

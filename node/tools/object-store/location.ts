@@ -1,64 +1,49 @@
-// Artifacts are snapshot files that are kept in an object store or on a mounted volume. This folder takes snapshots
-// from a member, stores them, fetches them again, and proves that they can be restored. The operator runs it in Jobs,
-// and people can run it by hand. It knows nothing of Kubernetes. Tested here on files, and in test/e2e/artifact on a
-// real S3 server and real members.
+// Artifacts are the files of snapshots and archives, kept in object storage or on a mounted volume. This folder parses their
+// locations and opens the store behind one. A new back end is one file and one row of `backEnds`, and has to pass
+// testing/store-contract.ts. Tested here on files and mocks, and in test/e2e/artifact on a real S3 server.
 
-/** The place where one artifact is kept. */
-export type ArtifactLocation =
-  | { readonly kind: "s3"; readonly bucket: string; readonly key: string; readonly server: S3Server }
-  | { readonly kind: "file"; readonly path: string };
+import { FileStore } from "./file-store.ts";
+import type { ArtifactLocation, ArtifactStore, S3Server } from "./store.ts";
 
-/** A server that speaks S3. Credentials come from the places in which AWS' libraries look, such as the environment. */
-export interface S3Server {
-  /** The URL of the server; undefined for AWS itself. */
-  readonly endpoint: string | undefined;
-  readonly region: string;
-  /** True when the bucket is part of the URL's path, instead of the host name. */
-  readonly isPathStyle: boolean;
-  /** The server-side encryption that every write requests. Without it, the bucket's default applies. */
-  readonly sse?: "AES256" | "aws:kms" | undefined;
-  readonly sseKmsKeyId?: string | undefined;
+/** The back ends by their URI scheme. Their clients are large, so each is loaded only when it is needed. */
+const backEnds = new Map<string, (location: ArtifactLocation, stop: AbortSignal) => Promise<ArtifactStore>>([
+  ["s3", async (location, stop) => new (await import("./s3-store.ts")).S3Store(location, stop)],
+]);
+
+const expected = `expected ${[...backEnds.keys()].map((scheme) => `${scheme}://BUCKET/KEY`).join(", ")} or a path`;
+
+/** Aborting `stop` ends a write to an object store. File stores ignore it: only complete files get their final name. */
+export async function openStore(
+  location: ArtifactLocation,
+  stop = new AbortController().signal,
+): Promise<ArtifactStore> {
+  return backEnds.get(location.scheme)?.(location, stop) ?? new FileStore(location.key);
 }
 
-/** Parses `s3://BUCKET/KEY` or a path. Throws an Error that says what is wrong. */
-export function parseLocation(text: string, server: S3Server): ArtifactLocation {
-  const scheme = /^([a-z][a-z0-9+.-]*):\/\//i.exec(text)?.[1];
-  if (scheme === undefined) {
-    if (text === "")
-      throw new Error("the location of the snapshot is empty: expected s3://BUCKET/KEY or a path");
-    return { kind: "file", path: text };
-  }
-  const match = /^s3:\/\/([^/]+)\/(.+)$/.exec(text);
-  if (match === null) throw new Error(`invalid location "${text}": expected s3://BUCKET/KEY or a path`);
-  const [, bucket, key] = match as unknown as [string, string, string];
-  return { kind: "s3", bucket, key, server };
+/** Parses SCHEME://BUCKET/KEY or a path. Throws an Error that says what is wrong. */
+export function parseLocation(text: string, server: S3Server, isFolder = false): ArtifactLocation {
+  if (text === "") throw new Error(`the location of the snapshot is empty: ${expected}`);
+  const path = isFolder && !text.endsWith("/") ? `${text}/` : text;
+  const [, scheme, bucket = "", key = ""] = /^([a-z][a-z0-9+.-]*):\/\/([^/]*)\/?(.*)$/is.exec(path) ?? [];
+  if (scheme === undefined) return { scheme: "file", bucket, key: path, server };
+  if (!backEnds.has(scheme) || bucket === "" || (key === "" && !isFolder))
+    throw new Error(`invalid location "${text}": ${expected}`);
+  return { scheme, bucket, key, server };
 }
 
-/** Parses `s3://BUCKET`, `s3://BUCKET/PREFIX` or a path. A file's name can be appended to the result. Throws an Error. */
+/** Parses SCHEME://BUCKET[/PREFIX] or a path. A file's name can be appended to the result. Throws an Error. */
 export function parseFolder(text: string, server: S3Server): ArtifactLocation {
-  const bucket = /^s3:\/\/([^/]+)\/?$/.exec(text)?.[1];
-  if (bucket !== undefined) return { kind: "s3", bucket, key: "", server };
-  return parseLocation(text === "" || text.endsWith("/") ? text : `${text}/`, server);
+  return parseLocation(text, server, true);
 }
 
 /** Splits the location of a file into its folder, in the form of `parseFolder`, and its name. */
 export function splitLocation(location: ArtifactLocation): readonly [folder: ArtifactLocation, name: string] {
-  const whole = location.kind === "s3" ? location.key : location.path;
-  const at = whole.lastIndexOf("/") + 1;
-  const folder = whole.slice(0, at);
-  return [
-    location.kind === "s3" ? { ...location, key: folder } : { kind: "file", path: folder || "./" },
-    whole.slice(at),
-  ];
+  const { scheme, key } = location;
+  const at = key.lastIndexOf("/") + 1;
+  return [{ ...location, key: key.slice(0, at) || (scheme === "file" ? "./" : "") }, key.slice(at)];
 }
 
 /** Returns the location of a file in a folder that `parseFolder` returned. */
 export function locationIn(folder: ArtifactLocation, name: string): ArtifactLocation {
-  return folder.kind === "s3"
-    ? { ...folder, key: folder.key + name }
-    : { ...folder, path: folder.path + name };
-}
-
-export function uriOf(location: ArtifactLocation): string {
-  return location.kind === "s3" ? `s3://${location.bucket}/${location.key}` : `file://${location.path}`;
+  return { ...folder, key: folder.key + name };
 }

@@ -55,7 +55,7 @@ async function serverBehindProxy(t: TestContext, scheme: "http" | "https") {
   async function writeWith(variables: Readonly<Record<string, string>>): Promise<readonly string[]> {
     process.env = { AWS_ACCESS_KEY_ID: "id", AWS_SECRET_ACCESS_KEY: "secret", ...variables };
     const store = new S3Store(
-      { kind: "s3", bucket: "backups", key: "a", server },
+      { scheme: "s3", bucket: "backups", key: "a", server },
       new AbortController().signal,
     );
     assert.equal(await store.write([largeBody]), true);

@@ -77,7 +77,7 @@ async function storeWith(t: TestContext, rule: (asked: Asked) => Answer | undefi
     server.close();
   });
   const endpoint = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
-  const at = { kind: "s3", bucket: "backups", key: "a.db" } as const;
+  const at = { scheme: "s3", bucket: "backups", key: "a.db" } as const;
   const location = { ...at, server: { endpoint, region: "us-east-1", isPathStyle: true } };
   return { store: new S3Store(location, stop ?? new AbortController().signal), objects, asked };
 }

@@ -22,17 +22,18 @@ import {
 } from "@aws-sdk/client-s3";
 import { concatBytes } from "../../lib/bytes.ts";
 import { Agent } from "../../lib/net/node-http.ts";
-import { type ArtifactLocation, type S3Server, uriOf } from "./location.ts";
 import {
   ArchivedArtifact,
+  type ArtifactLocation,
   type ArtifactStore,
-  isUnexplainedRejection,
   MissingArtifact,
   type Pieces,
   type Probe,
+  type S3Server,
   type StoredFile,
-  statusOf,
+  StoreError,
   unfinishedMsMax,
+  uriOf,
 } from "./store.ts";
 
 const https = process.getBuiltinModule("node:https");
@@ -61,7 +62,7 @@ export class S3Store implements ArtifactStore {
   readonly #client: S3Client;
 
   /** After `stop` is aborted, nothing more is written, and an upload that was begun is aborted. */
-  constructor(location: ArtifactLocation & { readonly kind: "s3" }, stop: AbortSignal, shared?: Connection) {
+  constructor(location: ArtifactLocation, stop: AbortSignal, shared?: Connection) {
     const { server, bucket: Bucket, key: Key } = location;
     this.#connection = shared ?? { server, client: clientOf(server), hasConditionalPut: false };
     this.#client = this.#connection.client;
@@ -168,7 +169,7 @@ export class S3Store implements ArtifactStore {
   extendedBy(suffix: string): S3Store {
     const { Bucket: bucket, Key } = this.#at;
     const { server } = this.#connection;
-    return new S3Store({ kind: "s3", bucket, key: Key + suffix, server }, this.#stop, this.#connection);
+    return new S3Store({ scheme: "s3", bucket, key: Key + suffix, server }, this.#stop, this.#connection);
   }
 
   get #newObject() {
@@ -307,8 +308,12 @@ export class S3Store implements ArtifactStore {
     });
   }
 
-  #failed(doing: string, cause: unknown): Error {
-    return new Error(`${doing} ${this.#uri} failed: ${messageOf(cause)}`, { cause });
+  #failed(doing: string, cause: unknown): StoreError {
+    const [status, { name }] = [statusOf(cause) ?? 0, Object(cause)];
+    const isMissing = status === 404 && name !== "NoSuchBucket";
+    const reason = isMissing ? "missing" : [403, 404, 501].includes(status) ? "denied" : "failed";
+    const options = { cause, isAboutCredentials: isAboutCredentials(cause) };
+    return new StoreError(`${doing} ${this.#uri} failed: ${messageOf(cause)}`, reason, options);
   }
 }
 
@@ -414,6 +419,29 @@ function regionOf(error: unknown): string | undefined {
   const { $response, Region } = error as ServiceError;
   const isElsewhere = [301, 307, 400].includes(statusOf(error) ?? 0);
   return isElsewhere ? ($response?.headers?.["x-amz-bucket-region"] ?? Region) : undefined;
+}
+
+/** Status 403 is not enough, because servers also use it for quotas, locks, clock skew and archived objects. */
+const credentialErrorCodes = [
+  ...["AccessDenied", "InvalidAccessKeyId", "InvalidSecurity", "SignatureDoesNotMatch"],
+  ...["ExpiredToken", "InvalidToken", "InvalidTokenId", "TokenRefreshRequired"],
+];
+
+function isAboutCredentials(error: unknown): boolean {
+  if (!(error instanceof Error)) return false;
+  const status = statusOf(error);
+  if (status === undefined) return isAboutCredentials(error.cause);
+  return status === 401 || credentialErrorCodes.includes(error.name) || isUnexplainedRejection(error);
+}
+
+/** The response to a HEAD has no body to name the error. An expired session token then shows only as status 400. */
+function isUnexplainedRejection(error: Error): boolean {
+  return error.message === "UnknownError" && [400, 403].includes(statusOf(error) ?? 0);
+}
+
+/** Returns the HTTP status of an error of the S3 client. */
+function statusOf(error: unknown): number | undefined {
+  return (Object(error) as { $metadata?: { httpStatusCode?: number } }).$metadata?.httpStatusCode;
 }
 
 /** Returns a text for an error. Some errors of the SDK have only a name and no message. */

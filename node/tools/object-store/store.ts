@@ -1,6 +1,30 @@
 // The port for the place where artifacts are kept. A snapshot is written once and never changed; only its manifest is
 // replaced.
 
+/** The place where one artifact is kept. A local file has the scheme "file", no bucket, and its path as the key. */
+export interface ArtifactLocation {
+  readonly scheme: string;
+  readonly bucket: string;
+  readonly key: string;
+  readonly server: S3Server;
+}
+
+/** A server that speaks S3. Credentials come from the places in which AWS' libraries look, such as the environment. */
+export interface S3Server {
+  /** The URL of the server; undefined for AWS itself. */
+  readonly endpoint: string | undefined;
+  readonly region: string;
+  /** True when the bucket is part of the URL's path, instead of the host name. */
+  readonly isPathStyle: boolean;
+  /** The server-side encryption that every write requests. Without it, the bucket's default applies. */
+  readonly sse?: "AES256" | "aws:kms" | undefined;
+  readonly sseKmsKeyId?: string | undefined;
+}
+
+export function uriOf({ scheme, bucket, key }: ArtifactLocation): string {
+  return scheme === "file" ? `file://${key}` : `${scheme}://${bucket}/${key}`;
+}
+
 export interface StoredFile {
   /** The path below the folder that was listed. */
   readonly name: string;
@@ -11,9 +35,26 @@ export interface StoredFile {
 
 export type Pieces = AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
 
-export class MissingArtifact extends Error {
+/** Every failure of a store is a StoreError. Callers never look at its cause, which belongs to the back end. */
+export class StoreError extends Error {
+  /** "missing": there is no such file or folder. "denied": the storage does not allow or implement the request. */
+  readonly reason: "missing" | "denied" | "failed";
+  readonly isAboutCredentials: boolean;
+
+  constructor(
+    message: string,
+    reason: StoreError["reason"],
+    options: ErrorOptions & { isAboutCredentials?: boolean } = {},
+  ) {
+    super(message, options);
+    this.reason = reason;
+    this.isAboutCredentials = options.isAboutCredentials ?? false;
+  }
+}
+
+export class MissingArtifact extends StoreError {
   constructor(uri: string, options?: ErrorOptions) {
-    super(`there is no artifact at ${uri}`, options);
+    super(`there is no artifact at ${uri}`, "missing", options);
   }
 }
 
@@ -53,9 +94,9 @@ export interface ArtifactStore {
   probe(): Promise<Probe>;
   /** Writes a small file as a whole, in place of any that is there. */
   replace(bytes: Uint8Array): Promise<void>;
-  /** Returns when the artifact was written, in Unix time. Rejects when there is none. */
+  /** Returns when the artifact was written, in Unix time. Rejects with the reason "missing" when there is none. */
   modifiedMs(): Promise<number>;
-  /** Returns all files below this location, which must be a folder, in no particular order. */
+  /** Returns all files below this location, which must be a folder, in any order. A missing folder is empty or "missing". */
   list(): AsyncIterable<StoredFile>;
   /** Returns the store for this location with `suffix` appended. */
   extendedBy(suffix: string): ArtifactStore;
@@ -63,30 +104,11 @@ export interface ArtifactStore {
 
 /** Says whether `list` failed because the folder is missing or may not be listed, rather than by accident. */
 export function isUnlistable(error: Error): boolean {
-  const { code } = error as NodeJS.ErrnoException;
-  return code === "ENOENT" || code === "EACCES" || [403, 404, 501].includes(statusOf(error.cause) ?? 0);
+  return error instanceof StoreError && error.reason !== "failed";
 }
-
-/** Status 403 is not enough, because servers also use it for quotas, locks, clock skew and archived objects. */
-const credentialErrorCodes = [
-  ...["AccessDenied", "InvalidAccessKeyId", "InvalidSecurity", "SignatureDoesNotMatch"],
-  ...["ExpiredToken", "InvalidToken", "InvalidTokenId", "TokenRefreshRequired"],
-];
 
 /** Says whether `error`, or one of its causes, means that the storage rejected the credentials. */
 export function isRejectedCredentials(error: unknown): boolean {
   if (!(error instanceof Error)) return false;
-  const status = statusOf(error);
-  if (status === undefined) return isRejectedCredentials(error.cause);
-  return status === 401 || credentialErrorCodes.includes(error.name) || isUnexplainedRejection(error);
-}
-
-/** The response to a HEAD has no body to name the error. An expired session token then shows only as status 400. */
-export function isUnexplainedRejection(error: Error): boolean {
-  return error.message === "UnknownError" && [400, 403].includes(statusOf(error) ?? 0);
-}
-
-/** Returns the HTTP status of an error of the S3 client. */
-export function statusOf(error: unknown): number | undefined {
-  return (Object(error) as { $metadata?: { httpStatusCode?: number } }).$metadata?.httpStatusCode;
+  return (error instanceof StoreError && error.isAboutCredentials) || isRejectedCredentials(error.cause);
 }

@@ -5,7 +5,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { delimiter, dirname, join, resolve } from "node:path";
 import { parseAllDocuments } from "yaml";
-import type { Arguments } from "../flags.ts";
+import type { Arguments } from "../../../node/common/cli/flags.ts";
 import { namesText } from "../text.ts";
 
 /** The fields of a cluster, user or context, under their names in a kubeconfig. Empty ones are left out. */

@@ -7,7 +7,7 @@ import { delimiter, isAbsolute, join } from "node:path";
 import { text } from "node:stream/consumers";
 import { isatty } from "node:tty";
 import { parseDocument } from "yaml";
-import type { Arguments } from "../flags.ts";
+import type { Arguments } from "../../../node/common/cli/flags.ts";
 import { fieldsOf } from "../text.ts";
 import { type Exec, type Fields, isTrue, readKubeconfigs, selectionOf } from "./kubeconfig.ts";
 

@@ -1,5 +1,6 @@
 // The command `archive`, which runs `etcdlike archive` on this machine with the cluster's storage credentials and key.
 
+import { type Flags, UsageError } from "../../../node/common/cli/flags.ts";
 import type { Cluster } from "../../model/objects.ts";
 import { archiveIn } from "../../render/archive.ts";
 import { identityKey, sseVariablesOf } from "../../render/artifact.ts";
@@ -7,7 +8,6 @@ import { explain } from "../api.ts";
 import type { Command, Context } from "../command.ts";
 import { privateFile, runChild } from "../connect/child.ts";
 import { secretOf } from "../connect/connection.ts";
-import { type Flags, UsageError } from "../flags.ts";
 import { note } from "../terminal.ts";
 
 export const accessFlags: Flags = {

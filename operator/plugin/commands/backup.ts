@@ -1,5 +1,6 @@
 // The commands `backup` and `backups`.
 
+import { UsageError } from "../../../node/common/cli/flags.ts";
 import type { Destination, Packing } from "../../api/artifact.ts";
 import { labels } from "../../api/group.ts";
 import { snapshotNameMax } from "../../api/snapshot.ts";
@@ -9,7 +10,6 @@ import type { Cluster } from "../../model/objects.ts";
 import { type Schedule, type Snapshot, takenMsOf } from "../../model/snapshot-objects.ts";
 import { namesOf } from "../api.ts";
 import { type Command, finish, patienceMsOf, waitFlags, waitFor } from "../command.ts";
-import { UsageError } from "../flags.ts";
 import { commandText, conditionOf, failureOf, newestFirst } from "../status/facts.ts";
 import { timelineLines, windowText } from "../status/page.ts";
 import { note } from "../terminal.ts";

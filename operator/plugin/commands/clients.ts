@@ -2,11 +2,11 @@
 
 import { createInterface } from "node:readline";
 import type { Readable } from "node:stream";
+import { type Flags, UsageError } from "../../../node/common/cli/flags.ts";
 import { explain } from "../api.ts";
 import type { Command } from "../command.ts";
 import { runChild } from "../connect/child.ts";
 import { connectTo, memberNamed, servingMembers } from "../connect/connection.ts";
-import { type Flags, UsageError } from "../flags.ts";
 import { copyAsText, note, print, printJson } from "../terminal.ts";
 import { accessFlags, archiveAccessOf } from "./archive.ts";
 

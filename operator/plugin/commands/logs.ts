@@ -6,6 +6,7 @@ import type { Cluster } from "../../model/objects.ts";
 import { type Api, explain } from "../api.ts";
 import type { Command, Context } from "../command.ts";
 import { memberNamed } from "../connect/connection.ts";
+import { timeLimitMsOf } from "../flags.ts";
 import { agentObjects, concerns, type LogLine, logOf, memberPods, operatorPods, type Pod } from "../pods.ts";
 import { note, print } from "../terminal.ts";
 
@@ -34,7 +35,7 @@ export const logs: Command = {
     const { api, given, words, isJson } = context;
     const source = given.oneOf("member", "operator", "jobs");
     given.oneOf("follow", "previous");
-    const sinceMs = given.durationMs("since");
+    const sinceMs = timeLimitMsOf(given, "since");
     const tail = given.integer("tail", -1, 1_000_000_000) ?? (sinceMs === undefined ? 100 : -1);
     const query = {
       ...(tail >= 0 && { tailLines: String(tail) }),

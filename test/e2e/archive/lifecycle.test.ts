@@ -9,8 +9,7 @@ import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
 import { Archive } from "../../../node/tools/archive/archive.ts";
 import { findPoint } from "../../../node/tools/archive/points.ts";
 import { restoreOnTrial } from "../../../node/tools/archive/restore.ts";
-import { parseFolder } from "../../../node/tools/object-store/location.ts";
-import { openStore } from "../../../node/tools/object-store/open-store.ts";
+import { openStore, parseFolder } from "../../../node/tools/object-store/location.ts";
 import { startMember } from "../../tools/member.ts";
 import { startMinio } from "../../tools/minio.ts";
 import {

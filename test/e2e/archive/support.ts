@@ -3,13 +3,12 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import type { TestContext } from "node:test";
-import { runArchiveCommand } from "../../../node/commands/archive-command.ts";
 import { type MemberAccess, MemberClient } from "../../../node/common/etcd-client/member-client.ts";
 import { textOf, utf8 } from "../../../node/lib/bytes.ts";
-import { silentLogger } from "../../../node/lib/log.ts";
 import { eventually } from "../../../node/lib/testing/eventually.ts";
 import { BoltReader } from "../../../node/storage/bbolt/reader.ts";
 import { withSnapshot } from "../../../node/tools/datadir/open-snapshot.ts";
+import { runInProcess } from "../../../node/tools/testing/run.ts";
 import { codecs } from "../../../node/wire/codecs.ts";
 import type { PutRequest } from "../../../node/wire/rpc.ts";
 import { services } from "../../../node/wire/services.ts";
@@ -111,8 +110,7 @@ async function runStatus(
   env: NonNullable<CommandOptions["env"]>,
 ): Promise<Finished> {
   if (Object.keys(env).length > 0) return runCommand(["archive", "status", ...args], { env });
-  const terminal = { log: silentLogger, environment: {}, write() {} };
-  const { exitCode, stdout, stderr } = await runArchiveCommand(["status", ...args], terminal);
+  const { exitCode, stdout, stderr } = await runInProcess(["archive", "status", ...args]);
   return { code: exitCode, stdout, stderr };
 }
 

@@ -10,18 +10,19 @@ import {
   ListMultipartUploadsCommand,
   PutBucketLifecycleConfigurationCommand,
 } from "@aws-sdk/client-s3";
-import { runBackupCommand } from "../../../node/commands/backup-command.ts";
 import { newIdentity } from "../../../node/lib/age.ts";
 import { utf8 } from "../../../node/lib/bytes.ts";
 import { silentLogger as log } from "../../../node/lib/log.ts";
 import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
-import { parseFolder, type S3Server } from "../../../node/tools/object-store/location.ts";
-import { openStore } from "../../../node/tools/object-store/open-store.ts";
+import { openStore, parseFolder } from "../../../node/tools/object-store/location.ts";
+import type { S3Server } from "../../../node/tools/object-store/store.ts";
 import {
   type ArtifactStore,
   isRejectedCredentials,
   MissingArtifact,
 } from "../../../node/tools/object-store/store.ts";
+import { checkStoreContract } from "../../../node/tools/object-store/testing/store-contract.ts";
+import { runInProcess } from "../../../node/tools/testing/run.ts";
 import { startMember } from "../../tools/member.ts";
 import { type Minio, minioKmsKeyId, startMinio } from "../../tools/minio.ts";
 
@@ -50,6 +51,9 @@ async function namesIn(folder: ArtifactStore): Promise<readonly string[]> {
   for await (const { name } of folder.list()) names.push(name);
   return names;
 }
+
+test("the S3 store keeps the contract of all stores", async (t) =>
+  checkStoreContract(t, await folderIn((await minio.createBucket("contract", {})).bucket)));
 
 test("the probe finds conditional writes and the time of its object, also under Object Lock", async () => {
   const locked = await minio.createBucket("probed", { lockDays: 1 });
@@ -152,7 +156,7 @@ test("upload takes the server-side encryption of a snapshot and its manifest fro
   const upload = (key: string, flags: readonly string[], environment: Record<string, string>) => {
     const s3 = ["--s3-endpoint", minio.endpoint, "--s3-path-style", ...flags];
     const argv = ["upload", `s3://${minio.bucket}/${key}`, "--endpoints", member.clientUrl, ...s3];
-    return runBackupCommand(argv, { log, environment });
+    return runInProcess(["snapshot", ...argv], { log, environment });
   };
   const kms = `aws:kms arn:aws:kms:${minioKmsKeyId}`;
   const variables = { ETCDLIKE_S3_SSE: "aws:kms", ETCDLIKE_S3_SSE_KMS_KEY_ID: minioKmsKeyId };
@@ -196,9 +200,15 @@ test("an upload to a post-quantum recipient is verified without adding a classic
   const s3 = ["--s3-endpoint", minio.endpoint, "--s3-path-style"];
   const file = [`s3://${minio.bucket}/pq.db`, ...s3, "--scratch-dir", scratchFolder(t)];
   const upload = ["upload", ...file, "--endpoints", member.clientUrl, "--age-recipient", recipient];
-  assert.match((await runBackupCommand(upload, { log, environment: {} })).stdout, /"isSound":true/);
+  assert.match(
+    (await runInProcess(["snapshot", ...upload], { log, environment: {} })).stdout,
+    /"isSound":true/,
+  );
   assert.doesNotMatch(Buffer.from(await minio.get("pq.db")).toString("latin1"), /^-> X25519/m);
   const environment = { ETCDLIKE_AGE_IDENTITY: identity };
-  const { exitCode, stdout } = await runBackupCommand(["verify", ...file, "--check"], { log, environment });
+  const { exitCode, stdout } = await runInProcess(["snapshot", "verify", ...file, "--check"], {
+    log,
+    environment,
+  });
   assert.equal(exitCode, 0, stdout);
 });

@@ -4,8 +4,6 @@ import assert from "node:assert/strict";
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { runInspect } from "../../../node/commands/data-dir-command.ts";
-import { runSnapshotCommand } from "../../../node/commands/snapshot-command.ts";
 import { staleStoreMessage } from "../../../node/datadir/stale-store.ts";
 import { concatBytes } from "../../../node/lib/bytes.ts";
 import { type Logger, silentLogger } from "../../../node/lib/log.ts";
@@ -21,6 +19,7 @@ import {
   withMember,
 } from "../../../node/member/testing/data-dirs.ts";
 import { BoltWriter } from "../../../node/storage/bbolt/writer.ts";
+import { runInProcess } from "../../../node/tools/testing/run.ts";
 
 const ours: Combination = {
   wal: "present",
@@ -31,12 +30,9 @@ const ours: Combination = {
 };
 const ofEtcd: Combination = { ...ours, db: "present", current: "missing", store: "missing" };
 
-function restore(from: string, dataDir: string): ReturnType<typeof runSnapshotCommand> {
+function restore(from: string, dataDir: string): ReturnType<typeof runInProcess> {
   const urls = [`--initial-cluster=default=${peerUrl}`, `--initial-advertise-peer-urls=${peerUrl}`];
-  return runSnapshotCommand(
-    ["restore", from, "--skip-hash-check", `--data-dir=${dataDir}`, ...urls],
-    silentLogger,
-  );
+  return runInProcess(["snapshot", "restore", from, "--skip-hash-check", `--data-dir=${dataDir}`, ...urls]);
 }
 
 test("a data directory is judged by all of its files", async (t) => {
@@ -97,7 +93,7 @@ test("a data directory is judged by all of its files", async (t) => {
       { ...ofEtcd, wal: "missing" },
       { ...ours, store: "otherHistory" },
     ] as const) {
-      const inspected = await runInspect([combine(sources, combination)]);
+      const inspected = await runInProcess(["inspect", combine(sources, combination)]);
       assert.equal(inspected.exitCode, 1);
       assert.equal(JSON.parse(inspected.stdout).problems[0].part, "directory");
     }

@@ -123,7 +123,7 @@ test("what is no data directory is an error, and arguments are checked", async (
   assert.equal(none.code, 1);
   assert.match(none.stderr, /^Error: \S+ is not a data directory: it has no folder \S+\/member\n$/);
   const bare = await etcdlike("inspect");
-  assert.match(bare.stderr, /inspect requires exactly one data directory, got 0\n/);
+  assert.match(bare.stderr, /inspect requires exactly one argument, got none\n/);
   assert.match((await etcdlike("inspect", "--help")).stdout, /^Usage:\n {2}etcdlike inspect DIR/);
 });
 

@@ -148,8 +148,8 @@ test("bad requests get an error with the value and what was expected, and the me
 test("wrong arguments exit with 2, and an unreachable member with 1", async (t) => {
   const { member, at } = await started(t);
   const wrong: readonly (readonly [string, RegExp])[] = [
-    ["usage a b", /at most 1 arg/],
-    ["usage --limit=0", /--limit must be from 1 to 1000, not "0"/],
+    ["usage a b", /at most one argument/],
+    ["usage --limit=0", /--limit must be a whole number from 1 to 1000, not "0"/],
     ["usage --sort=age", /--sort must be size or key, not "age"/],
     ["usage --separator=é", /--separator must be one byte/],
     ["usage --search=a --glob=b", /--search and --glob exclude each other/],

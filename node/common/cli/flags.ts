@@ -1,0 +1,167 @@
+// Reads flags as etcdctl and kubectl do: they may stand anywhere before `--`. The methods throw UsageError for a wrong value.
+
+import { parseArgs } from "node:util";
+import { closest } from "../../lib/text/closest.ts";
+import { parseDurationMs, parseTimeMs } from "./times.ts";
+
+export class UsageError extends Error {
+  override readonly name = "UsageError";
+}
+
+export interface Flag {
+  /** The placeholder of its value in the help. A flag without one is a switch. */
+  readonly value?: string;
+  readonly short?: string;
+  readonly help: string;
+  /** The environment variable that applies if the flag is absent or empty. */
+  readonly variable?: string;
+  readonly default?: string;
+}
+
+export type Flags = Readonly<Record<string, Flag>>;
+export type Environment = Readonly<Record<string, string | undefined>>;
+
+/** The spellings that Go accepts. */
+const booleanPattern = /^(?:(1|t|T|true|True|TRUE)|0|f|F|false|False|FALSE)$/;
+
+export class Arguments {
+  readonly positionals: readonly string[];
+  /** The words after `--`; undefined without it. */
+  readonly rest: readonly string[] | undefined;
+  readonly #values = new Map<string, readonly string[]>();
+  readonly #flags: Flags;
+  readonly #environment: Environment;
+
+  constructor(argv: readonly string[], flags: Flags, environment: Environment = {}) {
+    this.#flags = flags;
+    this.#environment = environment;
+    const positionals: string[] = [];
+    for (const token of tokensOf(argv, flags)) {
+      if (token.kind === "positional") positionals.push(token.value);
+      if (token.kind === "option-terminator") {
+        this.rest = argv.slice(token.index + 1);
+        break;
+      }
+      if (token.kind !== "option") continue;
+      const { name, rawName, inlineValue } = token;
+      const isShort = !rawName.startsWith("--");
+      if (!Object.hasOwn(flags, name)) {
+        const meant = name.length > 3 ? closest(name, Object.keys(flags)) : undefined;
+        throw new UsageError(
+          `unknown flag: ${rawName}${meant === undefined ? "" : `; did you mean --${meant}?`}`,
+        );
+      }
+      const value = isShort && inlineValue ? token.value?.replace(/^=/, "") : token.value;
+      const placeholder = flags[name]?.value;
+      // Otherwise `--prefix --dry-run` would swallow the flag that keeps the command from changing anything.
+      const isNextFlag = !inlineValue && Object.hasOwn(flags, /^--([^=]+)/.exec(value ?? "")?.[1] ?? "");
+      if (placeholder !== undefined && (value === undefined || isNextFlag))
+        throw new UsageError(`flag needs an argument: ${rawName} ${placeholder}`);
+      if (placeholder === undefined && !booleanPattern.test(value ?? "true"))
+        throw new UsageError(`${rawName} must be true or false, not "${value}"`);
+      this.#values.set(name, [...this.list(name), value ?? "true"]);
+    }
+    this.positionals = positionals;
+  }
+
+  /** Whether the flag is on the command line, with any value. */
+  has(name: string): boolean {
+    return this.#values.has(name);
+  }
+
+  /** Returns the flag's values on the command line. */
+  list(name: string): readonly string[] {
+    return this.#values.get(name) ?? [];
+  }
+
+  /** Returns the last value of the flag, or else its variable, or else its default. */
+  text(name: string): string | undefined {
+    const [last, flag] = [this.list(name).at(-1), this.#flags[name]];
+    return last || (flag?.variable && this.#environment[flag.variable]) || (last ?? flag?.default);
+  }
+
+  /** Like `text`, but an empty value counts as absent. So it does for the methods below. */
+  value(name: string): string | undefined {
+    return this.text(name) || undefined;
+  }
+
+  required(name: string): string {
+    const text = this.value(name);
+    if (text === undefined) throw new UsageError(`--${name} is required`);
+    return text;
+  }
+
+  /** Returns what `parse` makes of the value. If that is undefined, the error says that the value must be `expected`. */
+  parsed<T>(name: string, expected: string, parse: (text: string) => T | undefined): T | undefined {
+    const text = this.value(name);
+    if (text === undefined) return undefined;
+    const result = parse(text);
+    if (result !== undefined) return result;
+    const source = this.list(name).at(-1) ? undefined : this.#flags[name]?.variable;
+    throw new UsageError(`${source ?? `--${name}`} must be ${expected}, not "${text}"`);
+  }
+
+  isSet(name: string): boolean {
+    return (
+      this.parsed(name, "true or false", (text) => booleanPattern.exec(text) ?? undefined)?.[1] !== undefined
+    );
+  }
+
+  choice<const T extends string>(name: string, choices: readonly T[]): T | undefined {
+    return this.parsed(name, choices.join(" or "), (text) => choices.find((one) => one === text));
+  }
+
+  integer(name: string, least: number, most = 999_999_999_999_999): number | undefined {
+    return this.parsed(name, `a whole number from ${least} to ${most}`, (text) =>
+      /^-?\d+$/.test(text) && Number(text) >= least && Number(text) <= most ? Number(text) : undefined,
+    );
+  }
+
+  /** For a flag with a default. The bounds are durations such as "1s". */
+  durationMs(name: string, least: string, most?: string): number {
+    const [leastMs = 0, mostMs = Number.POSITIVE_INFINITY] = [least, most ?? ""].map(parseDurationMs);
+    const range = most === undefined ? `of at least ${least}` : `from ${least} to ${most}`;
+    const ms = this.parsed(name, `a duration ${range}, such as 90s or "12 hours"`, (text) => {
+      const parsed = parseDurationMs(text) ?? -1;
+      return parsed >= leastMs && parsed <= mostMs ? parsed : undefined;
+    });
+    if (ms === undefined) throw new UsageError(`--${name} is empty`);
+    return ms;
+  }
+
+  /** Returns Unix time in milliseconds. */
+  timeMs(name: string, nowMs = Date.now()): number | undefined {
+    const expected =
+      'a time with a zone (without one it is ambiguous), such as 2026-03-10T02:00:00Z, or one such as "10m ago"';
+    return this.parsed(name, expected, (text) => parseTimeMs(text, nowMs));
+  }
+
+  /** Returns the one of these flags that is on the command line, if any. A switch that is set to false does not count. */
+  oneOf(...names: readonly string[]): string | undefined {
+    const given = names.filter((name) => this.has(name) && (this.#flags[name]?.value || this.isSet(name)));
+    if (given.length > 1) throw new UsageError(`--${given[0]} and --${given[1]} exclude each other`);
+    return given[0];
+  }
+
+  /** Returns these flags as arguments for another program. */
+  passedOn(names: readonly string[]): readonly string[] {
+    return names.flatMap((name) => this.list(name).map((value) => `--${name}=${value}`));
+  }
+
+  /** Returns the flags as if these were not on the command line. */
+  without(names: readonly string[]): Arguments {
+    const kept = [...this.#values.keys()].filter((name) => !names.includes(name));
+    return new Arguments(this.passedOn(kept), this.#flags, this.#environment);
+  }
+}
+
+/** Splits a command line into flags and other words, and rejects nothing. An unknown flag counts as a switch. */
+export function tokensOf(argv: readonly string[], flags: Flags) {
+  const options = Object.fromEntries(
+    Object.entries(flags).map(([name, { value, short }]) => [
+      name,
+      { type: value === undefined ? ("boolean" as const) : ("string" as const), ...(short && { short }) },
+    ]),
+  );
+  return parseArgs({ args: [...argv], options, strict: false, allowPositionals: true, tokens: true }).tokens;
+}

@@ -1,0 +1,81 @@
+// The arguments that the commands on an archive share. The functions throw UsageError for a wrong value.
+
+import type { Arguments, Flags } from "../../common/cli/flags.ts";
+import { type Command, type CommandResult, type Context, fail } from "../command.ts";
+import { serverOf, storageFlags, storageHelp } from "../object-store/flags.ts";
+import { openStore, parseFolder } from "../object-store/location.ts";
+import { uriOf } from "../object-store/store.ts";
+import { Archive } from "./archive.ts";
+import { type Overview, rowsOf, timeText } from "./overview.ts";
+import type { Target } from "./points.ts";
+import { clockToleranceMs } from "./time.ts";
+
+export interface ArchiveContext extends Context {
+  readonly archive: Archive;
+  readonly uri: string;
+}
+
+/** Declares a command whose one argument is the location of an archive. */
+export function onArchive(
+  command: Omit<Command, "wordCount" | "run"> & { run(context: ArchiveContext): Promise<CommandResult> },
+): Command {
+  return {
+    ...command,
+    details:
+      `${command.details ?? ""}\nLOCATION is a directory or s3://BUCKET[/PREFIX].\n${storageHelp}`.trim(),
+    wordCount: [1, 1],
+    flags: { ...command.flags, ...storageFlags },
+    async run(context) {
+      const location = parseFolder(context.words[0] ?? "", serverOf(context.given));
+      return command.run({
+        ...context,
+        archive: new Archive(await openStore(location)),
+        uri: uriOf(location),
+      });
+    },
+  };
+}
+
+export const timeHelp = 'with a zone, such as 2026-03-10T02:00:00Z, or relative, such as "10m ago"';
+
+export const timelineFlag: Flags = {
+  timeline: { value: "N", help: "the timeline to use, if the archive has several" },
+};
+
+export const targetFlags: Flags = {
+  "to-time": { value: "TIME", help: `the state at this time: ${timeHelp}` },
+  "to-revision": { value: "N", help: "the state right after this revision" },
+  ...timelineFlag,
+};
+
+export function targetOf(given: Arguments): Target {
+  const name = given.oneOf("to-time", "to-revision", "to-position");
+  const timeline = given.integer("timeline", 0);
+  if (name === undefined) return { kind: "latest", timeline };
+  // An empty value, as from an unset variable, must not mean the latest state.
+  const value = given.text(name)?.trim() || fail(`--${name} is empty`);
+  if (name === "to-time") return { kind: "time", timeMs: given.timeMs(name) ?? 0, timeline };
+  if (name === "to-revision") return { kind: "revision", revision: given.integer(name, 1) ?? 0, timeline };
+  const [, range, index] =
+    /^(\d{1,6}):(\d{1,15})$/.exec(value) ?? fail(`--to-position must be RANGE:INDEX, not "${value}"`);
+  return { kind: "position", range: Number(range), index: Number(index), timeline };
+}
+
+// biome-ignore format: one line for each flag
+export const checkFlags: Flags = {
+  check: { help: "exit with 1 for any damage, a negative verdict or a stale archive" },
+  "max-lag": { value: "DURATION", default: "5m", help: "with --check, the age at which the archive's end counts as stale" },
+};
+
+/** With --check, returns why the end of the archive is not known to be recent. */
+export function stalenessOf(given: Arguments, { ranges }: Overview): readonly string[] {
+  const [maxLagMs, end] = [given.durationMs("max-lag", "1s"), rowsOf(ranges).at(-1)];
+  if (!given.isSet("check") || end === undefined) return [];
+  const lagMs = Date.now() - end.last.timeMs;
+  const time = timeText(end.last.timeMs);
+  if (lagMs > maxLagMs)
+    return [`the archive is stale: it ends at ${time}, more than ${given.text("max-lag")} ago`];
+  return lagMs < -clockToleranceMs || end.period.skewMs !== 0
+    ? [`the archive ends at ${time}, by a clock that is wrong`]
+    : [];
+}

@@ -1,0 +1,114 @@
+// Formats the output of `etcdlike archive status` and `etcdlike archive log`.
+
+import { keyText } from "../../lib/text/key-text.ts";
+import { plainLine } from "../../lib/text/plain-text.ts";
+import type { Change } from "./changes.ts";
+import { lineOf } from "./lineage.ts";
+import { type Overview, parentTimelineOf, type Row, rowsOf, timeText } from "./overview.ts";
+import type { Moment } from "./spans.ts";
+import { tableText } from "../../common/cli/table.ts";
+
+/** Returns the table of what can be restored, and then a line for each gap, wrong clock and timeline that retention keeps. */
+export function statusText({ ranges }: Overview): string {
+  const rows = rowsOf(ranges);
+  const cells = rows.map(({ range: { record }, span, first, last }) => [
+    ...[record.timeline, record.clusterId, timeText(first.timeMs), timeText(last.timeMs)],
+    ...[first.revision, last.revision, span.bases.length, span.bases.at(-1)?.encryption],
+    ...[
+      last.revision === span.lastRevision ? (span.keyCount ?? undefined) : undefined,
+      parentTimelineOf(ranges, record),
+    ],
+  ]);
+  const headings = [
+    "TIMELINE",
+    "CLUSTER",
+    "FROM",
+    "TO",
+    "FIRST REVISION",
+    "LAST REVISION",
+    "BASES",
+    "ENCRYPTION",
+    "KEYS",
+    "PARENT",
+  ];
+  const momentText = ({ timeMs, revision }: Moment) => `${timeText(timeMs)} (revision ${revision})`;
+  const gaps = gapsOf(rows).map(({ timeline, after, before, hasRevisions }) => {
+    const what = hasRevisions ? "only revisions, not times, can" : "nothing can";
+    return `Gap on timeline ${timeline}: ${what} be restored between ${momentText(after)} and ${momentText(before)}.\n`;
+  });
+  const clocks = rows
+    .filter(({ period }) => period.skewMs !== 0)
+    .map(
+      ({ period, first, last }) =>
+        `The member's clock was ${period.skewMs / 1000} s off from ${momentText(first)} to ${momentText(last)}: restore these by revision.\n`,
+    );
+  const line = ranges
+    .slice(-1)
+    .flatMap((newest) => lineOf(ranges, newest).map(({ record }) => record.timeline));
+  const kept = [...new Set(rows.map(({ range }) => range.record.timeline))]
+    .filter((timeline) => !line.includes(timeline))
+    .map(
+      (timeline) =>
+        `Timeline ${timeline} is not known to be replaced by timeline ${line[0]}: it stays until "archive delete" removes it.\n`,
+    );
+  return tableText([headings, ...cells]) + [...gaps, ...clocks, ...kept].join("");
+}
+
+export function statusJson({ ranges }: Overview, problems: readonly string[]): string {
+  const rows = rowsOf(ranges);
+  const shown = ({ timeMs, revision }: Moment) => ({ time: timeText(timeMs), revision });
+  return `${JSON.stringify({
+    ranges: rows.map(({ range, span, period, first, last }) => {
+      const { number, timeline, clusterId } = range.record;
+      return {
+        ...{ range: number, timeline, clusterId, parentTimeline: parentTimelineOf(ranges, range.record) },
+        ...{ first: shown(first), last: shown(last), clockSkewSeconds: period.skewMs / 1000 || undefined },
+        keyCount: last.revision === span.lastRevision ? (span.keyCount ?? undefined) : undefined,
+        bases: span.bases.map(({ mark, compression, encryption }) => ({
+          ...shown(mark),
+          compression,
+          encryption,
+        })),
+        problem: range.isRestorable || span !== range.spans.at(-1) ? undefined : range.damage.at(-1)?.text,
+      };
+    }),
+    gaps: gapsOf(rows).map(({ after, before, ...rest }) => ({
+      ...rest,
+      after: shown(after),
+      before: shown(before),
+    })),
+    problems,
+  })}\n`;
+}
+
+function gapsOf(rows: readonly Row[]) {
+  return rows.flatMap(({ range: { record }, span, first }, i) => {
+    const { timeline } = record;
+    const earlier = rows.slice(0, i).findLast(({ range }) => range.record.timeline === timeline);
+    return earlier === undefined
+      ? []
+      : [{ timeline, after: earlier.last, before: first, hasRevisions: earlier.span === span }];
+  });
+}
+
+/** The columns have fixed widths, because the lines are printed while the log is read. */
+const changeRow = (time: string, revision: string, user: string, type: string, key: string) =>
+  `${time.padEnd(24)}  ${revision.padEnd(10)}  ${user.padEnd(12)}  ${type.padEnd(6)}  ${key}\n`;
+
+export const changeHeading = changeRow("TIME", "REVISION", "USER", "TYPE", "KEY");
+
+export function changeLine({ timeMs, revision, user, type, key }: Change): string {
+  return changeRow(
+    timeMs === undefined ? "-" : timeText(timeMs),
+    String(revision),
+    plainLine(user) || "-",
+    type,
+    keyText(key),
+  );
+}
+
+/** Returns one line of JSON. The key is in base64, as in etcdctl's output. */
+export function changeJson({ timeMs, key, ...rest }: Change): string {
+  const time = timeMs === undefined ? undefined : timeText(timeMs);
+  return `${JSON.stringify({ time, ...rest, key: Buffer.from(key).toString("base64") })}\n`;
+}

@@ -1,0 +1,182 @@
+// The commands `archive restore|rehearse|bootstrap`.
+
+import { createReadStream, existsSync } from "node:fs";
+import { dirname, resolve } from "node:path";
+import type { Flags } from "../../common/cli/flags.ts";
+import { plainLine } from "../../lib/text/plain-text.ts";
+import { type CommandResult, fail, printed } from "../command.ts";
+import { connectionFlags, loginOf, withMembers } from "../connection.ts";
+import { checkRestore, nearestDirectory, restoreSnapshot } from "../datadir/snapshot-restore.ts";
+import { FileStore } from "../object-store/file-store.ts";
+import { digestOf } from "../snapshot/digest.ts";
+import { formFirstMember } from "../snapshot/first-member.ts";
+import * as shared from "../snapshot/flags.ts";
+import { type Result, reporting, resultFlag } from "../snapshot/result.ts";
+import type { Archive } from "./archive.ts";
+import { type ArchiveContext, checkFlags, onArchive, stalenessOf, targetFlags, targetOf } from "./flags.ts";
+import { ArchiveError } from "./format.ts";
+import { damageOf, highestRevisionOf, type Overview, overviewOf } from "./overview.ts";
+import { findPoint, type Target } from "./points.ts";
+import { rehearse } from "./rehearse.ts";
+import type { Workspace } from "./replay.ts";
+import { countKeys, type Reached, restoreOnTrial, restoreToSnapshot } from "./restore.ts";
+import { inWorkspace, progressOn, workspaceFlags } from "./workspace.ts";
+
+const pointFlags: Flags = {
+  ...targetFlags,
+  "to-position": { value: "RANGE:INDEX", help: "the state that an earlier rehearsal has reported" },
+};
+
+export const restore = onArchive({
+  synopsis: "LOCATION [--to-time TIME | --to-revision N] (--data-dir DIR | --out FILE) [flags]",
+  summary: "Creates a data directory or an etcd snapshot file from an archive.",
+  details: "Without a target, restores the latest state.",
+  flags: {
+    ...pointFlags,
+    out: { value: "FILE", help: "write an etcd snapshot file instead of a data directory" },
+    ...{ ...shared.restoreFlags, ...workspaceFlags },
+    "scratch-dir": { value: "DIR", help: "directory for temporary files (default: next to the output)" },
+  },
+  ignores: shared.ignoredByRestore,
+  run: runRestore,
+});
+
+export const rehearseCommand = onArchive({
+  synopsis: "LOCATION [--endpoints URL,... | --to-time TIME | --to-revision N] [flags]",
+  summary: "Restores an archive into a temporary directory, to prove that this works.",
+  details: `With --endpoints, compares the KV hash with the running cluster's, and --check-login has no effect.
+The result is one line of JSON.`,
+  flags: {
+    ...pointFlags,
+    ...checkFlags,
+    ...shared.loginCheckFlag,
+    ...workspaceFlags,
+    ...resultFlag,
+    ...connectionFlags,
+  },
+  run: reporting(runRehearsal),
+});
+
+export const bootstrap = onArchive({
+  synopsis: "LOCATION --data-dir DIR --name NAME [flags]",
+  summary: "Restores an archive for a single member, unless its data directory already contains data.",
+  details: "The result is one line of JSON.",
+  flags: {
+    ...{
+      ...pointFlags,
+      ...shared.firstMemberFlags,
+      ...shared.defaultMemberFlags,
+      ...shared.identityFlag,
+      ...resultFlag,
+    },
+    "bump-from-highest": {
+      variable: "ETCDLIKE_BUMP_FROM_HIGHEST",
+      help: "count --bump-revision from the highest revision of any timeline",
+    },
+  },
+  ignores: { ...shared.restoreFlags, ...shared.ignoredByRestore, ...workspaceFlags },
+  run: reporting(runBootstrap),
+});
+
+/** The output is created only after the whole replay has succeeded. */
+async function runRestore(context: ArchiveContext): Promise<CommandResult> {
+  const { given, archive, write } = context;
+  const target = targetOf(given);
+  const out = given.text("out") ?? "";
+  if (out !== "")
+    for (const name of ["data-dir", "wal-dir", "bump-revision", "root-password-file"])
+      given.oneOf("out", name);
+  const options = out === "" ? shared.restoreOptionsOf(context) : undefined;
+  if (options !== undefined) await checkRestore(options);
+  // Members that are restored one after another would have different data.
+  if (new Set(options?.initialCluster.map(({ name }) => name)).size > 1) {
+    const advice = "every member must be restored to the same revision, so name it with --to-revision";
+    if (/ago\s*$/i.test(given.text("to-time") ?? "")) fail(`--to-time is relative, but ${advice}`);
+    if (target.kind === "latest")
+      write(2, `Warning: if the archiver is still running, the latest state can change: ${advice}\n`);
+  }
+  if (existsSync(out)) throw new Error(`${out} exists`);
+  const overview = await overviewOf(archive);
+  const output = options?.dataDir ?? out;
+  const restoreIn = async (workspace: Workspace) => {
+    const restoring = await restoringOf({ archive, overview, workspace }, target);
+    const { path, revision, timeline } = await restoreToSnapshot(restoring);
+    const missing = highestRevisionOf(overview) - revision;
+    if (options !== undefined && options.bumpRevision > 0 && options.bumpRevision <= missing) {
+      const advice = `Clients that have seen it will miss changes; restore again with a --bump-revision well above ${missing}`;
+      write(2, `Warning: the cluster has already been at revision ${revision + missing}. ${advice}\n`);
+    }
+    if (options !== undefined) await restoreSnapshot({ ...options, path, range: restoring.point.range.id });
+    else if (!(await new FileStore(out).write(createReadStream(path, { highWaterMark: 1 << 20 }))))
+      throw new Error(`${out} exists`);
+    return printed(`Restored revision ${revision} of timeline ${timeline} to ${plainLine(output)}\n`);
+  };
+  return inWorkspace(context, restoreIn, nearestDirectory(dirname(resolve(output))));
+}
+
+async function restoringOf(
+  { archive, overview, workspace }: { archive: Archive; overview: Overview; workspace: Workspace },
+  target: Target,
+) {
+  const point = await findPoint(archive, target, {
+    overview,
+    countKeys: (one) => countKeys({ archive, point: one, workspace }),
+  });
+  return { archive, point, workspace };
+}
+
+async function runRehearsal(context: ArchiveContext): Promise<Result> {
+  const { given, archive, uri } = context;
+  const target = targetOf(given);
+  const isLatest = target.kind === "latest" && target.timeline === undefined;
+  if (given.has("endpoints") && !isLatest)
+    fail("--endpoints compares the cluster's current revision, so it excludes a target");
+  const isCompared = isLatest && given.text("endpoints") !== undefined;
+  const cluster = isCompared ? await withMembers(given) : undefined;
+  const loginCheck = given.isSet("check-login") ? { login: loginOf(given) } : undefined;
+  try {
+    const overview = await overviewOf(archive);
+    const [stale] = isLatest && !isCompared ? stalenessOf(given, overview) : [];
+    if (stale !== undefined) throw new ArchiveError(stale);
+    const [damage] = given.isSet("check") ? damageOf(overview) : [];
+    if (damage !== undefined) throw new ArchiveError(damage);
+    const restored = await inWorkspace(context, async (workspace) =>
+      cluster === undefined
+        ? restoreOnTrial(await restoringOf({ archive, overview, workspace }, target), { loginCheck })
+        : rehearse(archive, cluster, workspace),
+    );
+    const highestRevision = Math.max(restored.revision, highestRevisionOf(overview));
+    return { archive: { uri }, verification: { isSound: true, ...restored, highestRevision, isCompared } };
+  } catch (error) {
+    if (!(error instanceof ArchiveError)) throw error;
+    const message = error.message.slice(0, 2_000);
+    return { archive: { uri }, verification: { isSound: false, reason: "NotRestorable", message } };
+  }
+}
+
+async function runBootstrap(context: ArchiveContext): Promise<Result> {
+  const { given, archive, uri } = context;
+  const target = targetOf(given);
+  let reached: Reached | undefined;
+  const member = shared.firstMemberOf(context);
+  const isFromHighest = given.isSet("bump-from-highest") && member.bumpRevision > 0;
+  const result = await formFirstMember(member, async (directory) => {
+    const workspace = {
+      directory,
+      identities: shared.identitiesOf(context),
+      onProgress: progressOn(context),
+    };
+    const overview = await overviewOf(archive);
+    const restoring = await restoringOf({ archive, overview, workspace }, target);
+    const { path, ...rest } = await restoreToSnapshot(restoring);
+    reached = rest;
+    const more = isFromHighest ? Math.max(0, highestRevisionOf(overview) - rest.revision) : 0;
+    return {
+      path,
+      overrides: { range: restoring.point.range.id, bumpRevision: member.bumpRevision + more },
+      digest: await digestOf(createReadStream(path, { highWaterMark: 1 << 20 })),
+      hashCheck: "required",
+    };
+  });
+  return { ...result, ...(reached && { archive: { uri, ...reached } }) };
+}

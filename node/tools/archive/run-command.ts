@@ -1,0 +1,72 @@
+// The command `archive run`, which is the archiver's process.
+
+import { randomBytes } from "node:crypto";
+import { setTimeout as sleep } from "node:timers/promises";
+import { MemberClient } from "../../common/etcd-client/member-client.ts";
+import { hexId } from "../../lib/ids.ts";
+import { realClock } from "../../observe/real-clock.ts";
+import { listenAddressOf, printed } from "../command.ts";
+import { connectionFlags, connectionOf } from "../connection.ts";
+import { packingFlags, packingOf } from "../snapshot/flags.ts";
+import { reporting } from "../snapshot/result.ts";
+import { Archiver } from "./archiver.ts";
+import { onArchive } from "./flags.ts";
+import { serveStatus } from "./status-server.ts";
+
+/** After a signal, the archiver may take this long to store what it holds. Kubernetes waits for 30 s. */
+const shutdownMs = 20_000;
+
+/** The archiver outlives any member list, so it does not take its endpoints from one. */
+const { cluster: _, ...fixedConnectionFlags } = connectionFlags;
+
+export const run = onArchive({
+  synopsis: "LOCATION --endpoints URL,... [flags]",
+  summary: "Archives base snapshots and all committed Raft entries, until SIGTERM or SIGINT.",
+  details: "Requires the root role.",
+  // biome-ignore format: one line for each flag
+  flags: {
+    window: { value: "DURATION", default: "7d", help: "recovery window; older data is deleted" },
+    "base-interval": { value: "DURATION", default: "24h", help: "time between base snapshots" },
+    "segment-interval": { value: "DURATION", default: "3s", help: "longest time that an entry waits for its upload" },
+    listen: { value: "[HOST]:PORT", help: "serve /metrics and /status over HTTP" },
+    "adopt-cluster": { value: "ID", variable: "ETCDLIKE_ADOPT_CLUSTER", help: "archive this cluster although the location belongs to another" },
+    ...packingFlags,
+    ...fixedConnectionFlags,
+  },
+  async run(context) {
+    const { given, archive, log } = context;
+    const { endpoints, access } = connectionOf(given);
+    // A malformed endpoint or an unreadable certificate is an error now, not something to retry.
+    for (const endpoint of endpoints) new MemberClient(endpoint, access).close();
+    const ending = Promise.withResolvers<Error | undefined>();
+    const archiver = new Archiver({
+      archive,
+      endpoints,
+      connect: (endpoint) => new MemberClient(endpoint, access),
+      adoptedCluster: given.parsed("adopt-cluster", "a cluster ID in hexadecimal", (text) =>
+        /^[0-9a-f]{1,16}$/i.test(text) ? hexId(BigInt(`0x${text}`)) : undefined,
+      ),
+      time: { ...realClock, wallMs: Date.now },
+      newId: () => randomBytes(16).toString("hex"),
+      packing: await packingOf(context),
+      windowMs: given.durationMs("window", "1s"),
+      baseIntervalMs: given.durationMs("base-interval", "1s"),
+      segmentIntervalMs: given.durationMs("segment-interval", "0.1s"),
+      log,
+      onRejected: ending.resolve,
+    });
+    const address = listenAddressOf(given);
+    if (address !== undefined) await serveStatus(address, () => archiver.state);
+    const stopping = new AbortController();
+    for (const signal of ["SIGTERM", "SIGINT"]) process.on(signal, () => ending.resolve(undefined));
+    const givenUp = ending.promise.then(async () => {
+      log.info("stopping; storing the remaining entries");
+      stopping.abort();
+      await sleep(shutdownMs);
+      return new Error(`the remaining entries were not stored within ${shutdownMs / 1000} s`);
+    });
+    const unfinished = await Promise.race([archiver.run(stopping.signal), givenUp]);
+    const error = (await ending.promise) ?? unfinished;
+    return error === undefined ? printed() : reporting(() => Promise.reject(error))(context);
+  },
+});

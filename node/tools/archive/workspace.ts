@@ -1,0 +1,50 @@
+// What long commands need besides their arguments: progress, and a temporary directory.
+
+import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
+import { constants, tmpdir } from "node:os";
+import { join } from "node:path";
+import type { Flags } from "../../common/cli/flags.ts";
+import { endProcess } from "../../lib/end-process.ts";
+import type { Context, Terminal } from "../command.ts";
+import { identitiesOf, identityFlag } from "../snapshot/flags.ts";
+import type { Workspace } from "./replay.ts";
+
+export const workspaceFlags: Flags = {
+  "scratch-dir": { value: "DIR", help: "directory for temporary files (default: the system's)" },
+  ...identityFlag,
+};
+
+const progressEveryMs = 2_000;
+
+/** Returns a function that prints a line of progress on standard error, at most every two seconds. */
+export function progressOn({ write }: Terminal): (text: string) => void {
+  let shownMs = performance.now();
+  return (text) => {
+    if (performance.now() - shownMs < progressEveryMs) return;
+    shownMs = performance.now();
+    write(2, `${text}\n`);
+  };
+}
+
+/** Creates a private directory in --scratch-dir or `fallback`, and removes it after `work`, also on SIGINT and SIGTERM. */
+export async function inWorkspace<T>(
+  context: Context,
+  work: (workspace: Workspace) => Promise<T>,
+  fallback = tmpdir(),
+): Promise<T> {
+  const [parent, identities] = [context.given.value("scratch-dir") ?? fallback, identitiesOf(context)];
+  mkdirSync(parent, { recursive: true });
+  const directory = mkdtempSync(join(parent, "etcdlike-"));
+  const remove = () => rmSync(directory, { recursive: true, force: true });
+  const interrupt = (signal: NodeJS.Signals) => {
+    remove();
+    endProcess(128 + constants.signals[signal]);
+  };
+  process.on("SIGINT", interrupt).on("SIGTERM", interrupt);
+  try {
+    return await work({ directory, identities, onProgress: progressOn(context) });
+  } finally {
+    process.off("SIGINT", interrupt).off("SIGTERM", interrupt);
+    remove();
+  }
+}

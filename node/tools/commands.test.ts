@@ -1,0 +1,171 @@
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { once } from "node:events";
+import { existsSync, mkdirSync, writeFileSync } from "node:fs";
+import { type AddressInfo, createServer } from "node:net";
+import { join } from "node:path";
+import { test } from "node:test";
+import { findCommand } from "../common/cli/program.ts";
+import { silentLogger } from "../lib/log.ts";
+import { scratchFolder } from "../lib/testing/scratch.ts";
+import { buildVersion } from "../lib/version.ts";
+import { program, runTool } from "./commands.ts";
+import { releasedFlags } from "./testing/released-flags.ts";
+import { runInProcess } from "./testing/run.ts";
+
+test("the version is that of etcd and its API, then our own", async () => {
+  const { stdout, exitCode } = await runInProcess(["version"]);
+  assert.match(stdout, /^etcd version: 3\.6\.\d+\nAPI version: 3\.6\n/);
+  assert.ok(stdout.endsWith(`etcdlike version: ${buildVersion}\n`));
+  assert.equal(exitCode, 0);
+  assert.equal((await runInProcess(["version", "more"])).exitCode, 1);
+});
+
+test("bash completes commands, their flags and those of a member", async () => {
+  const { stdout: script } = await runInProcess(["completion", "bash"]);
+  const complete = (...words: readonly string[]): string => {
+    const typed = ["etcdlike", ...words].map((word) => `'${word}'`).join(" ");
+    const call = `COMP_WORDS=(${typed}); COMP_CWORD=${words.length}; _etcdlike; echo "\${COMPREPLY[*]}"`;
+    return execFileSync("bash", ["-c", `${script}\n${call}`], { encoding: "utf8" }).trim();
+  };
+  assert.equal(complete("sn"), "snapshot");
+  assert.equal(complete("snapshot", "re"), "restore");
+  assert.equal(complete("snapshot", "restore", "--skip"), "--skip-hash-check");
+  assert.equal(complete("--listen-p"), "--listen-peer-urls");
+  assert.equal(complete("completion", ""), "bash zsh fish powershell");
+  assert.equal(complete("version", ""), "");
+  for (const shell of ["zsh", "fish", "powershell"]) {
+    assert.match((await runInProcess(["completion", shell])).stdout, /--listen-peer-urls/);
+  }
+  assert.match((await runInProcess(["completion", "sh"])).stderr, /invalid argument "sh"/);
+});
+
+test("who looks for etcd's file in a data directory of ours is told how to get one", async (t) => {
+  const folder = scratchFolder(t);
+  mkdirSync(join(folder, "member"));
+  writeFileSync(join(folder, "member", "CURRENT"), "store-1\n");
+  const path = join(folder, "member", "snap", "db");
+  const advice = `etcdlike export-datadir --data-dir ${folder} --out NEW-DIR`;
+  const answers = [
+    await runInProcess(["hashkv", path]),
+    await runInProcess(["snapshot", "status", path]),
+    await runInProcess(["snapshot", "restore", path, "--skip-hash-check"]),
+  ];
+  for (const { stderr, exitCode } of answers) {
+    assert.ok(stderr.includes(advice), stderr);
+    assert.equal(exitCode, 1);
+  }
+  assert.match((await runInProcess(["migrate", "--data-dir", "d"])).stderr, /export-datadir/);
+  assert.match((await runInProcess(["hashkv", join(folder, "none")])).stderr, /no such file/);
+});
+
+const run = (line: string, environment = {}) => runInProcess(line.split(" "), { environment });
+
+test("help lists every command, and so does an unknown command, with the nearest", async () => {
+  const help = await run("help");
+  for (const name of Object.keys(program.commands))
+    assert.match(help.stdout, new RegExp(`^  ${name}  +[A-Z]`, "m"));
+  assert.deepEqual(await run("help --listen-client-urls http://127.0.0.1:1"), {
+    ...help,
+    exitCode: 0,
+    stderr: "",
+  });
+  assert.match((await run("--help")).stdout, /^ {2}archive run .*--listen-peer-urls/ms);
+  assert.deepEqual(await run("help snapshot list"), await run("snapshot list -h"));
+  assert.match((await run("archive")).stdout, /^Usage:\n {2}etcdlike archive COMMAND(?!.*snapshot list)/s);
+  for (const [line, exitCode, message] of [
+    [
+      "consol --listen x",
+      1,
+      /^Error: unknown command "consol" for "etcdlike"; did you mean "console"\? .* undo, /,
+    ],
+    ["constructor", 1, /unknown command "constructor" for "etcdlike"\. The commands are snapshot, archive, /],
+    ["snapshot lst a", 1, /for "etcdlike snapshot"; did you mean "list"\? The commands are status, /],
+    ["archive --wrong", 2, /unknown flag: --wrong/],
+    ["usage --endpoint x", 2, /unknown flag: --endpoint; did you mean --endpoints\?/],
+    ["undo --prefix --dry-run", 2, /flag needs an argument: --prefix PREFIX/],
+  ] as const) {
+    const result = await run(line);
+    assert.deepEqual([result.exitCode, result.stdout], [exitCode, ""], line);
+    assert.match(result.stderr, message);
+  }
+});
+
+test("a command's flags may precede its name, and a member's arguments are no command", async () => {
+  for (const [line, name] of [
+    ["--write-out table snapshot status F", "snapshot status"],
+    ["-wjson snapshot status F", "snapshot status"],
+    ["snapshot -w=json status restore", "snapshot status"],
+    ["--data-dir status snapshot --skip-hash-check restore F", "snapshot restore"],
+    ["-w json hashkv F", "hashkv"],
+    ["--data-dir defrag defrag", "defrag"],
+  ] as const) {
+    const found = await findCommand(program, line.split(" "));
+    assert.deepEqual([found?.name, found?.followsUnknownFlag], [name, false], line);
+  }
+  const terminal = { log: silentLogger, environment: {}, write: () => assert.fail() };
+  for (const line of [
+    "--name snapshot --data-dir defrag",
+    "--name version",
+    "--data-dir d member",
+    "-- version",
+  ])
+    assert.equal(await runTool(line.split(" "), terminal), undefined, line);
+});
+
+test("a released flag that a command ignores causes a warning, and the command still runs", async (t) => {
+  const path = join(scratchFolder(t), "a.db");
+  writeFileSync(path, "");
+  const { exitCode, stderr } = await runInProcess(["snapshot", "delete", path, "--bump-revision", "5"]);
+  assert.deepEqual([exitCode, stderr], [0, 'Warning: --bump-revision has no effect on "snapshot delete"\n']);
+  assert.equal(existsSync(path), false);
+});
+
+test("each command accepts every flag that it accepted in release 0.2.0", async () => {
+  for (const [names, flags] of releasedFlags) {
+    for (const name of names) {
+      const found = await findCommand(program, name.split(" "));
+      assert.deepEqual(
+        flags.split(" ").filter((flag) => found?.flags[flag] === undefined),
+        [],
+        name,
+      );
+    }
+  }
+});
+
+test("every command that connects to a cluster reads the same flags and variables", async (t) => {
+  const folder = scratchFolder(t);
+  const silent = createServer((socket) => t.after(() => socket.destroy())).listen(0, "127.0.0.1");
+  await once(silent, "listening");
+  t.after(() => silent.close());
+  const address = `127.0.0.1:${(silent.address() as AddressInfo).port}`;
+  const upload = `snapshot upload ${folder}/a.db`;
+  const errorOf = async (line: string, environment = {}) => {
+    const { exitCode, stdout, stderr } = await run(line, environment);
+    assert.equal(exitCode, 1, stderr);
+    return stdout + stderr;
+  };
+  for (const command of [
+    upload,
+    `archive run ${folder}`,
+    "undo --prefix a --to-revision 1",
+    "usage",
+    "top",
+  ]) {
+    const line = `${command} --endpoints ${address} --dial-timeout 10ms --command-timeout 20ms`;
+    assert.match(await errorOf(`${line} --cacert none.crt`), /--cacert: none\.crt does not exist/);
+    assert.match(await errorOf(line, { ETCDCTL_CACERT: "none.crt" }), /--cacert: none\.crt does not exist/);
+    assert.match(
+      await errorOf(`${line} --cert-file none.crt --key-file k`),
+      /--cert-file: none\.crt does not exist/,
+    );
+    assert.match(
+      await errorOf(`${line} --cert-file none.crt`),
+      /--cert-file and --key-file must be set together/,
+    );
+    // The archiver waits for a member instead.
+    if (!command.startsWith("archive"))
+      assert.match(await errorOf(line), /failed: no response within 0\.03 s/);
+  }
+});

@@ -1,0 +1,148 @@
+// The list of the commands of `etcdlike`, and how one is run. A new command is one file and one line here. Each is loaded
+// only when it is named, and a member loads nothing of this folder.
+
+import { completionScript, shells } from "../common/cli/completion.ts";
+import { UsageError } from "../common/cli/flags.ts";
+import { commandsText, helpText } from "../common/cli/help.ts";
+import {
+  ArgumentsError,
+  type Found,
+  findCommand,
+  helpTopicOf,
+  type Program,
+  readArguments,
+} from "../common/cli/program.ts";
+import { flagGroups } from "../config/flags.ts";
+import { usage } from "../config/usage.ts";
+import { plainLine } from "../lib/text/plain-text.ts";
+import { buildVersion, compatibleVersion } from "../lib/version.ts";
+import {
+  type Command,
+  type CommandResult,
+  etcdutlExitCodes,
+  fail,
+  printed,
+  type Terminal,
+} from "./command.ts";
+
+export const program: Program<Command> = {
+  name: "etcdlike",
+  synopsis: "COMMAND [flags]",
+  summary: 'Without a command, etcdlike starts a member. "etcdlike --help" lists the flags of a member.',
+  flags: {},
+  // biome-ignore format: one line for each command
+  commands: {
+    "snapshot status": async () => (await import("./snapshot/file-commands.ts")).status,
+    "snapshot restore": async () => (await import("./snapshot/file-commands.ts")).restore,
+    "snapshot upload": async () => (await import("./snapshot/verify-commands.ts")).uploadCommand,
+    "snapshot list": async () => (await import("./snapshot/stored-commands.ts")).list,
+    "snapshot verify": async () => (await import("./snapshot/verify-commands.ts")).verifyCommand,
+    "snapshot fetch": async () => (await import("./snapshot/stored-commands.ts")).fetchCommand,
+    "snapshot bootstrap": async () => (await import("./snapshot/stored-commands.ts")).bootstrapCommand,
+    "snapshot salvage": async () => (await import("./snapshot/stored-commands.ts")).salvageCommand,
+    "snapshot delete": async () => (await import("./snapshot/stored-commands.ts")).deleteCommand,
+    "archive run": async () => (await import("./archive/run-command.ts")).run,
+    "archive status": async () => (await import("./archive/status-commands.ts")).status,
+    "archive log": async () => (await import("./archive/status-commands.ts")).log,
+    "archive restore": async () => (await import("./archive/restore-commands.ts")).restore,
+    "archive verify": async () => (await import("./archive/status-commands.ts")).verify,
+    "archive rehearse": async () => (await import("./archive/restore-commands.ts")).rehearseCommand,
+    "archive bootstrap": async () => (await import("./archive/restore-commands.ts")).bootstrap,
+    "archive delete": async () => (await import("./archive/status-commands.ts")).deleteTimeline,
+    undo: async () => (await import("./undo/undo-command.ts")).undoCommand,
+    console: async () => (await import("./console/console-command.ts")).consoleCommand,
+    usage: async () => (await import("./usage/usage-command.ts")).usage,
+    top: async () => (await import("./usage/usage-command.ts")).top,
+    "check-peers": async () => (await import("./check-peers-command.ts")).checkPeersCommand,
+    inspect: async () => (await import("./datadir/commands.ts")).inspect,
+    "export-datadir": async () => (await import("./datadir/commands.ts")).exportCommand,
+    defrag: async () => (await import("./datadir/commands.ts")).defrag,
+    hashkv: async () => (await import("./snapshot/file-commands.ts")).hashKv,
+    version: () => version,
+    completion: () => completion,
+  },
+};
+
+const proxyAdvice = (word: string) =>
+  `etcdlike has no ${word} command. Run etcd's own "etcd ${word} start" with the same flags: it works in front of etcdlike members.`;
+
+/** The commands of etcd and etcdutl that etcdlike lacks, with the alternative. */
+const missingCommands = new Map([
+  ["gateway", proxyAdvice("gateway")],
+  ["grpc-proxy", proxyAdvice("grpc-proxy")],
+  [
+    "migrate",
+    "etcdlike's store has no storage version to migrate. For an older etcd, create an etcd data directory with: " +
+      "etcdlike export-datadir --data-dir DIR --out NEW-DIR, and then run: etcdutl migrate --data-dir NEW-DIR",
+  ],
+]);
+
+/** Runs the command in `argv`, the arguments after the program's name. Resolves with undefined if they are a member's. */
+export async function runTool(
+  argv: readonly string[],
+  terminal: Terminal,
+): Promise<CommandResult | undefined> {
+  const [first = "-"] = argv;
+  if (first === "--help" || first === "-h") return printed(usage(await commandsText(program, "")));
+  const found = await findCommand(program, argv);
+  // A member has flags with the same names as a command's, and its name may be "defrag".
+  if (first.startsWith("-") && (found === undefined || found.followsUnknownFlag)) return undefined;
+  try {
+    if (missingCommands.has(first)) throw new Error(missingCommands.get(first));
+    if (found === undefined || found.wantsHelp)
+      return printed(await helpText(program, found?.name ?? helpTopicOf(program, argv)));
+    const { warnings, ...input } = readArguments(found, argv, terminal.environment);
+    for (const warning of warnings) terminal.write(2, `${warning}\n`);
+    return await found.command.run({ ...terminal, ...input });
+  } catch (error) {
+    if (!(error instanceof Error)) throw error;
+    return failureOf(error, found, first);
+  }
+}
+
+function failureOf(error: Error, found: Found<Command> | undefined, first: string): CommandResult {
+  const reason = `Error: ${plainLine(error.message)}\n`;
+  if (!(error instanceof UsageError)) return { exitCode: 1, stdout: "", stderr: reason };
+  // An unknown command exits with 1, as in etcd and etcdutl. The archive's commands are our own.
+  if (found === undefined) return { exitCode: first === "archive" ? 2 : 1, stdout: "", stderr: reason };
+  const { name, command } = found;
+  return {
+    exitCode: command.exitCodes?.[error instanceof ArgumentsError ? "words" : "flags"] ?? 2,
+    stdout: "",
+    // The reason comes last, because people look at the end first.
+    stderr: `Usage:\n  etcdlike ${name} ${command.synopsis}\n\nSee "etcdlike ${name} --help".\n${reason}`,
+  };
+}
+
+const version: Command = {
+  synopsis: "",
+  summary:
+    "Prints the etcd version that etcdlike is compatible with, the API version and the etcdlike version.",
+  wordCount: [0, 0],
+  flags: {},
+  exitCodes: etcdutlExitCodes,
+  async run() {
+    const api = compatibleVersion.split(".").slice(0, 2).join(".");
+    return printed(
+      `etcd version: ${compatibleVersion}\nAPI version: ${api}\netcdlike version: ${buildVersion}\n`,
+    );
+  },
+};
+
+const completion: Command = {
+  synopsis: shells.join("|"),
+  summary: "Prints a shell completion script for commands and flags.",
+  details: "To load it in bash: source <(etcdlike completion bash)",
+  wordCount: [1, 1],
+  flags: {},
+  exitCodes: etcdutlExitCodes,
+  async run({ words: [word] }) {
+    const shell =
+      shells.find((one) => one === word) ?? fail(`invalid argument "${word}" for "etcdlike completion"`);
+    const memberFlags = flagGroups
+      .filter(([title]) => title !== "Ignored flags" && title !== "Deprecated aliases")
+      .flatMap(([, specs]) => specs.map(({ name }) => `--${name}`));
+    const more = { "": [...memberFlags, "--help", "--version"], completion: shells };
+    return printed(`${await completionScript(program, shell, more)}\n`);
+  },
+};

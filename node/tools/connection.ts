@@ -1,0 +1,112 @@
+// The only reader of connection flags. They and their variables are etcdctl's. The functions throw UsageError for a wrong value.
+
+import type { Arguments, Flag, Flags } from "../common/cli/flags.ts";
+import { type ClusterAccess, firstResponding, type Login } from "../common/etcd-client/member-client.ts";
+import { services } from "../wire/services.ts";
+import { fail } from "./command.ts";
+
+const etcdctlFlags = {
+  endpoints: { value: "URL,...", help: "client URLs of the cluster's members" },
+  cacert: { value: "FILE", help: "CA bundle for https endpoints" },
+  cert: { value: "FILE", help: "client certificate" },
+  key: { value: "FILE", help: "private key of the client certificate" },
+  user: { value: "NAME[:PASSWORD]", help: "user, if authentication is enabled" },
+  password: { value: "PASSWORD", help: "password of that user" },
+  "insecure-transport": { default: "true", help: "with =false, endpoints without a scheme always use TLS" },
+  "insecure-skip-tls-verify": { help: "accept any server certificate" },
+  "dial-timeout": { value: "DURATION", default: "2s", help: "time allowed for connecting to a member" },
+  "command-timeout": { value: "DURATION", default: "5s", help: "time allowed for a short request" },
+  "keepalive-time": { value: "DURATION", default: "30s", help: "time between pings" },
+  "keepalive-timeout": { value: "DURATION", default: "20s", help: "time to wait for the response to a ping" },
+  cluster: { help: "use the client URLs of all members in the member list" },
+} satisfies Flags;
+
+/** The names that a member has for the same files. */
+const aliases = { cacert: "trusted-ca-file", cert: "cert-file", key: "key-file" };
+
+const withVariable = (name: string, flag: Flag): Flag => ({
+  ...flag,
+  variable: `ETCDCTL_${name.toUpperCase().replaceAll("-", "_")}`,
+});
+
+export const connectionFlags: Flags = Object.fromEntries([
+  ...Object.entries(etcdctlFlags).map(([name, flag]) => [name, withVariable(name, flag)]),
+  ...Object.entries(aliases).map(([name, alias]) => [
+    alias,
+    { value: "FILE", help: `etcd's name for etcdctl's --${name}` },
+  ]),
+]);
+
+/** For commands that change nothing by default, and so may assume the member on this host. */
+export const localConnectionFlags: Flags = {
+  ...connectionFlags,
+  endpoints: withVariable("endpoints", { ...etcdctlFlags.endpoints, default: "127.0.0.1:2379" }),
+};
+
+export interface Connection extends ClusterAccess {
+  readonly commandTimeoutMs: number;
+  readonly dialTimeoutMs: number;
+}
+
+/** An endpoint without a scheme uses TLS if any TLS flag is set. */
+export function connectionOf(given: Arguments): Connection {
+  // Errors name the files by the kind of flag that the user has chosen.
+  const usesAliases = Object.values(aliases).some((alias) => given.has(alias));
+  const flagOf = (name: keyof typeof aliases) =>
+    given.value(aliases[name]) || (usesAliases && !given.value(name)) ? aliases[name] : name;
+  const flags = [flagOf("cacert"), flagOf("cert"), flagOf("key")] as const;
+  const [caFile, certFile, keyFile] = flags.map((name) => given.value(name));
+  const skipsVerification = given.isSet("insecure-skip-tls-verify");
+  const hasTls =
+    skipsVerification || !given.isSet("insecure-transport") || (caFile ?? certFile ?? keyFile) !== undefined;
+  const endpoints = (given.list("endpoints").join() || (given.text("endpoints") ?? ""))
+    .split(",")
+    .map((one) => one.trim().replace(/\/$/, ""))
+    .filter(Boolean)
+    .map((one) => (one.includes("://") ? one : `${hasTls ? "https" : "http"}://${one}`));
+  if (endpoints.length === 0) fail("--endpoints is required");
+  const durationMs = (name: string) => given.durationMs(name, "1ms", "24h");
+  const timeouts = {
+    commandTimeoutMs: durationMs("command-timeout"),
+    dialTimeoutMs: durationMs("dial-timeout"),
+  };
+  const isUsual = (name: "dial-timeout" | "command-timeout") =>
+    given.text(name) === etcdctlFlags[name].default;
+  const access = {
+    tls: hasTls ? { caFile, certFile, keyFile, flags, skipsVerification } : undefined,
+    login: loginOf(given),
+    keepalive: { timeMs: durationMs("keepalive-time"), timeoutMs: durationMs("keepalive-timeout") },
+    // The client's own deadline is a little longer than the sum of the defaults, for a login on a busy member.
+    timeoutMs: isUsual("dial-timeout") && isUsual("command-timeout") ? undefined : shortTimeoutMs(timeouts),
+  };
+  return { endpoints, access, ...timeouts };
+}
+
+/** As in etcdctl, a separate password leaves colons to the name. */
+export function loginOf(given: Arguments): Login | undefined {
+  const [user, password] = [given.value("user"), given.value("password")];
+  if (user === undefined) return undefined;
+  if (password !== undefined) return { name: user, password };
+  const colon = user.indexOf(":");
+  if (colon < 0) fail("--user needs a password: NAME:PASSWORD, or --password");
+  return { name: user.slice(0, colon), password: user.slice(colon + 1) };
+}
+
+/** With --cluster, replaces the endpoints by one client URL of each member that has started. Rejects if no member responds. */
+export async function withMembers(given: Arguments, connection = connectionOf(given)): Promise<Connection> {
+  if (!given.isSet("cluster")) return connection;
+  const { client, result } = await firstResponding(connection, (one) =>
+    one.call(services.cluster.memberList, { linearizable: false }, shortTimeoutMs(connection)),
+  );
+  client.close();
+  const scheme = client.endpoint.slice(0, client.endpoint.indexOf(":") + 1);
+  const endpoints = result.members.flatMap(
+    ({ clientURLs }) => clientURLs.find((url) => url.startsWith(scheme)) ?? clientURLs.slice(0, 1),
+  );
+  return endpoints.length === 0 ? connection : { ...connection, endpoints };
+}
+
+/** The first request to a member includes the time to connect. */
+export function shortTimeoutMs(timeouts: Pick<Connection, "dialTimeoutMs" | "commandTimeoutMs">): number {
+  return timeouts.dialTimeoutMs + timeouts.commandTimeoutMs;
+}

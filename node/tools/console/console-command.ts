@@ -1,0 +1,115 @@
+// The command `etcdlike console`: it opens a cluster or a snapshot, prints the console's URL, and serves it until a signal.
+
+import { X509Certificate } from "node:crypto";
+import { once } from "node:events";
+import { readFileSync } from "node:fs";
+import { isIPv6 } from "node:net";
+import type { Arguments } from "../../common/cli/flags.ts";
+import { secureContextOf } from "../../lib/pem-files.ts";
+import { systemWords } from "../../lib/text/system-errors.ts";
+import { withStoreOf } from "../archive/replay.ts";
+import { inWorkspace, workspaceFlags } from "../archive/workspace.ts";
+import { type Command, type Context, fail, listenAddressOf, printed, type Terminal } from "../command.ts";
+import { connectionOf, localConnectionFlags, withMembers } from "../connection.ts";
+import { ClusterSource } from "./cluster/cluster-source.ts";
+import { type ConsoleOptions, isLoopback, startConsole } from "./server.ts";
+import { LoginSessions, type Sessions, TokenSession } from "./sessions.ts";
+import { SnapshotSource } from "./snapshot-source.ts";
+
+const usualAddress = { host: "127.0.0.1", port: 2390 };
+
+type Listener = Omit<ConsoleOptions, "sessions"> & { readonly isUsualPort: boolean };
+
+export const consoleCommand: Command = {
+  synopsis: "[--endpoints URL,... | --snapshot FILE] [flags]",
+  summary: "Serves a web console for a cluster of etcdlike or etcd, or for a snapshot file.",
+  details: `Prints its URL on standard output, and runs until SIGTERM or SIGINT. On a loopback address, the URL has a random token that
+gives access. Any other address requires --listen-cert and --listen-key, and then each user logs in with an etcd account.`,
+  wordCount: [0, 0],
+  // biome-ignore format: one line for each flag
+  flags: {
+    listen: { value: "HOST:PORT", help: "address to listen on (default: 127.0.0.1:2390, or a free port if that one is in use)" },
+    "allow-writes": { help: "allow users to edit, delete and undo" },
+    "listen-cert": { value: "FILE", help: "serve HTTPS with this certificate, and require a login instead of the token" },
+    "listen-key": { value: "FILE", help: "private key of that certificate" },
+    snapshot: { value: "FILE", help: "show a snapshot file, read-only" },
+    ...workspaceFlags,
+    ...localConnectionFlags,
+  },
+  async run(context) {
+    const listener = listenerOf(context.given);
+    if (context.given.has("snapshot")) await serveSnapshot(context, listener);
+    else await serve(await sessionsOf(context.given, listener), listener, context);
+    return printed();
+  },
+};
+
+function listenerOf(given: Arguments): Listener {
+  const { host = "0.0.0.0", port } = listenAddressOf(given) ?? usualAddress;
+  if (port > 65_535) fail(`the port in --listen must be at most 65535, not ${port}`);
+  if (given.has("listen-cert") !== given.has("listen-key"))
+    fail("--listen-cert and --listen-key must be set together");
+  const plain = { host, port, isUsualPort: !given.has("listen"), allowsWrites: given.isSet("allow-writes") };
+  if (!given.has("listen-cert")) {
+    if (!isLoopback(host))
+      fail(`${host} is not a loopback address, so --listen-cert and --listen-key are required`);
+    return { ...plain, tls: undefined };
+  }
+  const certificate = { flag: "listen-cert", path: given.required("listen-cert") };
+  const key = { flag: "listen-key", path: given.required("listen-key") };
+  // This names the file that cannot be used.
+  secureContextOf({ certificate, key }, {});
+  return { ...plain, tls: { cert: readFileSync(certificate.path), key: readFileSync(key.path) } };
+}
+
+async function sessionsOf(given: Arguments, { tls }: Listener): Promise<Sessions> {
+  const connection = connectionOf(given);
+  if (tls === undefined) return new TokenSession(new ClusterSource(await withMembers(given, connection)));
+  if (connection.access.login !== undefined)
+    fail(
+      "--user and --listen-cert exclude each other: each user of the console logs in with an account of their own",
+    );
+  return new LoginSessions(connection, (options) => withMembers(given, { ...connection, ...options }));
+}
+
+function serveSnapshot(context: Context, listener: Listener): Promise<void> {
+  const { given } = context;
+  for (const name of ["endpoints", "allow-writes", "listen-cert"])
+    if (given.has(name)) fail(`--snapshot and --${name} exclude each other`);
+  const path = given.text("snapshot") || fail("--snapshot is empty");
+  return inWorkspace(context, (workspace) =>
+    withStoreOf({ path, workspace }, (replay) =>
+      serve(new TokenSession(new SnapshotSource(path, replay)), listener, context),
+    ),
+  );
+}
+
+async function serve(sessions: Sessions, listener: Listener, { write }: Terminal): Promise<void> {
+  const { host, tls, allowsWrites, isUsualPort } = listener;
+  const address = isIPv6(host) ? `[${host}]` : host;
+  const start = (port: number): Promise<number> =>
+    startConsole({ ...listener, port, sessions }).catch((error: NodeJS.ErrnoException) => {
+      if (error.code === "EADDRINUSE" && isUsualPort && port !== 0) return start(0);
+      if (error.syscall !== "listen" && error.syscall !== "getaddrinfo") throw error;
+      throw new Error(`cannot listen on ${address}:${port}: ${systemWords(error)}`);
+    });
+  const port = await start(listener.port);
+  const stopped = Promise.race([once(process, "SIGINT"), once(process, "SIGTERM")]);
+  const query = sessions instanceof TokenSession ? `?token=${sessions.token}` : "";
+  write(
+    1,
+    `${tls === undefined ? `http://${address}` : `https://${certifiedName(tls.cert, address)}`}:${port}/${query}\n`,
+  );
+  write(
+    2,
+    `The console is ${allowsWrites ? "allowed to write" : "read-only"}. Open the URL in a browser, and press Ctrl-C to stop.\n`,
+  );
+  await stopped;
+}
+
+/** A browser cannot open the address that stands for all interfaces, so the URL then has the certificate's first name. */
+function certifiedName(certificate: Buffer, address: string): string {
+  if (address !== "0.0.0.0" && address !== "[::]") return address;
+  const names = new X509Certificate(certificate).subjectAltName ?? "";
+  return /(?:^|, )(?:DNS|IP Address):([\w.-]+)(?:,|$)/.exec(names)?.[1] ?? "localhost";
+}

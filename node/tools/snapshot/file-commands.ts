@@ -1,0 +1,93 @@
+// The commands `snapshot status`, `snapshot restore` and `hashkv`, with the flags, texts and exit codes of etcdutl.
+
+import { existsSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import type { Flags } from "../../common/cli/flags.ts";
+import { ArgumentsError } from "../../common/cli/program.ts";
+import { plainLine } from "../../lib/text/plain-text.ts";
+import {
+  type Command,
+  type CommandResult,
+  type Context,
+  etcdutlExitCodes,
+  printed,
+  uintOf,
+} from "../command.ts";
+import { formatHash, hashOfFile } from "../datadir/file-hash.ts";
+import { type OpenedSnapshot, withSnapshot } from "../datadir/open-snapshot.ts";
+import { restoreSnapshot } from "../datadir/snapshot-restore.ts";
+import { formatStatus, type OutputFormat, outputFormat, snapshotStatus } from "../datadir/snapshot-status.ts";
+import { identitiesOf, identityFlag, ignoredByRestore, restoreFlags, restoreOptionsOf } from "./flags.ts";
+
+const onFile = {
+  details:
+    "FILE is a snapshot file (plain, gzip, zstd, tar, zip or age) or the data directory of a stopped etcdlike member.",
+  wordCount: [1, 1],
+  exitCodes: { flags: 1, words: 128 },
+} as const;
+
+const describingFlags: Flags = {
+  "write-out": { value: "simple|table|json|fields", short: "w", default: "simple", help: "output format" },
+  ...identityFlag,
+};
+
+export const status: Command = {
+  ...onFile,
+  synopsis: "FILE [flags]",
+  summary: "Prints the hash, revision, key count and size of a snapshot.",
+  flags: describingFlags,
+  run: (context) => describe(context, (file, format) => formatStatus(snapshotStatus(file), format)),
+};
+
+export const restore: Command = {
+  ...onFile,
+  synopsis: "FILE --data-dir DIR [flags]",
+  summary: "Creates a data directory from a snapshot.",
+  flags: { ...restoreFlags, ...identityFlag },
+  ignores: ignoredByRestore,
+  async run(context) {
+    const options = restoreOptionsOf(context, ArgumentsError);
+    await restoreSnapshot({ ...options, path: pathOf(context), identities: identitiesOf(context) });
+    return printed();
+  },
+};
+
+export const hashKv: Command = {
+  synopsis: "FILE [flags]",
+  summary: "Prints the KV hash of a snapshot file, or of member/snap/db in an etcd data directory.",
+  details:
+    "Also prints the last revision hashed and the compact revision. Members with the same history return the same hash from HashKV.",
+  wordCount: [1, 1],
+  exitCodes: etcdutlExitCodes,
+  flags: {
+    rev: { value: "N", help: "last revision to hash (default: the latest revision in the file)" },
+    ...describingFlags,
+  },
+  run: (context) =>
+    describe(context, (file, format) => formatHash(hashOfFile(file, uintOf(context.given, "rev")), format)),
+};
+
+/** Prints one text about a snapshot. A stale file is described, with a warning. */
+function describe(
+  context: Context,
+  textOf: (file: OpenedSnapshot["file"], format: OutputFormat) => string,
+): Promise<CommandResult> {
+  const format = outputFormat(context.given.text("write-out") ?? "");
+  const place = { path: pathOf(context), scratchDir: tmpdir(), identities: identitiesOf(context) };
+  return withSnapshot(place, ({ file, warning }) => ({
+    ...printed(`${textOf(file, format)}\n`),
+    stderr: warning === undefined ? "" : `Warning: ${plainLine(warning)}\n`,
+  }));
+}
+
+/** etcd's tools read member/snap/db in a data directory. Ours has no such file, and the error says how to get one. */
+function pathOf({ words: [path = ""] }: Context): string {
+  const dataDir = /^(.*?)\/?member\/snap\/db$/.exec(path)?.[1];
+  if (dataDir === undefined || existsSync(path) || !existsSync(join(dataDir, "member", "CURRENT")))
+    return path;
+  throw new Error(
+    `${path} does not exist: this is an etcdlike data directory, which uses a different storage format. ` +
+      `Create an etcd data directory with: etcdlike export-datadir --data-dir ${dataDir || "."} --out NEW-DIR`,
+  );
+}

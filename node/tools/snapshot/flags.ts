@@ -1,0 +1,131 @@
+// The flags that the commands on snapshots and archives share. The functions throw UsageError for a wrong value, and the file
+// system's error for a file that cannot be read.
+
+import { readFileSync } from "node:fs";
+import type { Arguments, Flags } from "../../common/cli/flags.ts";
+import { parseInitialCluster } from "../../config/member-config.ts";
+import { parseUrls } from "../../config/values.ts";
+import { checkRecipients, parseIdentities } from "../../lib/age.ts";
+import { type Context, fail, formatFlag, ignoredFlags, uintOf } from "../command.ts";
+import type { RestoreOptions } from "../datadir/snapshot-restore.ts";
+import { compressions, type Packing } from "./packing.ts";
+
+export const identityFlag: Flags = {
+  "age-identity": {
+    value: "FILE",
+    help: "file with the age private key (env: ETCDLIKE_AGE_IDENTITY, which holds the key itself)",
+  },
+};
+
+export function identitiesOf({ given, environment }: Context): readonly string[] {
+  const [path, text] = [given.value("age-identity"), environment["ETCDLIKE_AGE_IDENTITY"]];
+  if (path !== undefined) return parseIdentities(readFileSync(path, "utf8"), path);
+  return text ? parseIdentities(text, "ETCDLIKE_AGE_IDENTITY") : [];
+}
+
+export const packingFlags: Flags = {
+  compression: { value: compressions.join("|"), default: "none", help: "compression of new files" },
+  "age-recipient": { value: "KEY", help: "encrypt new files to this age public key; may be repeated" },
+};
+
+export async function packingOf({ given, log }: Context): Promise<Packing> {
+  const compression = given.choice("compression", compressions) ?? fail("--compression is empty");
+  // An empty value, as from an unset variable, is rejected instead of turning the encryption off.
+  const recipients = given.list("age-recipient").flatMap((text) => text.split(",").map((one) => one.trim()));
+  for (const warning of await checkRecipients(recipients).catch(({ message }) => fail(message)))
+    log.warn(warning);
+  return { compression, recipients };
+}
+
+export const loginCheckFlag: Flags = {
+  "check-login": {
+    variable: "ETCDLIKE_CHECK_LOGIN",
+    help: "report in loginProblem if the restored cluster would reject --user",
+  },
+};
+
+const passwordHelp = "file with a new password for the root user";
+
+// biome-ignore format: one line for each flag
+const memberFlags = {
+  "data-dir": { value: "DIR", help: "data directory to create" },
+  name: { value: "NAME", help: "name of this member" },
+  "initial-advertise-peer-urls": { value: "URLS", help: "peer URLs of this member" },
+  "initial-cluster-token": { value: "TOKEN", default: "etcd-cluster", help: "token of the new cluster" },
+  "bump-revision": { value: "N", help: "increase the revision by N" },
+} satisfies Flags;
+
+/** As in etcdutl. */
+export const defaultMemberFlags: Flags = {
+  name: { ...memberFlags.name, default: "default" },
+  "initial-advertise-peer-urls": {
+    ...memberFlags["initial-advertise-peer-urls"],
+    default: "http://localhost:2380",
+  },
+};
+
+// biome-ignore format: one line for each flag
+export const restoreFlags: Flags = {
+  ...memberFlags,
+  ...defaultMemberFlags,
+  "data-dir": { value: "DIR", help: "data directory to create (default: NAME.etcd)" },
+  "wal-dir": { value: "DIR", help: "WAL directory (default: member/wal in the data directory)" },
+  "initial-cluster": { value: "NAME=URL,...", default: "default=http://localhost:2380", help: "all members of the new cluster" },
+  "mark-compacted": { help: "mark all revisions before the new one as compacted; required with --bump-revision" },
+  "skip-hash-check": { help: "skip the integrity hash check; required for a file copied from a data directory" },
+  "root-password-file": { value: "FILE", help: `${passwordHelp}; the old password is not required` },
+};
+
+/** etcdutl accepts these for a restore. The second sizes the memory map of a bbolt file, which is not mapped here. */
+export const ignoredByRestore: Flags = { ...formatFlag, ...ignoredFlags("initial-memory-map-size") };
+
+/** `Mismatch` is thrown if only one of --bump-revision and --mark-compacted is set. */
+export function restoreOptionsOf(
+  { given, log }: Context,
+  Mismatch: new (text: string) => Error = Error,
+): Omit<RestoreOptions, "path"> {
+  const text = (name: string) => given.text(name) ?? "";
+  const bumpRevision = uintOf(given, "bump-revision");
+  if (bumpRevision > 0 !== given.isSet("mark-compacted"))
+    throw new Mismatch("--mark-compacted required if --revision-bump > 0");
+  const advertised = parseUrls(text("initial-advertise-peer-urls"));
+  if (!advertised.ok) throw new Error(advertised.error);
+  return {
+    name: text("name"),
+    dataDir: given.value("data-dir") ?? `${text("name")}.etcd`,
+    walDir: given.value("wal-dir"),
+    initialCluster: parseInitialCluster(text("initial-cluster")),
+    initialClusterToken: text("initial-cluster-token"),
+    initialAdvertisePeerUrls: advertised.value.map((url) => url.text),
+    hashCheck: given.isSet("skip-hash-check") ? "skipped" : "required",
+    bumpRevision,
+    rootPassword: passwordInFile(given),
+    log,
+  };
+}
+
+// biome-ignore format: one line for each flag
+export const firstMemberFlags: Flags = {
+  ...memberFlags,
+  "initial-cluster-state": { value: "new|existing", default: "new", help: "with existing, do nothing" },
+  "root-password-file": { value: "FILE", help: `${passwordHelp} (env: ETCDLIKE_ROOT_PASSWORD, which holds the password itself)` },
+};
+
+export function firstMemberOf({ given, environment, log }: Context) {
+  return {
+    dataDir: given.required("data-dir"),
+    name: given.required("name"),
+    peerUrl: given.required("initial-advertise-peer-urls"),
+    clusterToken: given.text("initial-cluster-token") ?? "",
+    clusterState: given.text("initial-cluster-state") ?? "",
+    bumpRevision: uintOf(given, "bump-revision"),
+    rootPassword: passwordInFile(given) ?? (environment["ETCDLIKE_ROOT_PASSWORD"] || undefined),
+    log,
+  };
+}
+
+/** Other users of the machine can see arguments, but not a file. Drops a byte order mark and one final line break. */
+function passwordInFile(given: Arguments): string | undefined {
+  const path = given.value("root-password-file");
+  return path && new TextDecoder().decode(readFileSync(path)).replace(/\r?\n$/, "");
+}

@@ -1,0 +1,35 @@
+// Formats the output of `etcdlike snapshot list`.
+
+import { plainText } from "../../lib/text/plain-text.ts";
+import { type ListedSnapshot, takenMsOf } from "./catalog.ts";
+import { tableText } from "../../common/cli/table.ts";
+
+const headings = ["TAKEN", "CLUSTER", "REVISION", "BYTES", "VERSION", "VERIFIED", "SHA256", "FILE"];
+
+/** Returns one row for each snapshot. `-` stands for what only a manifest could tell. */
+export function snapshotTable(listed: readonly ListedSnapshot[]): string {
+  return tableText([headings, ...listed.map(cellsOf)]);
+}
+
+function cellsOf(one: ListedSnapshot): readonly (string | number | undefined)[] {
+  const { name, sizeBytes, manifest, problem } = one;
+  return [
+    new Date(takenMsOf(one)).toISOString().replace(/\.\d+Z$/, "Z"),
+    manifest?.cluster ?? manifest?.clusterId,
+    manifest?.revision,
+    sizeBytes,
+    manifest?.storageVersion,
+    manifest && (manifest.verified ? "yes" : manifest.verifiedAt === undefined ? "no" : "FAILED"),
+    manifest?.sha256.slice(0, 12),
+    problem === undefined ? name : `${name} (${problem})`,
+  ];
+}
+
+/** Returns one line: an array with the fields of each manifest, and the file's `name` below the location. */
+export function snapshotJson(listed: readonly ListedSnapshot[]): string {
+  const items = listed.map((one) => {
+    const { name, sizeBytes, manifest, problem } = one;
+    return { name, takenAt: new Date(takenMsOf(one)).toISOString(), sizeBytes, ...manifest, problem };
+  });
+  return `${plainText(JSON.stringify(items))}\n`;
+}

@@ -1,0 +1,36 @@
+// The commands that the operator runs end with one line of JSON, on standard output and in the termination log.
+
+import { existsSync, writeFileSync } from "node:fs";
+import { type Flags, UsageError } from "../../common/cli/flags.ts";
+import { plainText } from "../../lib/text/plain-text.ts";
+import type { CommandResult, Context } from "../command.ts";
+
+const defaultResultFile = "/dev/termination-log";
+/** Kubernetes keeps only a part of this size of a container's termination message. */
+const messageCharsMax = 3_000;
+
+export type Result = Readonly<Record<string, unknown>>;
+
+export const resultFlag: Flags = {
+  "result-file": {
+    value: "FILE",
+    help: `also write the JSON result to FILE (default: ${defaultResultFile} if it exists)`,
+  },
+};
+
+/** Returns a command's `run`. Without --check, exit code 0 means that there is a verdict, and `verification` says which. */
+export function reporting<C extends Context>(work: (context: C) => Promise<Result>) {
+  return async (context: C): Promise<CommandResult> => {
+    const { given } = context;
+    const result: Result = await work(context).catch((error: unknown) => {
+      if (!(error instanceof Error) || error instanceof UsageError) throw error;
+      return { error: error.message.slice(0, messageCharsMax) };
+    });
+    const failsCheck = given.isSet("check") && Object(result["verification"]).isSound === false;
+    const line = `${plainText(JSON.stringify(result))}\n`;
+    const path =
+      given.value("result-file") ?? (existsSync(defaultResultFile) ? defaultResultFile : undefined);
+    if (path !== undefined) writeFileSync(path, line);
+    return { exitCode: "error" in result || failsCheck ? 1 : 0, stdout: line, stderr: "" };
+  };
+}

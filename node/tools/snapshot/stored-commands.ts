@@ -1,0 +1,162 @@
+// The commands `snapshot list|fetch|bootstrap|salvage|delete`, and what they share with those in verify-commands.ts.
+
+import type { Flags } from "../../common/cli/flags.ts";
+import {
+  type Command,
+  type Context,
+  fail,
+  formatFlag,
+  ignoredFlags,
+  printed,
+  wantsJson,
+} from "../command.ts";
+import { serverOf, storageFlags, storageHelp } from "../object-store/flags.ts";
+import { locationIn, openStore, parseFolder, parseLocation } from "../object-store/location.ts";
+import { type ArtifactStore, uriOf } from "../object-store/store.ts";
+import { bootstrap } from "./bootstrap.ts";
+import { latestVerified, listSnapshots } from "./catalog.ts";
+import {
+  firstMemberFlags,
+  firstMemberOf,
+  identitiesOf,
+  identityFlag,
+  loginCheckFlag,
+  packingFlags,
+} from "./flags.ts";
+import { snapshotJson, snapshotTable } from "./list-output.ts";
+import { removeManifest } from "./manifest.ts";
+import { reporting, resultFlag } from "./result.ts";
+import { salvage } from "./salvage.ts";
+import { digestFault, fetchTo } from "./verify.ts";
+
+export const locationHelp = `LOCATION is the snapshot file: s3://BUCKET/KEY or a local path. The result is one line of JSON.\n${storageHelp}`;
+
+/** Release 0.2.0 accepted all of these for each of the seven commands. */
+export const sharedInRelease: Flags = {
+  ...{ ...storageFlags, ...packingFlags, ...identityFlag, ...firstMemberFlags, ...formatFlag, ...resultFlag },
+  ...ignoredFlags(
+    "endpoints trusted-ca-file cert-file key-file user password scratch-dir sha256 revision hash",
+  ),
+  ...ignoredFlags("cluster reuse-before out initial-cluster"),
+  ...{ ...loginCheckFlag, record: { help: "" } },
+};
+
+// biome-ignore format: one line for each flag
+export const choiceFlags: Flags = {
+  sha256: { value: "HEX", help: "expected SHA-256 checksum of the snapshot file" },
+  latest: { help: "treat LOCATION as a folder, and use its newest verified snapshot" },
+  before: { value: "TIME", help: "with --latest, only snapshots taken before TIME, such as 2026-03-10T02:00:00Z" },
+  cluster: { value: "NAME", variable: "ETCDLIKE_CLUSTER", help: "cluster name that manifests record and --latest filters by" },
+};
+
+export const list: Command = {
+  synopsis: "FOLDER [flags]",
+  summary: "Lists the snapshots in a folder, oldest first, with the details from their manifests.",
+  details: `FOLDER is s3://BUCKET[/PREFIX] or a local directory.\n${storageHelp}`,
+  wordCount: [1, 1],
+  flags: { ...formatFlag, ...storageFlags },
+  ignores: { ...sharedInRelease, ...choiceFlags },
+  async run({ given, words: [folder = ""] }) {
+    const format = wantsJson(given) ? snapshotJson : snapshotTable;
+    return printed(format(await listSnapshots(await openStore(parseFolder(folder, serverOf(given))))));
+  },
+};
+
+export const fetchCommand: Command = {
+  synopsis: "LOCATION --out FILE [flags]",
+  summary: "Downloads a snapshot as it is stored.",
+  details: locationHelp,
+  wordCount: [1, 1],
+  flags: {
+    out: { value: "FILE", help: "path to write the snapshot to" },
+    ...choiceFlags,
+    ...resultFlag,
+    ...storageFlags,
+  },
+  ignores: sharedInRelease,
+  run: reporting(async (context) => {
+    const { store, sha256, artifact } = await choose(context);
+    const digest = await fetchTo(store, context.given.required("out"));
+    const fault = digestFault(digest, sha256);
+    return { artifact: { ...artifact, ...digest }, ...(fault && { error: fault.message }) };
+  }),
+};
+
+export const bootstrapCommand: Command = {
+  synopsis: "LOCATION --data-dir DIR --name NAME --initial-advertise-peer-urls URL [flags]",
+  summary: "Restores a stored snapshot for a single member, unless its data directory already contains data.",
+  details: locationHelp,
+  wordCount: [1, 1],
+  flags: { ...firstMemberFlags, ...choiceFlags, ...identityFlag, ...resultFlag, ...storageFlags },
+  ignores: sharedInRelease,
+  run: reporting(async (context) => {
+    checkChoice(context);
+    let chosen: Chosen | undefined;
+    const result = await bootstrap({
+      ...firstMemberOf(context),
+      identities: identitiesOf(context),
+      choose: async () => {
+        chosen = await choose(context);
+        return chosen;
+      },
+    });
+    return context.given.isSet("latest") && chosen ? { ...result, artifact: chosen.artifact } : result;
+  }),
+};
+
+export const salvageCommand: Command = {
+  synopsis: "DIR --data-dir DIR --name NAME --initial-advertise-peer-urls URL [flags]",
+  summary: "Creates a data directory from that of a stopped member, after the cluster has lost quorum.",
+  details:
+    "Does not modify DIR, and does nothing if --data-dir already contains data. The result is one line of JSON.",
+  wordCount: [1, 1],
+  flags: { ...firstMemberFlags, ...resultFlag },
+  ignores: sharedInRelease,
+  run: reporting(async (context) => {
+    const [program = process.execPath, script = ""] = process.argv;
+    return salvage({ ...firstMemberOf(context), from: context.words[0] ?? "", command: [program, script] });
+  }),
+};
+
+export const deleteCommand: Command = {
+  synopsis: "LOCATION [flags]",
+  summary: "Deletes a snapshot and its manifest.",
+  details: locationHelp,
+  wordCount: [1, 1],
+  flags: { ...resultFlag, ...storageFlags },
+  ignores: sharedInRelease,
+  run: reporting(async (context) => {
+    const { store, artifact } = await choose(context);
+    await store.remove({ isPermanent: true });
+    await removeManifest(store);
+    return { artifact };
+  }),
+};
+
+interface Chosen {
+  readonly store: ArtifactStore;
+  readonly sha256: string | undefined;
+  /** `name` is the path below the folder, for a file that was chosen from one. */
+  readonly artifact: { readonly uri: string; readonly name?: string };
+}
+
+function checkChoice({ given }: Context): void {
+  if (!given.isSet("latest") && given.value("before") !== undefined) fail("--before needs --latest");
+}
+
+/** Returns the snapshot that the arguments name, directly or with --latest. */
+export async function choose(context: Context): Promise<Chosen> {
+  checkChoice(context);
+  const { given } = context;
+  const [text, sha256] = [context.words[0] ?? "", given.value("sha256")];
+  if (!given.isSet("latest")) {
+    const location = parseLocation(text, serverOf(given));
+    return { store: await openStore(location), sha256, artifact: { uri: uriOf(location) } };
+  }
+  const choice = { cluster: given.value("cluster"), beforeMs: given.timeMs("before") };
+  const location = parseFolder(text, serverOf(given));
+  const folder = await openStore(location);
+  const { name, manifest } = latestVerified(await listSnapshots(folder), choice);
+  const artifact = { uri: uriOf(locationIn(location, name)), name };
+  return { store: folder.extendedBy(name), sha256: sha256 ?? manifest.sha256, artifact };
+}

@@ -1,0 +1,180 @@
+// The commands `snapshot upload` and `snapshot verify`, which verify a stored snapshot and record the result in its manifest.
+
+import type { Flags } from "../../common/cli/flags.ts";
+import { type ClusterAccess, type HashAnswer, MemberClient } from "../../common/etcd-client/member-client.ts";
+import { newIdentity } from "../../lib/age.ts";
+import type { Command, Context } from "../command.ts";
+import { connectionFlags, connectionOf, loginOf } from "../connection.ts";
+import { serverOf, storageFlags } from "../object-store/flags.ts";
+import { locationIn, openStore, parseLocation, splitLocation } from "../object-store/location.ts";
+import { type ArtifactLocation, type ArtifactStore, isUnlistable, uriOf } from "../object-store/store.ts";
+import { earlierNamesake, takenMsOf } from "./catalog.ts";
+import { identitiesOf, identityFlag, loginCheckFlag, packingFlags, packingOf } from "./flags.ts";
+import { type Findings, recordFindings } from "./record.ts";
+import { type Result, reporting, resultFlag } from "./result.ts";
+import { choiceFlags, choose, locationHelp, sharedInRelease } from "./stored-commands.ts";
+import { upload } from "./upload.ts";
+import { type Verdict, verify } from "./verify.ts";
+
+const warningCharsMax = 500;
+
+// biome-ignore format: one line for each flag
+const verifyingFlags: Flags = {
+  "scratch-dir": { value: "DIR", help: "directory for temporary files: the snapshot and the store restored from it" },
+  revision: { value: "N", help: "expected revision of the restored store" },
+  hash: { value: "N", help: "expected KV hash of the restored store" },
+  ...{ ...loginCheckFlag, ...identityFlag, ...resultFlag, ...storageFlags, ...connectionFlags },
+  // This replaces etcdctl's switch of the same name.
+  cluster: { value: "NAME", variable: "ETCDLIKE_CLUSTER", help: "cluster name that the manifest records" },
+};
+
+export const uploadCommand: Command = {
+  synopsis: "LOCATION --endpoints URL,... [flags]",
+  summary: "Takes a snapshot from a member, preferably a follower, and stores it with a manifest.",
+  details: `An existing file is never overwritten. With --scratch-dir, the stored file is also verified. Requires the root role.\n${locationHelp}`,
+  wordCount: [1, 1],
+  flags: {
+    ...packingFlags,
+    "reuse-before": {
+      value: "TIME",
+      variable: "ETCDLIKE_REUSE_BEFORE",
+      help: "for NAME-UUID.db: report a file with the same NAME from before TIME instead of taking a snapshot",
+    },
+    ...verifyingFlags,
+  },
+  ignores: sharedInRelease,
+  run: reporting(runUpload),
+};
+
+export const verifyCommand: Command = {
+  synopsis: "LOCATION --scratch-dir DIR [flags]",
+  summary: "Downloads a snapshot, restores it, and checks its checksum and content.",
+  details: `With the flag --endpoints, the KV hash is also compared with the cluster's.\n${locationHelp}`,
+  wordCount: [1, 1],
+  flags: {
+    check: { help: "exit with 1 if the snapshot is not sound" },
+    record: { variable: "ETCDLIKE_RECORD", help: "write the result to the manifest" },
+    ...verifyingFlags,
+    ...choiceFlags,
+  },
+  ignores: sharedInRelease,
+  run: reporting(async (context) => {
+    const { given } = context;
+    const { store, sha256, artifact } = await choose(context);
+    // ETCDCTL_ENDPOINTS alone is not enough, because it may name another cluster than the snapshot's.
+    const cluster = given.list("endpoints").some(Boolean) ? connectionOf(given) : undefined;
+    const verdict = await verified(context, { store, sha256, cluster, identities: identitiesOf(context) });
+    const digest = verdict.isSound ? verdict.digest : undefined;
+    const findings = { digest, verdict, clusterId: undefined, takenMs: undefined };
+    const warning = given.isSet("record") ? await record(context, store, findings) : {};
+    return { artifact, verification: resultOf(verdict), ...warning };
+  }),
+};
+
+async function runUpload(context: Context): Promise<Result> {
+  const { given, words, log } = context;
+  const connection = connectionOf(given);
+  const { compression, recipients } = await packingOf(context);
+  const isVerified = given.value("scratch-dir") !== undefined;
+  const known = identitiesOf(context);
+  // Without the private key, the file is also encrypted to a key that exists only in this process, so that it can be verified.
+  const own =
+    isVerified && recipients.length > 0 && known.length === 0 ? [await newIdentity(recipients)] : [];
+  const packing = { compression, recipients: [...recipients, ...own.map(({ recipient }) => recipient)] };
+  const named = parseLocation(words[0] ?? "", serverOf(given));
+  const earlier = await earlierFile(context, named);
+  const location = earlier?.location ?? named;
+  const stopping = new AbortController();
+  const store = await openStore(location, stopping.signal);
+  const stop = () => stopping.abort(new Error("the upload was stopped by SIGTERM"));
+  process.once("SIGTERM", stop);
+  const taking = upload({ store, ...connection, packing, log });
+  const { member, takenMs, ...digest } = await taking.finally(() => process.off("SIGTERM", stop));
+  // The cluster that runs now may have other data than an earlier file.
+  const cluster = earlier === undefined ? connection : undefined;
+  const sha256 = earlier?.manifest?.sha256 ?? digest.sha256;
+  const identities = [...known, ...own.map(({ identity }) => identity)];
+  const verdict = isVerified ? await verified(context, { store, sha256, cluster, identities }) : undefined;
+  return {
+    artifact: { uri: uriOf(location), ...digest },
+    ...(earlier && { reused: { name: earlier.name, takenAt: new Date(takenMsOf(earlier)).toISOString() } }),
+    ...(member && { endpoint: member.endpoint, clusterId: member.clusterId }),
+    ...(verdict && { verification: resultOf(verdict) }),
+    ...(await record(context, store, { digest, verdict, clusterId: member?.clusterId, takenMs })),
+  };
+}
+
+/** Returns the file that --reuse-before finds. Without the permission to list, there is none. */
+async function earlierFile({ given, log }: Context, location: ArtifactLocation) {
+  const beforeMs = given.timeMs("reuse-before");
+  if (beforeMs === undefined) return undefined;
+  const [folder, name] = splitLocation(location);
+  const choice = { cluster: given.value("cluster"), beforeMs };
+  const found = await earlierNamesake(await openStore(folder), name, choice).catch((error: Error) => {
+    if (!isUnlistable(error)) throw error;
+    log.info("cannot list the folder; skipping the search for an earlier upload of this snapshot", {
+      error: error.message,
+    });
+  });
+  return found ? { ...found, location: locationIn(folder, found.name) } : undefined;
+}
+
+/** A snapshot without a manifest can still be restored, so a failure here is only a warning in the result. */
+async function record(
+  { given }: Context,
+  store: ArtifactStore,
+  findings: Omit<Findings, "cluster" | "nowMs">,
+) {
+  try {
+    await recordFindings(store, { ...findings, cluster: given.value("cluster"), nowMs: Date.now() });
+    return {};
+  } catch (error) {
+    return { warning: `the manifest was not written: ${(error as Error).message}`.slice(0, warningCharsMax) };
+  }
+}
+
+interface Subject {
+  readonly store: ArtifactStore;
+  readonly sha256: string | undefined;
+  readonly identities: readonly string[];
+  /** The cluster with whose KV hash the snapshot's is compared. */
+  readonly cluster: ClusterAccess | undefined;
+}
+
+function verified(context: Context, { store, sha256, identities, cluster }: Subject): Promise<Verdict> {
+  const { given, log } = context;
+  return verify({
+    store,
+    expected: { sha256, revision: given.integer("revision", 0), hash: given.integer("hash", 0) },
+    identities,
+    scratchFolder: given.required("scratch-dir"),
+    loginCheck: given.isSet("check-login") ? { login: loginOf(given) } : undefined,
+    hashOfCluster: async (revision) => cluster && hashOfCluster(context, cluster, revision),
+    log,
+  });
+}
+
+function resultOf(verdict: Verdict): Result {
+  if (!verdict.isSound) return verdict;
+  return { isSound: true, ...verdict.digest, ...verdict.content, loginProblem: verdict.loginProblem };
+}
+
+/** Returns the hash from the first member that has it, or undefined. Members that compacted the revision have none. */
+async function hashOfCluster(
+  { log }: Context,
+  { endpoints, access }: ClusterAccess,
+  revision: number,
+): Promise<HashAnswer | undefined> {
+  for (const endpoint of endpoints) {
+    const client = new MemberClient(endpoint, access);
+    try {
+      return await client.hashKv(revision);
+    } catch (error) {
+      const fields = { endpoint, revision, error: (error as Error).message };
+      log.warn("failed to get the KV hash at the snapshot's revision from a member", fields);
+    } finally {
+      client.close();
+    }
+  }
+  return undefined;
+}
