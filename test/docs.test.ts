@@ -144,7 +144,9 @@ test("the chart has every value that is set", () => {
 });
 
 test("the generated reference is up to date", () => {
-  const stale = [...reference].filter(([path, { text }]) => pages.get(path) !== text).map(([path]) => path);
+  const stale = [...reference]
+    .filter(([path, { text }]) => readFileSync(join(root, path), "utf8") !== text)
+    .map(([path]) => path);
   assert.deepEqual(stale, [], `run "npm run docs" to update ${stale.join(", ")}`);
 });
 

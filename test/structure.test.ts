@@ -31,6 +31,7 @@ const belowTools = [
   "node/datadir",
   "node/observe",
   "node/common/cli",
+  "node/common",
   "node/common/etcd-client",
 ];
 const tools = (...names: readonly string[]) => names.map((name) => `node/tools/${name}`);
@@ -70,6 +71,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   "node/observe": ["node/lib", "node/wire", "node/api"],
   "node/datadir": ["node/lib", "node/wire", "node/config", ...core, "node/storage"],
   "node/common/cli": ["node/lib"],
+  "node/common": [],
   "node/common/etcd-client": ["node/lib", "node/wire"],
   "node/member": [
     "node/lib",
@@ -132,6 +134,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   ],
   "operator/plugin": [
     "node/common/cli",
+    "node/common",
     "operator/lib",
     "operator/api",
     "operator/kube",

@@ -274,11 +274,18 @@ const rows: readonly (readonly [string, Situation, string, readonly string[], Re
   ],
   ["a store at 74% of its quota", { spec: quota, sizes: [74 * mebibyte, 1, 0] }, "Healthy", [], /74%/],
   [
+    "a store that may have passed the alert's threshold",
+    { spec: quota, sizes: [84 * mebibyte, 1, 0] },
+    "Healthy",
+    ["NearQuota"],
+    /84%/,
+  ],
+  [
     "a fragmented store near its quota",
-    { spec: quota, sizes: [80 * mebibyte, 30 * mebibyte, 0] },
+    { spec: quota, sizes: [86 * mebibyte, 36 * mebibyte, 0] },
     "Degraded",
     ["NearQuota"],
-    /80 MiB, 80% of its quota of 100 MiB.*EtcdLikeDefrag, which frees about 50 MiB/s,
+    /86 MiB, 86% of its quota of 100 MiB.*EtcdLikeDefrag, which frees about 50 MiB/s,
   ],
   [
     "a full store",
@@ -290,6 +297,13 @@ const rows: readonly (readonly [string, Situation, string, readonly string[], Re
     "Unavailable",
     ["AlarmNoSpace"],
     /NOSPACE alarm\. The database takes 100 MiB(?!.*EtcdLikeDefrag).*alarm disarm/s,
+  ],
+  [
+    "a corrupt store",
+    { alarms: [{ memberId: "a0", alarm: "CORRUPT" }] },
+    "Unavailable",
+    ["AlarmCorrupt", "MemberDown"],
+    /still serves reads/,
   ],
   [
     "a hibernated cluster",
@@ -340,7 +354,7 @@ test("backups are called missing only if the schedules could be read", () => {
 
 test("a lagging archive and an expiring certificate are reported", () => {
   const base = clusterIn({ spec: { backup: { continuous: {} } } });
-  const archive = { uri: "s3://b/a", enabledAt: secondTime(0), archivedUntil: secondTime(nowMs - 3_600_000) };
+  const archive = { uri: "s3://b/a", enabledAt: secondTime(0), archivedUntil: secondTime(nowMs - 130_000) };
   const certificates = [
     { plane: "Client", source: "Secret", expiresAt: secondTime(nowMs + 3 * 86_400_000) },
   ] as const;

@@ -1,5 +1,6 @@
 // Lists the generated pages.
 
+import { alertFiles } from "./alert-rules.ts";
 import { chartValuesPage } from "./chart-values.ts";
 import { commandsPage } from "./commands.ts";
 import { customResourcesPage } from "./custom-resources.ts";
@@ -11,6 +12,7 @@ import { testSuitesPage } from "./test-suites.ts";
 /** Returns the pages by their paths from the repository's root. */
 export async function referencePages(): Promise<ReadonlyMap<string, Page>> {
   return new Map([
+    ...alertFiles(),
     ["docs/reference/chart-values.md", chartValuesPage("etcdlike")],
     ["docs/reference/cluster-chart-values.md", chartValuesPage("etcdlike-cluster")],
     ["docs/reference/commands.md", await commandsPage()],

@@ -1,6 +1,7 @@
 # Prometheus alerting rules. The chart adds a runbook_url to each alert. Other programs, such as the etcd of a control
 # plane, export metrics with the same names, so the rules join on etcdlike_build_info (members) or
-# etcdlike_operator_watch_silence_seconds (operator).
+# etcdlike_operator_watch_silence_seconds (operator). `npm run docs` writes the thresholds and explanations of
+# node/common/alerts.ts into this file.
 groups:
   - name: etcdlike
     rules:
@@ -85,7 +86,7 @@ groups:
           summary: "The PVCs of cluster {{ $labels.namespace }}/{{ $labels.cluster }} do not match spec.storage"
           description: "The StorageReady condition has been False for 30 minutes with the reason {{ $labels.reason }}."
       - alert: EtcdlikeCertificateExpires
-        expr: "min by (namespace, cluster, plane) (etcdlike_operator_certificate_expiry_timestamp_seconds) - time() < 5 * 86400"
+        expr: "min by (namespace, cluster, plane) (etcdlike_operator_certificate_expiry_timestamp_seconds) - time() < 432000"
         for: 10m
         labels:
           severity: critical

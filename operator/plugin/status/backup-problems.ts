@@ -1,14 +1,12 @@
 // Finds what keeps a cluster from having a recent backup.
 
+import { alerts } from "../../../node/common/alerts.ts";
 import { labels, resources } from "../../api/group.ts";
 import { isWithin } from "../../lib/time.ts";
 import type { Cluster } from "../../model/objects.ts";
 import { type Snapshot, takenMsOf } from "../../model/snapshot-objects.ts";
 import { durationText, timeText } from "../text.ts";
 import { commandText, conditionOf, type Facts, failureOf, newestFirst, type Problem } from "./facts.ts";
-
-const archiveLagMsMax = 5 * 60_000;
-const recentGapMs = 86_400_000;
 
 /** By the reason of the condition ArchiveReady. */
 const remedies: Readonly<Record<string, string>> = {
@@ -116,11 +114,14 @@ function* archiveProblems({ cluster, nowMs }: Facts): Generator<Problem> {
       cause: `The continuous archive reports: ${message}`,
       advice,
     };
-  } else if (archivedUntil !== undefined && nowMs - Date.parse(archivedUntil) > archiveLagMsMax) {
+  } else if (
+    archivedUntil !== undefined &&
+    nowMs - Date.parse(archivedUntil) > 1000 * alerts.ArchiveLagging.threshold
+  ) {
     const cause = `The continuous archive has no writes after ${timeText(archivedUntil, nowMs)}`;
     yield { code: "ArchiveLagging", severity: "Warning", cause, advice: whileDown ?? [logs] };
   }
-  if (lastGapAt !== undefined && isWithin(recentGapMs, lastGapAt, nowMs)) {
+  if (lastGapAt !== undefined && isWithin(1000 * alerts.ArchiveGap.threshold, lastGapAt, nowMs)) {
     const cause = `The archiver found a gap at ${timeText(lastGapAt, nowMs)}, and times within it cannot be restored`;
     yield { code: "ArchiveGap", severity: "Notice", cause, advice: [logs] };
   }

@@ -1,6 +1,7 @@
 // Turns a cluster's status into problems, each with its cause and what to do about it. Pure: the unit tests feed it the
 // statuses that the operator's own decisions write.
 
+import { alarmEffects, alerts } from "../../../node/common/alerts.ts";
 import type { MemberStatus } from "../../api/cluster-status.ts";
 import { secondTime } from "../../lib/time.ts";
 import { remedies } from "../../model/exits.ts";
@@ -13,9 +14,10 @@ import { commandText, conditionOf, type Facts, type Problem, quotaBytesOf } from
 
 /** The operator writes `lastProbeTime` every minute. */
 const silenceMsMax = 3 * 60_000;
-/** Sizes in the status may be 10 % too low. This share still comes before the alert, which fires at 85 %. */
-const nearQuotaShare = 0.75;
-const expiresSoonMs = 14 * 86_400_000;
+/** A database can be this much larger than its size in the status. */
+const staleSizeFactor = 1.1;
+/** Renewing a certificate can take a while, so a notice comes before the warning. */
+const certificateNoticeMs = 14 * 86_400_000;
 const severities = ["Critical", "Warning", "Notice"];
 
 /** Returns the problems, the most severe first. */
@@ -82,7 +84,11 @@ function* availabilityProblems(facts: Facts): Generator<Problem> {
     ],
   };
   const severity = reason === "Hibernated" || reason === "Bootstrapping" ? "Notice" : "Critical";
-  const cause = sentenceOf(message ?? reason) + (reason === "AlarmNoSpace" ? `. ${usageText(cluster)}` : "");
+  const details: Readonly<Record<string, string>> = {
+    AlarmNoSpace: `. ${usageText(cluster)}. Until the alarm is disarmed, the cluster ${alarmEffects["NOSPACE"]}`,
+    AlarmCorrupt: `. Until the alarm is disarmed, the cluster ${alarmEffects["CORRUPT"]}`,
+  };
+  const cause = sentenceOf(message ?? reason) + (details[reason] ?? "");
   yield { code: reason, severity, cause, advice: advice[reason] ?? [] };
 }
 
@@ -316,25 +322,33 @@ function spaceAdvice(cluster: Cluster): readonly string[] {
 }
 
 function* quotaProblems({ cluster }: Facts): Generator<Problem> {
-  const isNear = largestStoreOf(cluster).sizeBytes >= quotaBytesOf(cluster) * nearQuotaShare;
-  if (!isNear || conditionOf(cluster, "Available")?.reason === "AlarmNoSpace") return;
-  const cause = `${usageText(cluster)}. At 100% the cluster rejects writes`;
-  yield { code: "NearQuota", severity: "Warning", cause, advice: spaceAdvice(cluster) };
+  const { threshold, explanation } = alerts.DatabaseNearQuota;
+  const share = largestStoreOf(cluster).sizeBytes / quotaBytesOf(cluster);
+  if (share * staleSizeFactor <= threshold || conditionOf(cluster, "Available")?.reason === "AlarmNoSpace")
+    return;
+  const cause = `${usageText(cluster)}. ${explanation.slice(0, -1)}`;
+  yield {
+    code: "NearQuota",
+    severity: share > threshold ? "Warning" : "Notice",
+    cause,
+    advice: spaceAdvice(cluster),
+  };
 }
 
 function* certificateProblems({ cluster, nowMs }: Facts): Generator<Problem> {
   for (const { plane, source, expiresAt } of cluster.status?.certificates ?? []) {
     const renewalMs =
       source === "Auto" ? cluster.spec.tls.rotation.renewBeforeSeconds * 1000 : Number.POSITIVE_INFINITY;
-    if (expiresAt === undefined || Date.parse(expiresAt) - nowMs > Math.min(expiresSoonMs, renewalMs))
-      continue;
+    const leftMs = Date.parse(expiresAt ?? "") - nowMs;
+    if (expiresAt === undefined || leftMs > Math.min(certificateNoticeMs, renewalMs)) continue;
     const name = cluster.spec.tls[plane === "Peer" ? "peer" : "client"].secretName;
     const advice =
       source === "Auto"
         ? `The operator should have renewed them. Check ${commandText(cluster, "logs", "--operator")}.`
         : `Renew the certificate in Secret ${name}.`;
     const cause = `${plane} certificates are valid until ${timeText(expiresAt, nowMs)}`;
-    yield { code: "CertificateExpiring", severity: "Warning", cause, advice: [advice] };
+    const severity = leftMs < 1000 * alerts.CertificateExpires.threshold ? "Warning" : "Notice";
+    yield { code: "CertificateExpiring", severity, cause, advice: [advice] };
   }
 }
 
