@@ -13,11 +13,21 @@ import { topLimits } from "../../wire/top-lists.ts";
 import { type Command, fail, formatFlag, wantsJson } from "../command.ts";
 import { localConnectionFlags, shortTimeoutMs, withMembers } from "../connection.ts";
 import { clusterTop } from "./cluster-top.ts";
-import { byKeyOutput, bySizeOutput, jsonLine, type Output, searchOutput, topOutput } from "./usage-output.ts";
+import {
+  byKeyOutput,
+  bySizeOutput,
+  jsonLine,
+  type Output,
+  onlyPrefixOf,
+  searchOutput,
+  topOutput,
+} from "./usage-output.ts";
 
 const someMembersMissing = 3;
 const pageRowsMax = 1000;
 const rowLimits = { usual: 20, max: 100_000 };
+/** Each level that the table skips costs another scan. */
+const skippedLevelsMax = 8;
 /** A scan takes seconds for each million versions, and may wait for other scans. */
 const scanTimeoutMs = 3_600_000;
 
@@ -92,10 +102,14 @@ function queryOf(given: Arguments, words: readonly string[]): Query {
   const view = sort === "size" ? ChildrenView.BY_SIZE : ChildrenView.BY_KEY;
   const limit = limitOf(given, sort === "size" ? { ...rowLimits, max: pageRowsMax } : rowLimits);
   return async (client) => {
-    const read = (page: PageRequest) =>
-      client.call(services.usage.children, { prefix, separator, view, ...page }, scanTimeoutMs);
-    if (sort === "size")
-      return { output: bySizeOutput(await read({ limit, startKey: emptyBytes })), more: false };
+    const read = (page: PageRequest, parent = prefix) =>
+      client.call(services.usage.children, { prefix: parent, separator, view, ...page }, scanTimeoutMs);
+    for (let parent = prefix, level = 0; sort === "size"; level++) {
+      const response = await read({ limit, startKey: emptyBytes }, parent);
+      const only = wantsJson(given) || level === skippedLevelsMax ? undefined : onlyPrefixOf(response);
+      if (only === undefined) return { output: bySizeOutput(response), more: false };
+      parent = only;
+    }
     const { rows, more } = await collect(limit, read, ({ children }) => children);
     return { output: byKeyOutput(rows, more), more };
   };

@@ -1,13 +1,13 @@
 // Formats the output of `etcdlike usage` and `etcdlike top`. Keys are escaped in the same way in tables and in JSON.
 
+import { tableText } from "../../common/cli/table.ts";
 import { formatDuration } from "../../lib/text/duration.ts";
 import { humanBytes } from "../../lib/text/human-bytes.ts";
 import { keyText } from "../../lib/text/key-text.ts";
 import { plainText } from "../../lib/text/plain-text.ts";
 import { noTraffic, type Traffic } from "../../lib/traffic.ts";
-import type { ClusterTop } from "./cluster-top.ts";
 import type { ChildrenResponse, KeyLoad } from "../../wire/rpc.ts";
-import { tableText } from "../../common/cli/table.ts";
+import type { ClusterTop } from "./cluster-top.ts";
 
 export type Footprint = ChildrenResponse["children"][number];
 
@@ -19,6 +19,11 @@ export interface Output {
 /** Returns one line of JSON that is safe to show on a terminal. */
 export function jsonLine({ json }: Output): string {
   return `${plainText(JSON.stringify(json))}\n`;
+}
+
+/** Returns the child that holds everything, if it is a prefix, such as "/" above "/registry/". */
+export function onlyPrefixOf({ children: [first], total }: ChildrenResponse): Uint8Array | undefined {
+  return first?.isPrefix && total !== undefined && bytesOf(first) === bytesOf(total) ? first.key : undefined;
 }
 
 export function bySizeOutput({ header, children, total, largestKeys }: ChildrenResponse): Output {

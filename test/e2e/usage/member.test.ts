@@ -59,6 +59,20 @@ LIVE  HISTORY  KEY
   assert.deepEqual((await usageJson([at, "--sort=key"])).children, [{ ...app, historyBytes: 0 }, flag]);
 });
 
+test("the table descends past levels with one child, and JSON does not", async (t) => {
+  const { client, at } = await started(t);
+  for (const key of ["/registry/pods/a", "/registry/secrets/a"]) await put(client, key, "x");
+  assert.match(
+    await succeeding(["usage", at]),
+    /% +\/registry\/secrets\/\n.*% +\/registry\/pods\/\n.*\(total\)/,
+  );
+  assert.match(await succeeding(["usage", at, "--limit=1"]), /% +\/registry\/secrets\/\n.*\(others\)/);
+  assert.deepEqual(
+    (await usageJson([at])).children.map(({ key }) => key),
+    ["/"],
+  );
+});
+
 test("the command reads several pages, and says when it cuts a list off", async (t) => {
   const { client, at } = await started(t);
   await putRegistryKeys(client, { count: 5000, valueBytes: 1, isSorted: false });
