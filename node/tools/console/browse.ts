@@ -5,11 +5,18 @@ import { KeyPattern } from "../../core/mvcc/usage/key-pattern.ts";
 import { compareBytes, emptyBytes, successor } from "../../lib/bytes.ts";
 import { keyText } from "../../lib/text/key-text.ts";
 import { codecs } from "../../wire/codecs.ts";
-import { ChildrenView, type KeyValue, type RangeRequest, type SearchRequest } from "../../wire/rpc.ts";
+import {
+  type ChildrenRequest,
+  ChildrenView,
+  type KeyValue,
+  type RangeRequest,
+  type SearchRequest,
+} from "../../wire/rpc.ts";
 import type { Name, Page } from "./calls.ts";
 import type { Work } from "./source.ts";
 
-export const separator = "/".charCodeAt(0);
+export type Parent = Pick<ChildrenRequest, "prefix" | "separator">;
+
 const pageItems = 200;
 /** A page that is not full after this time is returned as it is. */
 const listingMs = 1_500;
@@ -38,15 +45,12 @@ export async function* scan(
 }
 
 export async function names(
-  {
-    prefix,
-    start,
-    revision,
-  }: { readonly prefix: Uint8Array; readonly start: Uint8Array; readonly revision: number },
+  { prefix, separator, start, revision }: Parent & { readonly start: Uint8Array; readonly revision: number },
   { source, stop }: Work,
 ): Promise<Page<Name>> {
   const request = codecs.ChildrenRequest.create({
     prefix,
+    separator,
     startKey: start,
     view: ChildrenView.NAMES,
     limit: pageItems,
@@ -76,7 +80,7 @@ export async function names(
           items.length === pageItems ||
           (items.length > 0 && key === kvs[0]?.key && performance.now() > deadline);
         if (isFull) return { items, next: keyText(key) };
-        const at = key.indexOf(separator, prefix.length);
+        const at = Buffer.from(key).indexOf(separator, prefix.length);
         const child = at < 0 ? key : key.subarray(0, at + 1);
         items.push({ key: keyText(child), isPrefix: at >= 0 });
         next = at < 0 ? successor(key) : spanOfPrefix(child).end;

@@ -12,37 +12,40 @@ export interface Calls {
   about: Call<Empty, About>;
   overview: Call<Empty, Overview>;
   /** The keys and prefixes directly below a prefix. Revision 0 is the current one. */
-  names: Call<{ prefix: string; start: string; revision: number }, Page<Name>>;
+  names: Call<Parent & { start: string; revision: number }, Page<Name>>;
   /** The sizes of the first `limit` children. The list is empty if the server is etcd. */
-  figures: Call<{ prefix: string; start: string; limit: number }, readonly Footprint[]>;
+  figures: Call<Parent & { start: string; limit: number }, readonly Footprint[]>;
   search: Call<{ pattern: string; start: string }, Page<string>>;
   /** Null if the key does not exist at the revision. */
   value: Call<{ key: string; revision: number; format: Format | "auto"; reveal: boolean }, Value | null>;
   /** The whole value in base64. */
   download: Call<{ key: string; revision: number; reveal: boolean }, string>;
+  /** The current value for the editor, and the revision on which its write must be conditional. */
+  editable: Call<{ key: string; reveal: boolean }, Editable>;
   /** Reports the current revision as a partial result, at first and whenever the key or prefix changes. */
   follow: Call<{ key: string; isPrefix: boolean }, number>;
   /** The versions of a key, back from a revision to its creation. */
   versions: Call<{ key: string; revision: number }, Versions>;
   /** The latest changes of a key including deletions. This makes the server read its whole history. */
   changes: Call<{ key: string }, Versions>;
+  /** The latest revisions that changed keys with the prefix. */
+  recent: Call<{ prefix: string }, Recent>;
   revisionAt: Call<{ timeMs: number }, number>;
-  undoPreview: Call<{ prefix: string; revision: number }, UndoPreview>;
-  usage: Call<{ prefix: string }, Usage>;
+  /** The Unix time in milliseconds of each revision whose time the member remembers. */
+  times: Call<{ revisions: readonly number[] }, Readonly<Record<number, number>>>;
+  undoPreview: Call<UndoTarget, UndoPreview>;
+  usage: Call<Parent, Usage>;
   /** Null if the server is etcd or a snapshot. */
   top: Call<Empty, Top | null>;
   leases: Call<{ start: string }, Leases>;
   accounts: Call<Empty, Accounts>;
   count: Call<{ key: string; isPrefix: boolean }, { readonly count: number; readonly revision: number }>;
   /** Writes if the key's mod revision is `revision`, where 0 means that it does not exist. Returns the new revision. */
-  put: Call<{ key: string; revision: number; text: string; format: Format }, number>;
+  put: Call<{ key: string; revision: number; text: string; format: EditFormat }, number>;
   /** Deletes unless a key was written after `revision`. Returns the number of deleted keys. */
   delete: Call<{ key: string; isPrefix: boolean; revision: number }, number>;
   /** Applies the preview that was made at `previewRevision`. */
-  undo: Call<
-    { prefix: string; revision: number; previewRevision: number },
-    { readonly done: number; readonly leftAlone: number }
-  >;
+  undo: Call<UndoTarget & { previewRevision: number }, UndoResult>;
 }
 
 interface Call<Request, Result> {
@@ -51,6 +54,12 @@ interface Call<Request, Result> {
 }
 
 type Empty = Record<never, never>;
+
+interface Parent {
+  readonly prefix: string;
+  /** The character that ends a prefix; "/" by default. */
+  readonly separator?: string;
+}
 
 export type CallName = keyof Calls;
 export type RequestOf<Name extends CallName> = Calls[Name]["request"];
@@ -111,6 +120,8 @@ export interface Top {
   readonly windowMs: number;
   /** The members whose traffic is left out, because they did not respond or do not count it. */
   readonly missing: readonly { readonly endpoint: string; readonly isSupported: boolean }[];
+  /** The number of members that are not among the console's endpoints. Their traffic is left out too. */
+  readonly unaskedCount: number;
   readonly clients: readonly (Traffic & { readonly client: string })[];
   readonly prefixes: readonly (Traffic & { readonly prefix: string })[];
   readonly rewrittenKeys: readonly {
@@ -122,6 +133,15 @@ export interface Top {
 }
 
 export type Format = "text" | "json" | "yaml" | "hex";
+
+/** Both "crlf" and "escaped" are text: with "\n" for each CRLF, or with the escapes of a key. */
+export type EditFormat = "text" | "crlf" | "escaped" | "hex";
+
+export interface Editable {
+  readonly revision: number;
+  readonly text: string;
+  readonly format: EditFormat;
+}
 
 export interface Version {
   readonly revision: number;
@@ -139,20 +159,50 @@ export interface Versions {
   readonly end: "more" | "created" | "compacted" | "missing";
 }
 
-export interface Value extends Omit<Version, "readableAt"> {
+export interface Change {
+  readonly revision: number;
+  readonly keyCount: number;
+  /** The first keys, each with the version that it got. */
+  readonly keys: readonly { readonly key: string; readonly version: number }[];
+  readonly deletedCount: number;
+}
+
+export interface Recent {
+  /** Newest first. */
+  readonly items: readonly Change[];
+  readonly end: "more" | "compacted" | "created";
+}
+
+export interface Value extends Version {
   readonly createRevision: number;
   /** In hexadecimal; empty without a lease. */
   readonly lease: string;
   readonly format: Format;
   readonly formats: readonly Format[];
-  /** For display: control characters are escaped. */
+  /** For display: control characters are escaped, except for the line endings of a "crlf" value. */
   readonly text: string;
   readonly isTruncated: boolean;
   /** Such as "v1 Pod"; empty for other values. */
   readonly description: string;
   readonly secret: "none" | "masked" | "revealed";
-  /** "text" if the value survives a text field unchanged. */
-  readonly editFormat: "text" | "hex";
+  readonly editFormat: EditFormat;
+}
+
+export interface UndoTarget {
+  readonly prefix: string;
+  /** Limits the undo to the one key that equals `prefix`. */
+  readonly isKey?: boolean;
+  readonly revision: number;
+}
+
+/** Numbers of keys. */
+export interface UndoResult {
+  /** Includes the deleted keys. */
+  readonly done: number;
+  readonly deleted: number;
+  readonly leftAlone: number;
+  /** The error of the last key that the cluster rejected; empty if there is none. */
+  readonly rejection: string;
 }
 
 export type UndoAction = "create" | "change" | "delete" | "leaseGone";
@@ -178,11 +228,16 @@ export interface MemberRow {
         readonly lag: number;
         readonly sizeBytes: number;
         readonly sizeInUseBytes: number;
+        /** 0 if it is not known. */
         readonly quotaBytes: number;
+        readonly isNearQuota: boolean;
       }
     | undefined;
   /** Why the member did not respond; empty otherwise. */
   readonly error: string;
+  /** The names of the responding members that have, and that lack, a peer connection to this one. */
+  readonly reachedBy: readonly string[];
+  readonly missedBy: readonly string[];
 }
 
 export interface Problem {
@@ -209,7 +264,7 @@ export interface Overview {
   readonly alarms: readonly { readonly member: string; readonly alarm: string }[];
   readonly problems: readonly Problem[];
   readonly samples: readonly Sample[];
-  /** What the page cannot show, and why. */
+  /** What was not checked, and why. The page reports good health only if there is no note. */
   readonly notes: readonly string[];
 }
 

@@ -3,26 +3,16 @@
 import { rangeOf, spanOfPrefix } from "../../common/etcd-client/key-pages.ts";
 import type { MemberClient } from "../../common/etcd-client/member-client.ts";
 import { emptyBytes } from "../../lib/bytes.ts";
-import { keyText } from "../../lib/text/key-text.ts";
+import { keyOfText, keyText } from "../../lib/text/key-text.ts";
 import { codecs } from "../../wire/codecs.ts";
 import { type Compare, CompareResult, CompareTarget, type RequestOp } from "../../wire/rpc.ts";
 import { services } from "../../wire/services.ts";
 import { applyUndo, keysInCluster, planUndo, type Step } from "../undo/undo.ts";
-import type { UndoPreview } from "./calls.ts";
+import type { UndoPreview, UndoResult, UndoTarget } from "./calls.ts";
 import type { Cluster } from "./cluster/cluster.ts";
-import type { Work } from "./source.ts";
+import { type Keys, spanOf, type Work } from "./source.ts";
 
 const shownStepsMax = 200;
-
-interface Keys {
-  readonly key: Uint8Array;
-  readonly isPrefix: boolean;
-}
-
-interface Undo {
-  readonly prefix: Uint8Array;
-  readonly revision: number;
-}
 
 /** Throws an Error for a snapshot. */
 export function clusterOf({ source }: Work): Cluster {
@@ -87,7 +77,7 @@ export async function remove(keys: Keys, countedRevision: number, work: Work): P
   );
   const response = responses[0]?.response;
   if (response?.case === "responseDeleteRange") return response.value.deleted;
-  throw new Error("Nothing was deleted: a key was written after the keys were counted.");
+  throw new Error(`Nothing was deleted: a key was written after revision ${countedRevision}.`);
 }
 
 function writeIf(compare: Partial<Compare>, modRevision: number, request: RequestOp["request"], work: Work) {
@@ -103,14 +93,14 @@ function writeIf(compare: Partial<Compare>, modRevision: number, request: Reques
 }
 
 export async function previewUndo(
-  undo: Undo,
+  undo: UndoTarget,
   work: Work,
   onProgress: (text: string) => void,
 ): Promise<UndoPreview> {
   // This read rejects a compacted revision with the console's own message.
   const { revision: previewRevision } = await work.source.range(
     codecs.RangeRequest.create({
-      key: rangeOf(spanOfPrefix(undo.prefix)).key,
+      key: rangeOf(spanOfUndo(undo)).key,
       revision: undo.revision,
       keysOnly: true,
     }),
@@ -130,40 +120,46 @@ export async function previewUndo(
 
 /** Makes the plan of the preview again, from the same two revisions, and applies it. */
 export async function applyPreview(
-  undo: Undo,
+  undo: UndoTarget,
   previewRevision: number,
   work: Work,
   onProgress: (text: string) => void,
-) {
+): Promise<UndoResult> {
   const client = clusterOf(work).current;
-  const result = { done: 0, leftAlone: 0 };
+  const result = { done: 0, deleted: 0, leftAlone: 0, rejection: "" };
   await applyUndo(
     stepsOf(undo, previewRevision, client, { stop: work.stop, onProgress }),
     client,
-    (_, outcome) => {
+    ({ action }, outcome) => {
       result[outcome === "done" ? "done" : "leftAlone"]++;
+      if (outcome === "done" && action === "delete") result.deleted++;
+      if (outcome instanceof Error) result.rejection = outcome.details;
     },
   ).catch((error: Error) => {
     throw new Error(
-      `${error.message}. At least ${result.done} keys were put back: preview the undo again for the rest.`,
+      `${error.message}. At least ${result.done} keys were changed: preview the undo again for the rest.`,
     );
   });
   return result;
 }
 
+function spanOfUndo({ prefix, isKey }: UndoTarget) {
+  return spanOf({ key: keyOfText(prefix), isPrefix: !isKey });
+}
+
 function stepsOf(
-  { prefix, revision }: Undo,
+  undo: UndoTarget,
   previewRevision: number,
   client: MemberClient,
   { stop, onProgress }: { readonly stop: AbortSignal; readonly onProgress: (text: string) => void },
 ): AsyncGenerator<Step> {
   let read = 0;
   async function* keysAt(at: number) {
-    for await (const kv of keysInCluster(client, spanOfPrefix(prefix), at)) {
+    for await (const kv of keysInCluster(client, spanOfUndo(undo), at)) {
       stop.throwIfAborted();
       if (++read % 1000 === 0) onProgress(`Compared the keys up to ${keyText(kv.key)}`);
       yield kv;
     }
   }
-  return planUndo({ past: keysAt(revision), present: keysAt(previewRevision) }, client);
+  return planUndo({ past: keysAt(undo.revision), present: keysAt(previewRevision) }, client);
 }

@@ -1,9 +1,8 @@
 // Maps each call of the page to the function that does it, and declares the fields of its request.
 
-import { spanOfPrefix } from "../../common/etcd-client/key-pages.ts";
-import { successor, utf8 } from "../../lib/bytes.ts";
 import { keyOfText, keyText } from "../../lib/text/key-text.ts";
 import { codecs } from "../../wire/codecs.ts";
+import { services } from "../../wire/services.ts";
 import { revisionAt } from "../undo/undo.ts";
 import { clusterTop } from "../usage/cluster-top.ts";
 import { nameText } from "./accounts.ts";
@@ -11,10 +10,11 @@ import { names, search } from "./browse.ts";
 import type { About, CallName, RequestOf, ResultOf, Top } from "./calls.ts";
 import { hasStatus } from "./cluster/cluster.ts";
 import { follow } from "./cluster/follow.ts";
+import { bytesOfEdited, editableOf } from "./editable.ts";
 import { applyPreview, clusterOf, count, previewUndo, put, remove } from "./edits.ts";
-import { changes, keyAt, versions } from "./history.ts";
+import { changes, keyAt, recent, timesOf, versions } from "./history.ts";
 import { leases } from "./leases.ts";
-import type { Work } from "./source.ts";
+import { spanOf, type Work } from "./source.ts";
 import { figures, usageTree } from "./usage-tree.ts";
 import { isSecret, shownValue } from "./values.ts";
 
@@ -23,7 +23,7 @@ export interface Context<Result> extends Work, Pick<About, "allowsWrites" | "has
 }
 
 export interface Handler<Request, Result> {
-  /** The JSON Schema of each field. All fields are required. */
+  /** The JSON Schema of each field. A field is required unless it has a default. */
   readonly fields: Readonly<Record<keyof Request, object>>;
   readonly isWrite?: true;
   run(request: Request, context: Context<Result>): Promise<Result>;
@@ -34,6 +34,9 @@ const key = { type: "string", minLength: 1 };
 const flag = { type: "boolean" };
 const revision = { type: "integer", minimum: 0, maximum: Number.MAX_SAFE_INTEGER - 1 };
 const pastRevision = { ...revision, minimum: 1 };
+/** Letters, digits and the backslash occur in the escapes of keys, so the page could not split at them. */
+const separator = { type: "string", pattern: "^(?![A-Za-z0-9\\\\])[ -~]$", default: "/" };
+const undoFields = { prefix: text, isKey: { ...flag, default: false }, revision: pastRevision };
 
 export const handlers: { readonly [Name in CallName]: Handler<RequestOf<Name>, ResultOf<Name>> } = {
   about: {
@@ -46,14 +49,14 @@ export const handlers: { readonly [Name in CallName]: Handler<RequestOf<Name>, R
   },
   overview: { fields: {}, run: (_, { source }) => source.overview() },
   names: {
-    fields: { prefix: text, start: text, revision },
-    run: ({ prefix, start, revision }, work) =>
-      names({ prefix: keyOfText(prefix), start: keyOfText(start), revision }, work),
+    fields: { prefix: text, separator, start: text, revision },
+    run: ({ start, revision, ...parent }, work) =>
+      names({ ...parentOf(parent), start: keyOfText(start), revision }, work),
   },
   figures: {
-    fields: { prefix: text, start: text, limit: { type: "integer", minimum: 1, maximum: 1000 } },
-    run: ({ prefix, start, limit }, work) =>
-      figures({ prefix: keyOfText(prefix), startKey: keyOfText(start), limit }, work, (some) =>
+    fields: { prefix: text, separator, start: text, limit: { type: "integer", minimum: 1, maximum: 1000 } },
+    run: ({ start, limit, ...parent }, work) =>
+      figures({ ...parentOf(parent), startKey: keyOfText(start), limit }, work, (some) =>
         work.report("", some),
       ),
   },
@@ -65,33 +68,33 @@ export const handlers: { readonly [Name in CallName]: Handler<RequestOf<Name>, R
   value: {
     fields: { key, revision, format: { enum: ["auto", "text", "json", "yaml", "hex"] }, reveal: flag },
     async run(request, work) {
-      const kv = await keyAt(keyOfText(request.key), request.revision, work);
-      return kv === undefined ? null : shownValue(kv, request);
+      const { kv, readableAt } = await keyAt(keyOfText(request.key), request.revision, work);
+      return kv === undefined ? null : { ...shownValue(kv, request), readableAt };
     },
   },
   download: {
     fields: { key, revision, reveal: flag },
-    async run({ key, revision, reveal }, work) {
-      const kv = await keyAt(keyOfText(key), revision, work);
-      if (kv === undefined) throw new Error("The key does not exist.");
-      if (isSecret(kv) && !reveal) throw new Error("The value is a Secret. Reveal it first.");
-      return Buffer.from(kv.value).toString("base64");
-    },
+    run: async (request, work) => Buffer.from((await unmasked(request, work)).value).toString("base64"),
+  },
+  editable: {
+    fields: { key, reveal: flag },
+    run: async (request, work) => editableOf(await unmasked({ ...request, revision: 0 }, work)),
   },
   follow: {
     fields: { key: text, isPrefix: flag },
-    run({ key, isPrefix }, work) {
-      const start = keyOfText(key);
-      return follow(isPrefix ? spanOfPrefix(start) : { start, end: successor(start) }, work, (now) =>
-        work.report("", now),
-      );
-    },
+    run: ({ key, isPrefix }, work) =>
+      follow(spanOf({ key: keyOfText(key), isPrefix }), work, (now) => work.report("", now)),
   },
   versions: {
     fields: { key, revision },
     run: ({ key, revision }, work) => versions(keyOfText(key), revision, work),
   },
   changes: { fields: { key }, run: ({ key }, work) => changes(keyOfText(key), work) },
+  recent: { fields: { prefix: text }, run: ({ prefix }, work) => recent(keyOfText(prefix), work) },
+  times: {
+    fields: { revisions: { type: "array", items: pastRevision, maxItems: 100 } },
+    run: ({ revisions }, work) => timesOf(revisions, work),
+  },
   revisionAt: {
     fields: { timeMs: revision },
     async run({ timeMs }, work) {
@@ -100,14 +103,10 @@ export const handlers: { readonly [Name in CallName]: Handler<RequestOf<Name>, R
       throw new Error("No member knows its revision at that time. Enter a revision instead.");
     },
   },
-  undoPreview: {
-    fields: { prefix: text, revision: pastRevision },
-    run: ({ prefix, revision }, work) =>
-      previewUndo({ prefix: keyOfText(prefix), revision }, work, work.report),
-  },
+  undoPreview: { fields: undoFields, run: (target, work) => previewUndo(target, work, work.report) },
   usage: {
-    fields: { prefix: text },
-    run: ({ prefix }, work) => usageTree(keyOfText(prefix), work, work.report),
+    fields: { prefix: text, separator },
+    run: (parent, work) => usageTree(parentOf(parent), work, work.report),
   },
   top: { fields: {}, run: (_, work) => top(work) },
   leases: {
@@ -121,9 +120,9 @@ export const handlers: { readonly [Name in CallName]: Handler<RequestOf<Name>, R
   },
   put: {
     isWrite: true,
-    fields: { key, revision, text, format: { enum: ["text", "hex"] } },
+    fields: { key, revision, text, format: { enum: ["text", "crlf", "escaped", "hex"] } },
     run: ({ key, revision, text, format }, work) =>
-      put({ key: keyOfText(key), value: format === "hex" ? bytesOfHex(text) : utf8(text), revision }, work),
+      put({ key: keyOfText(key), value: bytesOfEdited(text, format), revision }, work),
   },
   delete: {
     isWrite: true,
@@ -132,19 +131,20 @@ export const handlers: { readonly [Name in CallName]: Handler<RequestOf<Name>, R
   },
   undo: {
     isWrite: true,
-    fields: { prefix: text, revision: pastRevision, previewRevision: pastRevision },
-    run: ({ prefix, revision, previewRevision }, work) =>
-      applyPreview({ prefix: keyOfText(prefix), revision }, previewRevision, work, work.report),
+    fields: { ...undoFields, previewRevision: pastRevision },
+    run: (target, work) => applyPreview(target, target.previewRevision, work, work.report),
   },
 };
 
-function bytesOfHex(text: string): Uint8Array {
-  const digits = text.replace(/\s/g, "");
-  const wrong = /[^0-9a-f]/i.exec(digits)?.[0];
-  if (wrong !== undefined) throw new Error(`Expected hexadecimal digits, but found "${wrong}".`);
-  if (digits.length % 2 !== 0)
-    throw new Error(`Expected two hexadecimal digits for each byte, but found ${digits.length} digits.`);
-  return Buffer.from(digits, "hex");
+function parentOf({ prefix, separator = "/" }: RequestOf<"usage">) {
+  return { prefix: keyOfText(prefix), separator: keyOfText(separator) };
+}
+
+async function unmasked({ key, revision, reveal }: RequestOf<"download">, work: Work) {
+  const { kv } = await keyAt(keyOfText(key), revision, work);
+  if (kv === undefined) throw new Error("The key does not exist.");
+  if (isSecret(kv) && !reveal) throw new Error("The value is a Secret. Reveal it first.");
+  return kv;
 }
 
 async function top({ source }: Work): Promise<Top | null> {
@@ -153,6 +153,10 @@ async function top({ source }: Work): Promise<Top | null> {
     if (!hasStatus(error, "UNIMPLEMENTED")) throw error;
   });
   if (found === undefined) return null;
+  const { members } = await source.cluster
+    .read(services.cluster.memberList, { linearizable: false })
+    // A learner rejects this request.
+    .catch(() => ({ members: [] }));
   const clientOf = ({ user, address }: { user: string; address: string }) =>
     nameText(user === "" ? address : `${user} at ${address}`);
   const trafficOf = ({
@@ -168,6 +172,7 @@ async function top({ source }: Work): Promise<Top | null> {
       endpoint,
       isSupported: error.status !== "UNIMPLEMENTED",
     })),
+    unaskedCount: Math.max(0, members.length - source.cluster.clients.length),
     clients: found.clients.map((one) => ({ client: clientOf(one), ...trafficOf(one) })),
     prefixes: found.prefixes.map((one) => ({ prefix: keyText(one.prefix), ...trafficOf(one) })),
     rewrittenKeys: found.rewrittenKeys.map((one) => ({

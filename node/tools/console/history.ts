@@ -1,40 +1,36 @@
-// Reads a key as it is or was, and its earlier versions.
+// Reads a key as it is or was, its earlier versions, and the recent changes under a prefix.
 
+import { rangeOf, spanOfPrefix } from "../../common/etcd-client/key-pages.ts";
+import { keyText } from "../../lib/text/key-text.ts";
 import { codecs } from "../../wire/codecs.ts";
-import type { KeyValue } from "../../wire/rpc.ts";
-import type { Version, Versions } from "./calls.ts";
-import { CompactedError, type Work } from "./source.ts";
+import { services } from "../../wire/services.ts";
+import type { Change, Recent, Version, Versions } from "./calls.ts";
+import { CompactedError, spanOf, type Work } from "./source.ts";
 
 const pageVersions = 25;
 const changesMax = 500;
+const recentMax = 50;
+const keysOfChangeMax = 5;
 
 /** Revision 0 is the current one. Rejects with a CompactedError. */
-export async function keyAt(
-  key: Uint8Array,
-  revision: number,
-  { source, stop }: Work,
-): Promise<KeyValue | undefined> {
-  const request = codecs.RangeRequest.create({ key, revision });
-  return (await source.range(request, stop)).kvs[0];
+export async function keyAt(key: Uint8Array, revision: number, { source, stop }: Work) {
+  const page = await source.range(codecs.RangeRequest.create({ key, revision }), stop);
+  return { kv: page.kvs[0], readableAt: revision || page.revision };
+}
+
+function unlessCompacted(error: unknown): undefined {
+  if (!(error instanceof CompactedError)) throw error;
 }
 
 /** Lists the versions from a revision back to the key's creation, with one request for each. */
 export async function versions(key: Uint8Array, revision: number, work: Work): Promise<Versions> {
   const items: Version[] = [];
   for (let at = revision; items.length < pageVersions; ) {
-    const request = codecs.RangeRequest.create({ key, revision: at });
-    const page = await work.source.range(request, work.stop).catch((error: unknown) => {
-      if (!(error instanceof CompactedError)) throw error;
-    });
-    if (page === undefined) return { items, end: "compacted" };
-    const [kv] = page.kvs;
+    const found = await keyAt(key, at, work).catch(unlessCompacted);
+    if (found === undefined) return { items, end: "compacted" };
+    const { kv, readableAt } = found;
     if (kv === undefined) return { items, end: "missing" };
-    items.push({
-      revision: kv.modRevision,
-      readableAt: at || page.revision,
-      version: kv.version,
-      bytes: kv.value.length,
-    });
+    items.push({ revision: kv.modRevision, readableAt, version: kv.version, bytes: kv.value.length });
     if (kv.version === 1) return { items, end: "created" };
     at = kv.modRevision - 1;
   }
@@ -43,8 +39,13 @@ export async function versions(key: Uint8Array, revision: number, work: Work): P
 
 export async function changes(key: Uint8Array, work: Work): Promise<Versions> {
   const items: Version[] = [];
-  for await (const change of work.source.changesOf(key, work.stop)) {
-    items.unshift(change);
+  for await (const kv of work.source.changesOf(spanOf({ key, isPrefix: false }), 1, work.stop)) {
+    items.unshift({
+      revision: kv.modRevision,
+      readableAt: kv.modRevision,
+      version: kv.version,
+      bytes: kv.value.length,
+    });
     if (items.length > changesMax) items.pop();
   }
   const oldest = items.at(-1);
@@ -55,4 +56,58 @@ export async function changes(key: Uint8Array, work: Work): Promise<Versions> {
     items: [...items, ...before.items],
     end: before.end === "missing" && oldest ? "created" : before.end,
   };
+}
+
+/** A watch reads forwards only, so this reads ever longer stretches of the latest revisions until it has enough changes. */
+export async function recent(prefix: Uint8Array, work: Work): Promise<Recent> {
+  const spans = await work.source.readable(spanOfPrefix(prefix));
+  if (spans[0] === undefined) return { items: [], end: "created" };
+  const { key } = rangeOf(spans[0]);
+  const { readableAt: current } = await keyAt(key, 0, work);
+  for (let stretch = 2 * recentMax; ; stretch *= 10) {
+    const start = Math.max(1, current - stretch);
+    const found = new Map<number, Change>();
+    for (const span of spans) {
+      for await (const { key, modRevision: revision, version } of work.source.changesOf(
+        span,
+        start,
+        work.stop,
+      )) {
+        const { keys = [], keyCount = 0, deletedCount = 0 } = found.get(revision) ?? {};
+        found.set(revision, {
+          revision,
+          keys: keyCount < keysOfChangeMax ? [...keys, { key: keyText(key), version }] : keys,
+          keyCount: keyCount + 1,
+          deletedCount: deletedCount + (version === 0 ? 1 : 0),
+        });
+        if (found.size > 2 * recentMax)
+          for (const old of newestFirst(found).slice(recentMax + 1)) found.delete(old.revision);
+      }
+    }
+    const items = newestFirst(found).slice(0, recentMax);
+    if (found.size > recentMax) return { items, end: "more" };
+    if ((await keyAt(key, start, work).catch(unlessCompacted)) === undefined)
+      return { items, end: "compacted" };
+    if (start === 1) return { items, end: "created" };
+  }
+}
+
+function newestFirst(found: ReadonlyMap<number, Change>): Change[] {
+  return [...found.values()].sort((a, b) => b.revision - a.revision);
+}
+
+/** Leaves out the revisions whose time is not known: on etcd, in a snapshot, without a quorum, and from before a restart. */
+export async function timesOf(revisions: readonly number[], { source: { cluster }, stop }: Work) {
+  const asked = revisions.map((revision) =>
+    cluster?.current.call(
+      services.archive.revisionAt,
+      { timeMs: 0, revision },
+      cluster.options.commandTimeoutMs,
+      stop,
+    ),
+  );
+  const times: Record<number, number> = {};
+  for (const one of await Promise.allSettled(asked))
+    if (one.status === "fulfilled" && one.value?.revisionMs) times[one.value.revision] = one.value.revisionMs;
+  return times;
 }

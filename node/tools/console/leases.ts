@@ -5,6 +5,7 @@ import { emptyBytes, equalBytes, utf8 } from "../../lib/bytes.ts";
 import { hexId, type LeaseId, leaseId, noLease } from "../../lib/ids.ts";
 import { keyOfText, keyText } from "../../lib/text/key-text.ts";
 import { codecs } from "../../wire/codecs.ts";
+import { SortOrder, SortTarget } from "../../wire/rpc.ts";
 import { scan } from "./browse.ts";
 import type { Lease, Leases, Lock } from "./calls.ts";
 import type { Work } from "./source.ts";
@@ -74,10 +75,10 @@ async function lockOf(name: string, { source, stop }: Work): Promise<Lock> {
   const prefix = keyOfText(`${name}/`);
   const [span] = await source.readable(spanOfPrefix(prefix));
   if (span === undefined) return { name, queue: [] };
-  const { kvs } = await source.range(codecs.RangeRequest.create({ ...rangeOf(span), limit: queueMax }), stop);
+  const oldestFirst = { sortTarget: SortTarget.CREATE, sortOrder: SortOrder.ASCEND, limit: queueMax };
+  const { kvs } = await source.range(codecs.RangeRequest.create({ ...rangeOf(span), ...oldestFirst }), stop);
   const queue = kvs
     .filter(({ key, lease }) => equalBytes(key.subarray(prefix.length), utf8(lease.toString(16))))
-    .sort((a, b) => a.createRevision - b.createRevision)
     .map(({ key, lease }) => ({ key: keyText(key), lease: hexId(lease) }));
   return { name, queue };
 }

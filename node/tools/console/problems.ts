@@ -1,11 +1,10 @@
-// Says in sentences what is wrong with a cluster. The thresholds are those of the chart's alerts, whose runbooks the page shows.
+// Says in sentences what is wrong with a cluster, with the thresholds and explanations of the chart's alerts.
 
+import { alarmEffects, alerts } from "../../common/alerts.ts";
 import type { MemberRow, Overview, Problem } from "./calls.ts";
 
-const quotaShareMax = 0.85;
 /** From this lag on, etcd rejects proposals. */
 const lagMax = 5_000;
-const walSyncMsMax = 500;
 
 export interface Findings extends Pick<Overview, "members" | "alarms"> {
   /** The 99th percentile of each member's WAL syncs, by the member's name. */
@@ -20,39 +19,62 @@ export function problemsOf({ members, alarms, walSyncMs }: Findings): Problem[] 
   const responding = members.filter(({ status }) => status !== undefined);
   const silent = members.filter(({ error }) => error !== "");
   const leaderless = responding.filter(({ status }) => status?.hasLeader === false);
-  const isQuorumLost = responding.length > 0 && leaderless.length === responding.length;
+  const unasked = members.filter(({ status, error }) => status === undefined && error === "");
+  // Members that were not asked may have a leader among themselves.
+  const isQuorumLost =
+    responding.length > 0 && leaderless.length === responding.length && unasked.length === 0;
   if (responding.length === 0 && silent.length > 0) {
     add("critical", "MembersMissing", `No member responds to the console: ${silent[0]?.error}`);
   } else if (isQuorumLost) {
     const cause = silent.length === 0 ? "" : ` Not responding: ${silent.map(({ name }) => name).join(", ")}.`;
-    add("critical", "QuorumLost", `The cluster has no leader, so it accepts no writes.${cause}`);
+    add(
+      "critical",
+      "QuorumLost",
+      `The cluster has no leader, so it accepts no writes.${cause} ${alerts.QuorumLost.explanation}`,
+    );
   }
   for (const { member, alarm } of alarms) {
-    const effect = alarm === "NOSPACE" ? "accepts only reads and deletes" : "rejects reads and writes";
-    add("critical", "Alarm", `${member} has raised the ${alarm} alarm, so the cluster ${effect}.`);
+    const effect = alarm in alarmEffects ? `, so the cluster ${alarmEffects[alarm]}` : "";
+    add(
+      "critical",
+      "Alarm",
+      `${member === "0" ? "A member" : member} has raised the ${alarm} alarm${effect}.`,
+    );
   }
   if (responding.length > 0 && !isQuorumLost) {
     for (const { name, error } of silent)
       add("warning", "MembersMissing", `${name} does not respond: ${error}`);
     for (const { name } of leaderless)
-      add("warning", "MemberWithoutLeader", `${name} has no leader, so it serves no writes.`);
+      add(
+        "critical",
+        "MemberWithoutLeader",
+        `${name} has no leader. ${alerts.MemberWithoutLeader.explanation}`,
+      );
+    for (const { name, missedBy } of members.filter(
+      ({ error, missedBy }) => error === "" && missedBy.length > 0,
+    ))
+      add(
+        "warning",
+        "MembersMissing",
+        `${name} is unreachable from ${missedBy.join(", ")}. ${alerts.MembersMissing.explanation}`,
+      );
   }
   const shareOf = ({ status }: MemberRow) => (status?.quotaBytes ? status.sizeBytes / status.quotaBytes : 0);
   const [fullest] = responding.toSorted((a, b) => shareOf(b) - shareOf(a));
-  if (fullest !== undefined && shareOf(fullest) > quotaShareMax) {
-    const text = `The database of ${fullest.name} is at ${Math.round(100 * shareOf(fullest))}% of its quota. At 100%, writes stop.`;
+  if (fullest?.status?.isNearQuota) {
+    const text = `The database of ${fullest.name} is at ${Math.round(100 * shareOf(fullest))}% of its quota. ${alerts.DatabaseNearQuota.explanation}`;
     add("warning", "DatabaseNearQuota", text);
   }
   for (const { name, status } of responding) {
     if (status?.hasLeader && status.lag > lagMax)
       add("warning", "SlowDisk", `${name} is ${status.lag} entries behind the leader.`);
     const syncMs = walSyncMs.get(name) ?? 0;
-    if (syncMs > walSyncMsMax)
+    if (syncMs > 1000 * alerts.SlowDisk.threshold)
       add(
         "warning",
         "SlowDisk",
-        `The disk of ${name} is slow: WAL syncs take up to ${Math.round(syncMs)} ms.`,
+        `The disk of ${name} is slow: its p99 WAL fsync latency is ${Math.round(syncMs)} ms. ${alerts.SlowDisk.explanation}`,
       );
   }
-  return problems;
+  return problems.sort((a, b) => a.severity.localeCompare(b.severity));
 }

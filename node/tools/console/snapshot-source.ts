@@ -10,7 +10,7 @@ import { scanByKey, scanBySize } from "../../core/mvcc/usage/children.ts";
 import { scanNames } from "../../core/mvcc/usage/names.ts";
 import type { Scan, ScanOptions } from "../../core/mvcc/usage/scan.ts";
 import { searchKeys } from "../../core/mvcc/usage/search.ts";
-import { compareBytes, emptyBytes, equalBytes } from "../../lib/bytes.ts";
+import { compareBytes, emptyBytes } from "../../lib/bytes.ts";
 import { hexId, type LeaseId } from "../../lib/ids.ts";
 import { codecs } from "../../wire/codecs.ts";
 import { decodeKeyValue } from "../../wire/hot-kv.ts";
@@ -19,13 +19,14 @@ import {
   type ChildrenRequest,
   type ChildrenResponse,
   ChildrenView,
+  type KeyValue,
   type RangeRequest,
   type SearchRequest,
 } from "../../wire/rpc.ts";
 import type { Replay } from "../archive/replay.ts";
 import { accountsMax, accountsOf, nameText } from "./accounts.ts";
-import { patternOf, separator } from "./browse.ts";
-import type { Overview, Version } from "./calls.ts";
+import { patternOf } from "./browse.ts";
+import type { Overview } from "./calls.ts";
 import { CompactedError, type Source } from "./source.ts";
 
 const sliceEntries = 10_000;
@@ -57,6 +58,8 @@ export class SnapshotSource implements Source {
       role: isLearner ? ("learner" as const) : ("unknown" as const),
       status: undefined,
       error: "",
+      reachedBy: [],
+      missedBy: [],
     }));
     members.sort((a, b) => a.name.localeCompare(b.name));
     const alarms = new Alarms(backend).raised().map(({ memberID, alarm }) => ({
@@ -82,7 +85,10 @@ export class SnapshotSource implements Source {
   }
 
   async children(request: ChildrenRequest, stop: AbortSignal): Promise<ChildrenResponse> {
-    const [parent, options] = [{ prefix: request.prefix, separator }, this.#scanOptions(request)];
+    const [parent, options] = [
+      { prefix: request.prefix, separator: request.separator[0] ?? 0x2f },
+      this.#scanOptions(request),
+    ];
     const response = codecs.ChildrenResponse.create();
     if (request.view === ChildrenView.BY_SIZE) {
       const found = await finished(scanBySize(parent, options), stop);
@@ -101,16 +107,14 @@ export class SnapshotSource implements Source {
     return { ...found, header: undefined, nextKey: found.nextKey ?? emptyBytes };
   }
 
-  async *changesOf(key: Uint8Array, stop: AbortSignal): AsyncGenerator<Version> {
+  async *changesOf({ start, end }: Span, startRevision: number, stop: AbortSignal): AsyncGenerator<KeyValue> {
     const { history, compactRevision, currentRevision } = this.#replay.store;
-    for (let next = Math.max(1, compactRevision); next <= currentRevision; ) {
+    for (let next = Math.max(startRevision, compactRevision); next <= currentRevision; ) {
       await nextTurn(undefined, { signal: stop });
       const { revisions, nextRevision } = history.readEvents(next, historySlice);
-      for (const event of revisions.flatMap(({ events }) => events)) {
-        if (!equalBytes(event.key, key)) continue;
-        const { modRevision, version, value } = decodeKeyValue(event.kv);
-        yield { revision: modRevision, readableAt: modRevision, version, bytes: value.length };
-      }
+      for (const { key, kv } of revisions.flatMap(({ events }) => events))
+        if (compareBytes(key, start) >= 0 && (end === undefined || compareBytes(key, end) < 0))
+          yield decodeKeyValue(kv);
       next = nextRevision;
     }
   }

@@ -1,15 +1,17 @@
 // What the console reads from: a running cluster of etcdlike or etcd, or a snapshot file.
 
-import type { KeyPage, Span } from "../../common/etcd-client/key-pages.ts";
+import { type KeyPage, type Span, spanOfPrefix } from "../../common/etcd-client/key-pages.ts";
+import { successor } from "../../lib/bytes.ts";
 import type { LeaseId } from "../../lib/ids.ts";
 import type {
   ChildrenRequest,
   ChildrenResponse,
+  KeyValue,
   RangeRequest,
   SearchRequest,
   SearchResponse,
 } from "../../wire/rpc.ts";
-import type { About, Accounts, Lease, Overview, Version } from "./calls.ts";
+import type { About, Accounts, Lease, Overview } from "./calls.ts";
 import type { Cluster } from "./cluster/cluster.ts";
 
 /** Every method rejects with an Error whose message is meant for the user. `stop` cancels the work. */
@@ -25,8 +27,8 @@ export interface Source {
   /** Both return undefined if the server lacks the Usage service. */
   children(request: ChildrenRequest, stop: AbortSignal): Promise<ChildrenResponse | undefined>;
   search(request: SearchRequest, stop: AbortSignal): Promise<SearchResponse | undefined>;
-  /** Yields the changes of a key since the last compaction, oldest first. */
-  changesOf(key: Uint8Array, stop: AbortSignal): AsyncIterable<Version>;
+  /** Yields the changes in a span from a revision or the last compaction on, oldest first. A deletion has version 0. */
+  changesOf(span: Span, startRevision: number, stop: AbortSignal): AsyncIterable<KeyValue>;
   /** Returns undefined if the user may not list all leases. */
   leaseIds(stop: AbortSignal): Promise<readonly LeaseId[] | undefined>;
   /** Returns undefined if the lease has expired. */
@@ -44,6 +46,15 @@ export interface Work {
   readonly source: Source;
   /** Aborted when the browser no longer waits for the result. */
   readonly stop: AbortSignal;
+}
+
+export interface Keys {
+  readonly key: Uint8Array;
+  readonly isPrefix: boolean;
+}
+
+export function spanOf({ key, isPrefix }: Keys): Span {
+  return isPrefix ? spanOfPrefix(key) : { start: key, end: successor(key) };
 }
 
 export class CompactedError extends Error {

@@ -7,7 +7,7 @@ import { keyText } from "../../lib/text/key-text.ts";
 import { codecs } from "../../wire/codecs.ts";
 import { encodeKeyValue } from "../../wire/hot-kv.ts";
 import { type ChildrenRequest, ChildrenView, type Footprint as WireFootprint } from "../../wire/rpc.ts";
-import { scan, separator } from "./browse.ts";
+import { type Parent, scan } from "./browse.ts";
 import type { Footprint, Usage } from "./calls.ts";
 import type { Work } from "./source.ts";
 
@@ -48,13 +48,13 @@ function shown({ bytes, children, ...figures }: Node): Usage["root"] {
 
 /** Returns the sizes of the first children in key order. A member ends a page after a large child, so `onSome` gets those so far. */
 export async function figures(
-  { prefix, startKey, limit }: Pick<ChildrenRequest, "prefix" | "startKey" | "limit">,
+  { startKey, limit, ...parent }: Omit<ChildrenRequest, "view">,
   { source, stop }: Work,
   onSome: (figures: readonly Footprint[]) => void,
 ): Promise<Footprint[]> {
   const all: Footprint[] = [];
   for (let next = startKey; ; onSome(all)) {
-    const request = codecs.ChildrenRequest.create({ prefix, startKey: next, limit: limit - all.length });
+    const request = codecs.ChildrenRequest.create({ ...parent, startKey: next, limit: limit - all.length });
     const response = await source.children(request, stop);
     all.push(...(response?.children.map(footprintOf) ?? []));
     if (response === undefined || response.nextKey.length === 0 || all.length >= limit) return all;
@@ -62,15 +62,20 @@ export async function figures(
   }
 }
 
-export async function usageTree(prefix: Uint8Array, work: Work, report: Report): Promise<Usage> {
+export async function usageTree({ prefix, separator }: Parent, work: Work, report: Report): Promise<Usage> {
   const deadline = performance.now() + refiningMs;
   const bySize = (at: Uint8Array) =>
     work.source.children(
-      codecs.ChildrenRequest.create({ prefix: at, view: ChildrenView.BY_SIZE, limit: childrenMax }),
+      codecs.ChildrenRequest.create({
+        prefix: at,
+        separator,
+        view: ChildrenView.BY_SIZE,
+        limit: childrenMax,
+      }),
       work.stop,
     );
   const first = await bySize(prefix);
-  if (first === undefined) return scannedTree(prefix, work, report);
+  if (first === undefined) return scannedTree({ prefix, separator }, work, report);
   const root = nodeOf({ ...(first.total ?? codecs.Footprint.create()), key: prefix, isPrefix: true });
   root.children = first.children.map(nodeOf);
   const usage = (): Usage => ({
@@ -90,7 +95,7 @@ export async function usageTree(prefix: Uint8Array, work: Work, report: Report):
 }
 
 /** The keys come in order, so only the prefixes of the current key are open. A closed prefix keeps only its largest children. */
-async function scannedTree(prefix: Uint8Array, work: Work, report: Report): Promise<Usage> {
+async function scannedTree({ prefix, separator }: Parent, work: Work, report: Report): Promise<Usage> {
   const empty = (bytes: Uint8Array): Node => ({
     bytes,
     isPrefix: true,
@@ -112,7 +117,7 @@ async function scannedTree(prefix: Uint8Array, work: Work, report: Report): Prom
       const isOpen = ({ bytes }: Node) => equalBytes(kv.key.subarray(0, bytes.length), bytes);
       while (!isOpen(open.at(-1) as Node)) close();
       // A copy, because the key is a view that would keep its whole page in memory.
-      const key = Uint8Array.from(kv.key);
+      const key = Buffer.from(kv.key);
       let at = key.indexOf(separator, (open.at(-1) as Node).bytes.length);
       for (; at >= 0 && open.length <= scannedDepthMax; at = key.indexOf(separator, at + 1))
         open.push(empty(key.subarray(0, at + 1)));

@@ -3,7 +3,9 @@ import { test } from "node:test";
 import { SeededRandom } from "../../lib/random.ts";
 import { keyOfText, keyText } from "../../lib/text/key-text.ts";
 import { codecs } from "../../wire/codecs.ts";
-import type { Format } from "./calls.ts";
+import type { Format, MemberRow } from "./calls.ts";
+import { bytesOfEdited, editableOf } from "./editable.ts";
+import { problemsOf } from "./problems.ts";
 import { shownValue } from "./values.ts";
 
 const formats = ["auto", "text", "json", "yaml", "hex"] as const;
@@ -40,6 +42,86 @@ test("a value is shown in its most readable format", () => {
   );
 });
 
+test("numbers keep their digits between JSON and YAML, and mappings keep their order", () => {
+  const numbers = ["9223372036854775807", "-0", "1.10", "0.12345678901234567890123", "1e400", "1E3"];
+  const yaml = numbers.map((digits, i) => `"${9 - i}": ${digits}\n`).join("");
+  const json = `{\n${numbers.map((digits, i) => `  "${9 - i}": ${digits}`).join(",\n")}\n}`;
+  assert.equal(shown(json, "yaml").text, yaml);
+  assert.equal(shown(yaml, "json").text, json);
+  assert.equal(
+    shown('{"a":"1.10","b":"1e3","c":"no","d":"x\\r\\n"}', "yaml").text,
+    'a: "1.10"\nb: "1e3"\nc: "no"\nd: "x\\r\\n"\n',
+  );
+  assert.equal(
+    shown("mode: 0755\nmax: .inf\na: &x [1, true, ~]\na: *x\n7: |\n  text\n", "json").text.replace(/\s/g, ""),
+    '{"mode":"0755","max":".inf","a":[1,true,null],"a":[1,true,null],"7":"text\\n"}',
+  );
+});
+
+test("a Kubernetes object keeps the 64-bit integers of its embedded JSON, and a masked Secret those of its metadata", () => {
+  const revision = Buffer.concat([
+    Buffer.from("k8s\0"),
+    field(1, field(1, "apps/v1"), field(2, "ControllerRevision")),
+    field(2, field(2, field(1, '{"id":9007199254740993}'))),
+  ]);
+  const masked = '{"apiVersion":"v1","kind":"Secret","metadata":{"generation":9007199254740993}}';
+  for (const value of [revision, masked])
+    for (const format of ["json", "yaml"] as const)
+      assert.match(shown(value, format).text, /: 9007199254740993$/m);
+});
+
+test("the editor keeps line endings and control characters, and uses hex only for binary values", () => {
+  const rows = [
+    ["a\n\tb\\x41 ", "text", "a\n\tb\\x41 "],
+    ["a\r\nb\r\n", "crlf", "a\nb\n"],
+    ["a\r\nb\n\\u0041", "escaped", "a\\u000d\nb\n\\\\u0041"],
+    ["a\r\r\n", "escaped", "a\\u000d\\u000d\n"],
+    ["a\0", "hex", "61 00 "],
+  ] as const;
+  for (const [stored, format, text] of rows) {
+    const value = Buffer.from(stored);
+    assert.deepEqual(editableOf(codecs.KeyValue.create({ value, modRevision: 7 })), {
+      revision: 7,
+      text,
+      format,
+    });
+    assert.deepEqual(Buffer.from(bytesOfEdited(text, format)), value);
+  }
+  assert.equal(shown("a\r\nb\r\n").text, "a\nb\n");
+  assert.equal(shown("a\r\nb\n").text, "a\\u000d\nb\n");
+});
+
+test("a problem claims only what is known: CORRUPT allows reads, and one member without a leader is not a lost quorum", () => {
+  const unasked: MemberRow = {
+    id: "b",
+    name: "b",
+    url: "",
+    role: "unknown",
+    status: undefined,
+    error: "",
+    reachedBy: [],
+    missedBy: [],
+  };
+  const status = {
+    version: "",
+    hasLeader: false,
+    lag: 0,
+    sizeBytes: 0,
+    sizeInUseBytes: 0,
+    quotaBytes: 0,
+    isNearQuota: false,
+  };
+  const members = [{ ...unasked, id: "a", name: "a", status }, unasked];
+  const problems = problemsOf({ members, alarms: [{ member: "a", alarm: "CORRUPT" }], walSyncMs: new Map() });
+  assert.deepEqual(
+    problems.map(({ text }) => text),
+    [
+      "a has raised the CORRUPT alarm, so the cluster rejects writes and deletes, but still serves reads.",
+      "a has no leader. It is partitioned from its peers, or the cluster has lost quorum.",
+    ],
+  );
+});
+
 test("a Secret is masked in every format, as protobuf, JSON or YAML, and also when it is cut short", () => {
   const json =
     '{"apiVersion":"v1","kind":"Secret","metadata":{"annotations":{"a":"hunter2"}},"data":{"p":"aHVudGVyMg=="}}';
@@ -62,6 +144,7 @@ test("any bytes are shown as safe text, and a key is read back from its text", (
     "u001b",
     "\x1b",
     "\n",
+    "\r\n",
     "\u202e",
     "é",
     "😀",
@@ -79,6 +162,9 @@ test("any bytes are shown as safe text, and a key is read back from its text", (
     );
     assert.deepEqual(Buffer.from(keyOfText(keyText(text))), text);
     assert.doesNotMatch(keyText(text), unsafe);
+    const edited = editableOf(codecs.KeyValue.create({ value: text }));
+    assert.deepEqual(Buffer.from(bytesOfEdited(edited.text, edited.format)), text);
+    assert.doesNotMatch(edited.text, unsafe);
     const damaged = Buffer.from(secret);
     damaged[4 + random.below(secret.length - 4)] = random.below(256);
     for (const value of [text, damaged])

@@ -1,13 +1,14 @@
 // Turns a stored value into the text that the page shows. Kubernetes Secrets are masked here, so their data does not reach the
 // browser until the user asks for it.
 
-import { parseDocument, visit } from "yaml";
 import { hexId } from "../../lib/ids.ts";
-import { escapedByte, stringOfBytes } from "../../lib/text/go-string.ts";
+import { stringOfBytes } from "../../lib/text/go-string.ts";
 import { withBytesEscaped } from "../../lib/text/key-text.ts";
 import { plainText } from "../../lib/text/plain-text.ts";
 import type { KeyValue } from "../../wire/rpc.ts";
 import type { Format, Value } from "./calls.ts";
+import { editFormatOf } from "./editable.ts";
+import { jsonOfYaml, parseExact, yamlOfJson } from "./exact-json.ts";
 import { decodeKubernetes } from "./kubernetes/decode.ts";
 
 const shownCharactersMax = 2 << 20;
@@ -31,27 +32,31 @@ interface Content {
 export function shownValue(
   kv: KeyValue,
   wanted: { readonly format: Format | "auto"; readonly reveal: boolean },
-): Value {
+): Omit<Value, "readableAt"> {
   const content = contentOf(kv);
   const isMasked = content.isSecret && !wanted.reveal;
   const json = isMasked ? maskedJson(content.json) : content.json;
-  const isPlain = !escapedByte.test(content.text) && plainText(content.text) === content.text;
+  const editFormat = editFormatOf(content.text);
   const formats: Format[] = [
     ...(isMasked ? [] : ["text" as const]),
     ...(json === undefined ? [] : ["json" as const]),
     ...(json === undefined || json.length > yamlCharactersMax ? [] : ["yaml" as const]),
     ...(isMasked ? [] : ["hex" as const]),
   ];
-  const isReadable = isPlain || !/[\0\udc80-\udcff]/u.test(content.text);
-  const best = { kubernetes: "yaml", json: "json", yaml: "yaml", other: isReadable ? "text" : "hex" }[
-    content.origin
-  ];
+  const best = {
+    kubernetes: "yaml",
+    json: "json",
+    yaml: "yaml",
+    other: editFormat === "hex" ? "hex" : "text",
+  }[content.origin];
   const format =
     [wanted.format, best, "json"].map((one) => formats.find((f) => f === one)).find(Boolean) ?? "text";
+  const stored = editFormat === "crlf" ? content.text.replaceAll("\r\n", "\n") : content.text;
+  const isKubernetes = content.origin === "kubernetes";
   const texts: Record<Format, () => string> = {
-    text: () => content.text,
+    text: () => stored,
     json: () => json ?? "",
-    yaml: () => (content.origin === "yaml" && !isMasked ? content.text : yamlOf(json ?? "", content.origin)),
+    yaml: () => (content.origin === "yaml" && !isMasked ? stored : yamlOfJson(json ?? "", { isKubernetes })),
     hex: () => hexDump(kv.value.subarray(0, hexBytesMax)),
   };
   const text = withBytesEscaped(plainText(texts[format]().slice(0, shownCharactersMax + 1)));
@@ -67,7 +72,7 @@ export function shownValue(
     isTruncated: format === "hex" ? kv.value.length > hexBytesMax : text.length > shownCharactersMax,
     description: withBytesEscaped(plainText(content.description)),
     secret: content.isSecret ? (isMasked ? "masked" : "revealed") : "none",
-    editFormat: isPlain ? "text" : "hex",
+    editFormat,
   };
 }
 
@@ -79,7 +84,7 @@ function contentOf({ key, value }: KeyValue): Content {
   const text = stringOfBytes(value);
   const object = decodeKubernetes(value);
   const asJson = indented(object?.json ?? text);
-  const asYaml = asJson === undefined ? jsonOfYaml(text) : undefined;
+  const asYaml = asJson === undefined && looksLikeYaml(text) ? indented(jsonOfYaml(text) ?? "") : undefined;
   const json = asJson ?? asYaml;
   const { apiVersion, kind } = object ?? JSON.parse(json ?? "{}");
   const hasKind = typeof apiVersion === "string" && typeof kind === "string";
@@ -132,45 +137,13 @@ function indented(text: string): string | undefined {
 }
 
 /** Only a mapping of several lines counts, because nearly every text is valid YAML. */
-function jsonOfYaml(text: string): string | undefined {
-  if (text.length > yamlCharactersMax || !/^[\w"'.-]+:\s[\s\S]*\n./m.test(text.slice(0, 4096)))
-    return undefined;
-  try {
-    const document = parseDocument(text, { logLevel: "silent", uniqueKeys: false });
-    return document.errors.length > 0 ? undefined : indented(JSON.stringify(document));
-  } catch (error) {
-    // Aliases can be circular, or expand beyond the library's limit.
-    if (error instanceof Error) return undefined;
-    throw error;
-  }
-}
-
-function yamlOf(json: string, origin: Content["origin"]): string {
-  const document = parseDocument(json, {
-    intAsBigInt: true,
-    uniqueKeys: false,
-    version: "1.1",
-    logLevel: "silent",
-  });
-  if (document.errors.length > 0) return json;
-  // kubectl leaves these out too. They are often longer than the rest of the object.
-  const managedFields = ["metadata", "managedFields"];
-  if (origin === "kubernetes" && document.hasIn(managedFields) && document.deleteIn(managedFields))
-    document.comment = " metadata.managedFields is shown in the JSON format.";
-  visit(document, {
-    Collection(_, node) {
-      node.flow = false;
-    },
-    Scalar(_, node) {
-      if (typeof node.value === "string") delete node.type;
-    },
-  });
-  return document.toString({ lineWidth: 0, directives: false });
+function looksLikeYaml(text: string): boolean {
+  return text.length <= yamlCharactersMax && /^[\w"'.-]+:\s[\s\S]*\n./m.test(text.slice(0, 4096));
 }
 
 /** Annotations are masked too, because `kubectl apply` keeps a copy of the data in one. */
 function maskedJson(json: string | undefined): string {
-  const { apiVersion, kind, metadata, type, data, stringData } = JSON.parse(json ?? "{}");
+  const { apiVersion, kind, metadata, type, data, stringData } = parseExact(json ?? "{}");
   const masked = (fields: unknown) =>
     typeof fields === "object" && fields !== null
       ? Object.fromEntries(Object.keys(fields).map((name) => [name, mask]))

@@ -183,6 +183,11 @@ for (const kind of ["etcdlike", "etcd"] as const) {
       items: [],
       next: "",
     });
+    const { items } = await ask(byCertificate, "recent", { prefix: "" });
+    assert.deepEqual(
+      items.flatMap(({ keys }) => keys),
+      [{ key: "/shop/cart", version: 1 }],
+    );
     for (const key of ["/hidden/1", "/hidden/absent"])
       await assert.rejects(
         ask(byCertificate, "value", { key, revision: 0, format: "auto", reveal: false }),
@@ -213,7 +218,7 @@ for (const kind of ["etcdlike", "etcd"] as const) {
     await logIn("ada", "wrong");
     await shows(page.getByRole("alert"), /invalid user ID or password/);
     await logIn("ada", "secret");
-    await shows(page.locator("main"), /user ada[\s\S]*m0[\s\S]*root role only/);
+    await shows(page.locator("main"), /user ada[\s\S]*root role only[\s\S]*m0/);
     await goTo(page, "#/keys");
     await treeItem(page, "cart").click();
     await shows(page.locator("pre.value"), "mine");

@@ -16,7 +16,18 @@ import { etcdctl, etcdctlCommand } from "../../tools/etcdctl.ts";
 import type { Member } from "../../tools/member.ts";
 import { connect, put, valuesOf } from "../archive/support.ts";
 import { Running } from "../support/command.ts";
-import { button, card, goTo, openPage, screenshot, shows, startConsole, treeItem } from "./support.ts";
+import {
+  ask,
+  button,
+  card,
+  goTo,
+  openPage,
+  replying,
+  screenshot,
+  shows,
+  startConsole,
+  treeItem,
+} from "./support.ts";
 
 const config = (replicas: number) =>
   JSON.stringify({ name: "shop", replicas, regions: ["eu", "us"], id: 12 }).replace(
@@ -64,15 +75,19 @@ for (const kind of ["etcdlike", "etcd"] as const) {
     const { before, holder } = await fill(t, member, client);
     const snapshot = join(scratchFolder(t), "backup.db");
     await etcdctl(member, "snapshot", "save", snapshot);
-    const { url } = await startConsole(t, ["--cluster", "--allow-writes"], {
+    const served = await startConsole(t, ["--cluster", "--allow-writes"], {
       ETCDCTL_ENDPOINTS: member.endpoint,
     });
+    const { url } = served;
     const step = (name: string, work: (t: TestContext) => Promise<void>) => t.test(`${kind}: ${name}`, work);
 
     await step("Overview has the members, the leader and live charts", async (t) => {
       const page = await openPage(t, url);
       await shows(page.locator("main"), /no problem was found[\s\S]*3 of 3/);
-      await shows(card(page, "Members"), /m0\s+(leader|follower)[\s\S]*m1[\s\S]*m2[\s\S]*2\.1 GB/);
+      await shows(
+        card(page, "Members"),
+        /m0\s+[0-9a-f]{8,16}\s+(leader|follower)[\s\S]*m1[\s\S]*m2[\s\S]*2\.1 GB/,
+      );
       assert.equal(await card(page, "Members").getByText("leader").count(), 1);
       let isWriting = true;
       const writing = (async () => {
@@ -122,6 +137,8 @@ for (const kind of ["etcdlike", "etcd"] as const) {
         await shows(page.locator(".results .key"), expected);
       }
       await shows(card(page, "Browse"), /No key matches/);
+      await put(client, "/infra/nothing", "");
+      await shows(page.locator(".results .key"), "/infra/nothing");
     });
 
     await step("a copied link has no token, and opens the same view; the theme is kept", async (t) => {
@@ -154,7 +171,7 @@ for (const kind of ["etcdlike", "etcd"] as const) {
       await button(page, "Save").click();
       await shows(dialog.getByRole("alert"), /Nothing was written: the key has changed since revision \d+/);
       assert.equal((await valuesOf(client))["/edits/a"], "theirs");
-      await page.keyboard.press("Escape");
+      await replying(page, "accept", () => page.keyboard.press("Escape"));
       await button(page, "Edit").click();
       await dialog.locator("textarea").fill("mine");
       await button(page, "Save").click();
@@ -194,14 +211,80 @@ for (const kind of ["etcdlike", "etcd"] as const) {
       await shows(page.getByRole("dialog"), /1 to create, 1 to change, 2 to delete, 0 to skip/);
       await screenshot(page, `${kind} undo`);
       await put(client, "/app/fresh", "changed after the preview");
-      await button(page, "Put back 4 keys").click();
-      await shows(page.getByRole("dialog"), /Put back 3 keys\. Left 1 key alone/);
+      await button(page, "Put back 2 keys and delete 2 keys").click();
+      await shows(page.getByRole("dialog"), /Put back 2 keys and deleted 1 key\. Left 1 key alone/);
       const values = await valuesOf(client);
       assert.deepEqual(
         ["config", "gone", "fresh", "workers/one"].map((name) => values[`/app/${name}`]),
         [config(2), "last words", "changed after the preview", undefined],
       );
       await put(client, "/app/workers/one", "alive", { lease: leaseId(0xabcn) });
+    });
+
+    await step(
+      "recent changes lead to a deleted key, which is restored alone; an undo covers what the form shows",
+      async (t) => {
+        const page = await openPage(t, `${url}#/history?prefix=routes/`);
+        const dialog = page.getByRole("dialog");
+        await shows(card(page, "Recent changes"), /no older changes/);
+        const { items, end } = await ask(served, "recent", { prefix: "/app/sessions/" });
+        assert.deepEqual([items.length, items[0]?.keys[0]?.key, end], [50, "/app/sessions/249", "more"]);
+        const created = await put(client, "routes/1", "one");
+        await client.call(
+          services.kv.deleteRange,
+          codecs.DeleteRangeRequest.create({ key: utf8("routes/1") }),
+        );
+        await put(client, "routes/10", "ten");
+        await put(client, "billing/new", "");
+        const time = kind === "etcd" ? "–" : "\\d{4}-\\d\\d-\\d\\d \\d\\d:\\d\\d:\\d\\d";
+        await shows(
+          card(page, "Recent changes"),
+          RegExp(`created\\s*routes/10\\s[^]*${created + 1}\\s+${time}\\s+deleted\\s*routes/1\\s`),
+        );
+        await screenshot(page, `${kind} recent`);
+        await page.getByRole("link", { name: "routes/1", exact: true }).first().click();
+        await button(page, "Restore the deleted value").click();
+        await shows(
+          dialog,
+          RegExp(`the key routes/1 to revision ${created}[^]*1 to create, 0 to change, 0 to delete`),
+        );
+        await screenshot(page, `${kind} restore`);
+        await button(page, "Put back 1 key").click();
+        await shows(dialog.getByRole("note"), "Put back 1 key.");
+        await button(page, "Close").click();
+        await put(client, "routes/1", "two");
+        await goTo(page, `#/history?key=routes/1&revision=${created}`);
+        await button(page, "Restore this version").click();
+        await button(page, "Put back 1 key").click();
+        await shows(dialog.getByRole("note"), "Put back 1 key.");
+        await button(page, "Close").click();
+        const values = await valuesOf(client);
+        assert.deepEqual([values["routes/1"], values["routes/10"]], ["one", "ten"]);
+
+        await goTo(page, `#/history?prefix=&revision=${before}`);
+        await card(page, `Keys at revision ${before}`).waitFor();
+        await page.getByLabel("Prefix").fill("routes/");
+        await page.getByLabel("Revision", { exact: true }).fill(String(created));
+        await button(page, "Preview undo").click();
+        await shows(
+          dialog,
+          RegExp(
+            `start with routes/ to revision ${created}[^]*0 to create, 0 to change, 1 to delete[^]*Delete 1 key`,
+          ),
+        );
+      },
+    );
+
+    await step("the separator applies to the tree and to Usage, and is part of a link", async (t) => {
+      await put(client, "session:a:1", "x");
+      await put(client, "session:b", "x");
+      const page = await openPage(t, `${url}#/keys?key=session:a:1`);
+      await treeItem(page, "session:b").waitFor();
+      await page.getByLabel("Separator").fill(":");
+      for (const name of ["session:", "a:", "1", "b"]) await treeItem(page, name).waitFor();
+      assert.match(page.url(), /separator=%3A$/);
+      await goTo(page, "#/usage?prefix=session:");
+      await shows(card(page, "Largest prefixes").getByRole("link"), "session:a:");
     });
 
     await step("History pages through many versions, and finds a revision by time", async (t) => {
@@ -243,7 +326,10 @@ for (const kind of ["etcdlike", "etcd"] as const) {
 
     await step("Leases has TTLs, keys and locks, and Users has roles with their ranges", async (t) => {
       const page = await openPage(t, `${url}#/leases`);
-      await shows(card(page, "Leases"), /3 leases[\s\S]*0*abc\s+60 min\s+\d+ min\s+\/app\/workers\/one/);
+      await shows(
+        card(page, "Leases"),
+        /3 leases[\s\S]*0*abc\s+1 h\s+\d+ min( \d+ s)?\s+\/app\/workers\/one/,
+      );
       await shows(
         card(page, "Locks and elections"),
         new RegExp(`/locks/deploy\\s+0*${holder}\\s+[0-9a-f]+\\s*$`),
@@ -260,8 +346,19 @@ for (const kind of ["etcdlike", "etcd"] as const) {
       await etcdctl(member, "compact", String(before + 1));
       const page = await openPage(t, `${url}#/history?prefix=/app/&revision=${before}`);
       await shows(page.getByRole("alert"), new RegExp(`Revision ${before} has been compacted`));
+      const single = await startConsole(t, ["--endpoints", cluster.member(2).process?.endpoint ?? ""]);
+      const partial = await openPage(t, single.url);
+      await shows(
+        partial.locator("main"),
+        /of m0 were not checked\. It has a peer connection to m2[\s\S]*1 of 3 2 not checked/,
+      );
+      assert.equal(await partial.locator(".notice.good").count(), 0);
+      assert.equal((await ask(single, "top", {}))?.unaskedCount, kind === "etcd" ? undefined : 2);
+      assert.equal((await ask(single, "recent", { prefix: "/app/sessions/" })).end, "compacted");
       await goTo(page, "#/overview");
       await cluster.kill(cluster.member(0));
+      await shows(partial.locator(".notice.warning"), /m0 is unreachable from m2/);
+      await screenshot(partial, `${kind} one endpoint`);
       await shows(page.locator(".notice.warning"), /m0 does not respond: connection refused/);
       await cluster.kill(cluster.member(1));
       await shows(page.getByRole("alert"), /no leader, so it accepts no writes\. Not responding: m0, m1\./);
@@ -279,7 +376,7 @@ for (const kind of ["etcdlike", "etcd"] as const) {
       const page = await openPage(t, url);
       await shows(
         page.locator("main"),
-        /backup\.db\s+snapshot\s+read-only[\s\S]*m0[\s\S]*m2[\s\S]*revisions 1 to/,
+        /backup\.db\s+snapshot\s+read-only[\s\S]*revisions 1 to[\s\S]*m0[\s\S]*m2/,
       );
       await goTo(page, "#/keys?key=/app/config&search=conf");
       await shows(page.locator("pre.value"), /"replicas": 3/);
@@ -289,10 +386,12 @@ for (const kind of ["etcdlike", "etcd"] as const) {
       await shows(treeItem(page, "sessions/"), /250 keys/);
       await goTo(page, "#/history?key=/app/gone");
       await shows(card(page, /^Deleted at revision/), /- last words/);
+      await goTo(page, "#/history?prefix=/app/g");
+      await shows(card(page, "Recent changes"), /deleted\s*\/app\/gone[\s\S]*created\s*\/app\/gone/);
       await goTo(page, "#/usage");
       await shows(card(page, "Largest keys"), /\/app\/cache\/catalog\s+20 kB\s+100 kB/);
       await goTo(page, "#/leases");
-      await shows(page.locator("main"), /\/locks\/deploy[\s\S]*abc\s+60 min\s+–\s+\/app\/workers\/one/);
+      await shows(page.locator("main"), /\/locks\/deploy[\s\S]*abc\s+1 h\s+–\s+\/app\/workers\/one/);
       await goTo(page, "#/users");
       await shows(card(page, "Roles"), /shop\s+read and write/);
       running.child.kill("SIGTERM");

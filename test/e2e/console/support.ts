@@ -1,4 +1,4 @@
-// Starts the console as a user does, and opens it in Chromium. A script error, a CSP violation, a dialog or a request to
+// Starts the console as a user does, and opens it in Chromium. A script error, a CSP violation, an unexpected dialog or a request to
 // another origin fails the test. With CONSOLE_SCREENSHOTS=DIR, the tests also save screenshots there.
 
 import assert from "node:assert/strict";
@@ -12,6 +12,7 @@ import { type CommandOptions, type Running, startCommand } from "../support/comm
 
 const waitMs = 30_000;
 let browser: Promise<Browser> | undefined;
+const expectsDialog = new WeakSet<Page>();
 after(async () => (await browser)?.close());
 
 export interface Console {
@@ -46,7 +47,7 @@ export async function openPage(t: TestContext, url: string): Promise<Page> {
   page.setDefaultTimeout(waitMs);
   const faults: string[] = [];
   page.on("pageerror", ({ message }) => faults.push(message));
-  page.on("dialog", (dialog) => faults.push(`dialog: ${dialog.message()}`));
+  page.on("dialog", (dialog) => expectsDialog.delete(page) || faults.push(`dialog: ${dialog.message()}`));
   page.on("console", (message) => {
     if (message.type() === "error" && !message.text().startsWith("Failed to load resource"))
       faults.push(message.text());
@@ -71,6 +72,17 @@ export async function screenshot(page: Page, name: string): Promise<void> {
 
 export async function goTo(page: Page, hash: string): Promise<void> {
   await page.goto(new URL(hash, page.url()).href);
+}
+
+/** Replies to the browser dialog that `action` opens, and returns its message. */
+export async function replying(
+  page: Page,
+  reply: "accept" | "dismiss",
+  action: () => Promise<unknown>,
+): Promise<string> {
+  expectsDialog.add(page);
+  const replied = page.waitForEvent("dialog").then((dialog) => dialog[reply]().then(() => dialog.message()));
+  return (await Promise.all([replied, action()]))[0];
 }
 
 export const card = (page: Page, name: string | RegExp): Locator =>

@@ -1,4 +1,5 @@
-// Keys, values and names stay text in the page and in downloads, whatever bytes they hold.
+// Keys, values and names stay text in the page and in downloads, whatever bytes they hold. The editor and the
+// differences lose no byte, and no typed text.
 
 import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
@@ -10,8 +11,8 @@ import { codecs } from "../../../node/wire/codecs.ts";
 import { services } from "../../../node/wire/services.ts";
 import { etcdctl } from "../../tools/etcdctl.ts";
 import { startMember } from "../../tools/member.ts";
-import { connect } from "../archive/support.ts";
-import { button, card, goTo, openPage, screenshot, shows, startConsole } from "./support.ts";
+import { connect, put, valuesOf } from "../archive/support.ts";
+import { button, card, goTo, openPage, replying, screenshot, shows, startConsole } from "./support.ts";
 
 const markup = '<img src=x onerror=alert(1)><script>alert(2)</script><b id="planted">';
 const hostile = [
@@ -79,3 +80,120 @@ for (const kind of isFull ? (["etcdlike", "etcd"] as const) : (["etcdlike"] as c
     }
   });
 }
+
+test("the editor and the differences are exact", async (t) => {
+  const member = await startMember(t, { kind: "etcdlike" });
+  const client = connect(t, member.clientUrl);
+  const page = await openPage(
+    t,
+    (await startConsole(t, ["--endpoints", member.endpoint, "--allow-writes"])).url,
+  );
+  const [dialog, editor] = [page.getByRole("dialog"), page.locator("textarea")];
+  const clipboard = () => page.evaluate<string>("navigator.clipboard.readText()");
+
+  await t.test("CRLF text is copied and edited with its line endings", async () => {
+    await put(client, "app.ini", "[main]\r\nport=1\r\n");
+    await goTo(page, "#/keys?key=app.ini");
+    await shows(card(page, "Value"), /16 bytes[\s\S]*CRLF line endings/);
+    for (const [noun, text] of [
+      ["Key", "app.ini"],
+      ["Value", "[main]\r\nport=1\r\n"],
+    ] as const) {
+      await button(page, `Copy ${noun.toLowerCase()}`).click();
+      await button(page, `${noun} copied`).waitFor();
+      assert.equal(await clipboard(), text);
+    }
+    await screenshot(page, "crlf");
+    await button(page, "Edit").click();
+    await editor.fill((await editor.inputValue()).replace("1", "2"));
+    await button(page, "Save").click();
+    await dialog.waitFor({ state: "detached" });
+    assert.equal((await valuesOf(client))["app.ini"], "[main]\r\nport=2\r\n");
+  });
+
+  await t.test(
+    "on a stale page, a deletion and a download are for the shown version, and an edit for the loaded one",
+    async () => {
+      await page.getByLabel("Live").uncheck();
+      await put(client, "stale", "seen");
+      await goTo(page, "#/keys?key=stale");
+      await shows(page.locator("pre.value"), "seen");
+      await put(client, "stale", "unseen");
+      const [download] = await Promise.all([page.waitForEvent("download"), button(page, "Download").click()]);
+      assert.equal(await readFile(await download.path(), "utf8"), "seen");
+      await button(page, "Delete").click();
+      await button(page, "Delete 1 key").click();
+      await shows(dialog.getByRole("alert"), /Nothing was deleted/);
+      await button(page, "Close").click();
+      await shows(page.locator("pre.value"), "unseen");
+      const revision = await put(client, "stale", '{"a":1}');
+      await button(page, "Edit").click();
+      await shows(dialog, RegExp(`still at revision ${revision}\\.`));
+      assert.equal(await editor.inputValue(), '{"a":1}');
+    },
+  );
+
+  await t.test("typed text is not lost, and invalid JSON is not saved, without a question", async () => {
+    await editor.fill('{"a":2,}');
+    await shows(dialog.getByRole("note"), /not valid JSON/);
+    await screenshot(page, "invalid JSON");
+    const leavings = [
+      () => page.keyboard.press("Escape"),
+      () => page.keyboard.press("Escape"),
+      () => button(page, "Close").click(),
+      () => page.evaluate("history.back()"),
+      () => page.evaluate("setTimeout(() => location.reload())"),
+    ];
+    for (const leave of leavings) await replying(page, "dismiss", leave);
+    assert.match(page.url(), /key=stale$/);
+    await page.route(
+      "**/api/put",
+      (route) => route.fulfill({ status: 401, json: { needs: "login", error: "Log in." } }),
+      { times: 1 },
+    );
+    await replying(page, "accept", () => button(page, "Save").click());
+    await shows(dialog.getByRole("alert"), "Log in.");
+    assert.match(await replying(page, "dismiss", () => button(page, "Save").click()), /not valid JSON/);
+    assert.equal(await editor.inputValue(), '{"a":2,}');
+    assert.equal((await valuesOf(client))["stale"], '{"a":1}');
+    await editor.fill('{"a":2}');
+    await button(page, "Save").click();
+    await shows(page.locator("pre.value"), '{\n  "a": 2\n}');
+  });
+
+  await t.test("a difference in whitespace, line endings or escapes alone is shown", async () => {
+    const rows = [
+      ['{"a":1}', '{"a": 1}', '- {"a":1}\n+ {"a": 1}'],
+      ["a", "a\n", "- a\n+ a↵"],
+      ["a\n", "a\r\n", "- a\n+ a\\u000d"],
+      ["\\u0007", "\x07", /^- 0+ +5c 75.*\n\+ 0+ +07/],
+      ["a", "a ", "- a\n+ a "],
+    ] as const;
+    for (const [i, [before, after, expected]] of rows.entries()) {
+      for (const value of [before, after]) await put(client, `diff${i}`, value);
+      await goTo(page, `#/history?key=diff${i}`);
+      await shows(page.locator(".diff .removed, .diff .added"), expected);
+    }
+    await shows(page.locator(".diff mark"), " ");
+    await screenshot(page, "whitespace");
+    await put(client, "diff4", "a ");
+    await shows(card(page, /^Changed at/), /written again with the same value/);
+    await goTo(page, "#/history?key=diff4&revision=2");
+    await shows(page.getByRole("alert"), /did not exist at revision 2/);
+  });
+
+  await t.test("a link reveals its key far down in the tree, in the order of the bytes", async () => {
+    // As text, the escape \xff sorts before the letters.
+    const names = [...Array.from({ length: 450 }, (_, i) => `p${100 + i}/x`), "\xff"];
+    await Promise.all(
+      names.map((name) => put(client, "", "", { key: Buffer.from(`pods/${name}`, "latin1") })),
+    );
+    for (const key of ["pods/p250/x", "pods/\\xff", "pods/p340/x"]) {
+      await goTo(page, `#/keys?key=${encodeURIComponent(key)}`);
+      const row = page.locator('[aria-selected="true"]').and(page.getByTitle(key, { exact: true }));
+      const box = await row.boundingBox();
+      assert.ok(box !== null && box.y > 100 && box.y < 830, `${key} is at ${box?.y}`);
+    }
+    await screenshot(page, "linked key");
+  });
+});

@@ -1,20 +1,20 @@
 // A running cluster as the console's source. Reads are serializable, so the keys can be browsed without a quorum.
 
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Span } from "../../../common/etcd-client/key-pages.ts";
+import { rangeOf, type Span } from "../../../common/etcd-client/key-pages.ts";
 import { type MethodOf, RequestError } from "../../../common/etcd-client/member-client.ts";
 import { type LeaseId, leaseId } from "../../../lib/ids.ts";
 import { codecs } from "../../../wire/codecs.ts";
 import {
   type ChildrenRequest,
   ChildrenView,
+  type KeyValue,
   type RangeRequest,
   type SearchRequest,
   type WatchRequest,
 } from "../../../wire/rpc.ts";
 import { services } from "../../../wire/services.ts";
 import { nameText } from "../accounts.ts";
-import type { Version } from "../calls.ts";
 import { CompactedError, type Source } from "../source.ts";
 import { Cluster, type ClusterOptions, hasStatus } from "./cluster.ts";
 import { Identity } from "./identity.ts";
@@ -87,12 +87,16 @@ export class ClusterSource implements Source {
     return this.#ifImplemented(services.usage.search, request, stop);
   }
 
-  /** A watch from the oldest revision has caught up when the member responds to a progress request. */
-  async *changesOf(key: Uint8Array, stop: AbortSignal): AsyncGenerator<Version> {
-    const { revision: last } = await this.range(codecs.RangeRequest.create({ key, keysOnly: true }), stop);
+  /** The watch has caught up when the member responds to a progress request. */
+  async *changesOf(span: Span, startRevision: number, stop: AbortSignal): AsyncGenerator<KeyValue> {
+    const range = rangeOf(span);
+    const { revision: last } = await this.range(
+      codecs.RangeRequest.create({ key: range.key, keysOnly: true }),
+      stop,
+    );
     const limit = AbortSignal.any([stop, AbortSignal.timeout(scanTimeoutMs)]);
-    for (let startRevision = 1; startRevision <= last; ) {
-      const value = codecs.WatchCreateRequest.create({ key, startRevision });
+    while (startRevision <= last) {
+      const value = codecs.WatchCreateRequest.create({ ...range, startRevision });
       const create: WatchRequest = { requestUnion: { case: "createRequest", value } };
       for await (const response of this.cluster.current.stream(
         services.watch.watch,
@@ -107,12 +111,7 @@ export class ClusterSource implements Source {
         for (const { kv } of events) {
           if (kv === undefined) continue;
           startRevision = kv.modRevision + 1;
-          yield {
-            revision: kv.modRevision,
-            readableAt: kv.modRevision,
-            version: kv.version,
-            bytes: kv.value.length,
-          };
+          yield kv;
         }
         const isCaughtUp = !created && events.length === 0 && (header?.revision ?? 0) >= last;
         if (isCaughtUp || startRevision > last) return;

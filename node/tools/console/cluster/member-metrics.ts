@@ -1,4 +1,4 @@
-// Reads the few figures that the charts need from a member's /metrics. etcd and etcdlike use the same names.
+// Reads the few figures that Overview needs from a member's /metrics. etcd and etcdlike use the same names.
 
 import type { IncomingMessage } from "node:http";
 import { contextOf, type MemberTls } from "../../../common/etcd-client/member-client.ts";
@@ -14,6 +14,8 @@ export interface MemberMetrics {
   readonly walSyncs: readonly (readonly [boundSeconds: number, count: number])[];
   /** etcd 3.5 has its quota only here, and not in its status. */
   readonly quotaBytes: number;
+  /** Whether the member is connected to each peer, by the peer's ID. A peer that was never connected has no entry. */
+  readonly peers: ReadonlyMap<string, boolean>;
 }
 
 /** Rejects with an Error if the member does not serve its metrics at its client URL. */
@@ -53,6 +55,12 @@ export async function fetchMetrics(
       ([bound, count]) => [bound === "+Inf" ? Number.POSITIVE_INFINITY : Number(bound), count],
     ),
     quotaBytes: samples(/^etcd_server_quota_backend_bytes() (\S+)/gm)[0]?.[1] ?? 0,
+    peers: new Map(
+      samples(/^etcd_network_active_peers\{[^}]*Remote="(\w+)"[^}]*\} (\S+)/gm).map(([id, count]) => [
+        id,
+        count > 0,
+      ]),
+    ),
   };
 }
 

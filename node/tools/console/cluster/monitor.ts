@@ -1,5 +1,6 @@
 // Asks the members for their status and metrics, and keeps the last minutes for the charts. It asks only while a page does.
 
+import { alerts } from "../../../common/alerts.ts";
 import { rangeOf } from "../../../common/etcd-client/key-pages.ts";
 import { type MemberClient, RequestError } from "../../../common/etcd-client/member-client.ts";
 import { emptyBytes } from "../../../lib/bytes.ts";
@@ -24,6 +25,8 @@ interface Probe {
   /** Empty if the member responded, even with a rejection. */
   readonly error: string;
   readonly rates: Rates | undefined;
+  /** Undefined if the member's metrics were not read, or do not name its peers. */
+  readonly peers?: MemberMetrics["peers"] | undefined;
   readonly note: string | undefined;
 }
 
@@ -60,8 +63,8 @@ export class Monitor {
       .filter(({ status }) => status?.leader && !status.isLearner)
       .map(({ client }) => client);
     this.#cluster.prefer(healthy);
-    const [readMs] = await Promise.all([
-      healthy.length > 0 ? this.#timeRead() : null,
+    const [read] = await Promise.all([
+      healthy.length > 0 ? this.#timeRead() : undefined,
       this.#listMembers(probes),
     ]);
     const members = this.#rows(probes);
@@ -71,18 +74,17 @@ export class Monitor {
     const walSyncMs = new Map(
       probes.map(({ status, rates }) => [nameOf(status?.header?.memberId), rates?.walSyncMs ?? 0]),
     );
-    this.#addSample(probes, readMs);
-    const unasked = members
-      .filter(({ status, error }) => status === undefined && error === "")
-      .map(({ name }) => name);
+    this.#addSample(probes, typeof read === "number" ? read : null);
     const notes = [
-      ...probes.flatMap(({ note }) => note ?? []),
-      ...(isUnlimited ? [] : ["Throughput and WAL latency are shown to the root role only."]),
-      ...(unasked.length > 0
-        ? [
-            `No status or load is shown for ${unasked.join(", ")}. Add the members to --endpoints, or pass --cluster.`,
-          ]
+      ...members.flatMap(uncheckedOf),
+      ...(members.length > probes.length
+        ? ["To check all members, add them to --endpoints or pass --cluster."]
         : []),
+      ...probes.flatMap(({ note }) => note ?? []),
+      ...(typeof read === "string" ? [read] : []),
+      ...(isUnlimited
+        ? []
+        : ["Peer connections, throughput and WAL latency are shown to the root role only."]),
     ];
     const revision = Math.max(0, ...probes.map(({ status }) => status?.header?.revision ?? 0));
     return {
@@ -131,6 +133,11 @@ export class Monitor {
         status: { ...status, dbSizeQuota },
         error: "",
         rates: before && ratesBetween(before, after),
+        // Behind a load balancer or proxy, the metrics can be another process's.
+        peers:
+          after.peers.size === 0 || after.peers.has(hexId(status.header?.memberId ?? 0n))
+            ? undefined
+            : after.peers,
         note: undefined,
       };
     } catch (error) {
@@ -138,7 +145,7 @@ export class Monitor {
         ...failed,
         status,
         error: "",
-        note: `The charts lack ${endpoint}, whose metrics cannot be read: ${(error as Error).message}`,
+        note: `The load, disk and peers of ${endpoint} were not checked, because its metrics cannot be read: ${(error as Error).message}`,
       };
     }
   }
@@ -156,15 +163,15 @@ export class Monitor {
     this.#members = (await list?.catch(() => undefined))?.members ?? this.#members;
   }
 
-  /** Returns null if the read fails, which leaves a gap in the chart. */
-  async #timeRead(): Promise<number | null> {
+  /** Returns the duration of a linearizable read in milliseconds, or a note that says why there is none. */
+  async #timeRead(): Promise<number | string> {
     const [span] = await this.#identity.readable({ start: emptyBytes, end: undefined });
-    if (span === undefined) return null;
+    if (span === undefined) return "Reads were not checked, because the user may read no key.";
     const request = codecs.RangeRequest.create({ key: rangeOf(span).key, countOnly: true });
     const began = performance.now();
     return this.#cluster.current.call(services.kv.range, request, this.#cluster.options.dialTimeoutMs).then(
       () => performance.now() - began,
-      () => null,
+      ({ message }: Error) => `The quorum was not confirmed by a linearizable read: ${nameText(message)}`,
     );
   }
 
@@ -173,6 +180,13 @@ export class Monitor {
     const leader = probes
       .toSorted((a, b) => (b.status?.raftTerm ?? 0) - (a.status?.raftTerm ?? 0))
       .find(({ status }) => status?.leader)?.status?.leader;
+    const namesWith = (id: bigint, isConnected: boolean) =>
+      this.#members.flatMap(({ ID, name }) => {
+        const peers = probes.find(({ status }) => status?.header?.memberId === ID)?.peers;
+        return ID !== id && peers !== undefined && (peers.get(hexId(id)) ?? false) === isConnected
+          ? [nameText(name)]
+          : [];
+      });
     const rowOf = (probe: Probe | undefined): Pick<MemberRow, "status" | "error"> => ({
       error: probe?.error ?? "",
       status: probe?.status && {
@@ -182,6 +196,8 @@ export class Monitor {
         sizeBytes: probe.status.dbSize,
         sizeInUseBytes: probe.status.dbSizeInUse,
         quotaBytes: probe.status.dbSizeQuota,
+        isNearQuota:
+          probe.status.dbSize / (probe.status.dbSizeQuota || Number.NaN) > alerts.DatabaseNearQuota.threshold,
       },
     });
     const unmatched = new Set(probes);
@@ -204,11 +220,21 @@ export class Monitor {
         name: nameText(name) || hexId(ID),
         url: nameText(clientURLs[0] ?? ""),
         role,
+        reachedBy: namesWith(ID, true),
+        missedBy: namesWith(ID, false),
         ...rowOf(probe),
       };
     });
     for (const probe of unmatched)
-      rows.push({ id: "", name: probe.client.endpoint, url: "", role: "unknown", ...rowOf(probe) });
+      rows.push({
+        id: "",
+        name: probe.client.endpoint,
+        url: "",
+        role: "unknown",
+        reachedBy: [],
+        missedBy: [],
+        ...rowOf(probe),
+      });
     return rows.sort((a, b) => a.name.localeCompare(b.name));
   }
 
@@ -234,11 +260,22 @@ export class Monitor {
   }
 }
 
+function uncheckedOf({ id, name, status, error, reachedBy }: MemberRow): string[] {
+  if (id === "" && status !== undefined)
+    return [
+      `${name} is not in the member list, or the list cannot be read, so other members may be missing here.`,
+    ];
+  if (status !== undefined || error !== "") return [];
+  const known = reachedBy.length === 0 ? "" : ` It has a peer connection to ${reachedBy.join(", ")}.`;
+  return [`The status, size and disk of ${name} were not checked.${known}`];
+}
+
 /** Takes the alarms from the members' statuses, because the Alarm request goes through the Raft log and needs a quorum. */
 function alarmsOf(probes: readonly Probe[]): { readonly memberId: bigint; readonly alarm: string }[] {
   const texts = new Set(probes.flatMap(({ status }) => status?.errors ?? []));
   return [...texts].flatMap((text) => {
-    const [, id, alarm] = /memberID:\s*(\d+)\s+alarm:\s*(\w+)/.exec(text) ?? [];
-    return id === undefined || alarm === undefined ? [] : [{ memberId: BigInt(id), alarm }];
+    // Member ID 0 is left out of the text.
+    const [, id = "0", alarm] = /(?:memberID:\s*(\d+)\s+)?alarm:\s*(\w+)/.exec(text) ?? [];
+    return alarm === undefined ? [] : [{ memberId: BigInt(id), alarm }];
   });
 }

@@ -7,6 +7,7 @@
 import { formatDuration } from "../../../lib/text/duration.ts";
 import { stringOfBytes } from "../../../lib/text/go-string.ts";
 import { Reader, wireBytes, wireVarint } from "../../../wire/reader.ts";
+import { exactNumber, parseExact } from "../exact-json.ts";
 import schema from "./schema.json" with { type: "json" };
 
 type Fields = Record<string, unknown>;
@@ -112,15 +113,13 @@ function jsonOf(raw: Uint8Array | bigint, type: string, depth: number): unknown 
       return fields["type"] === 1 ? fields["strVal"] : fields["intVal"];
     case "meta.v1.FieldsV1":
     case "runtime.RawExtension":
-      return raw.length === 0 ? null : JSON.parse(stringOfBytes(bytesFields(raw)(1)) || "null");
+      return raw.length === 0 ? null : parseExact(stringOfBytes(bytesFields(raw)(1)) || "null");
     default:
       // A list of strings that is a map's value has a message around it.
       return type.endsWith(".ExtraValue") ? (fields["items"] ?? []) : fields;
   }
 }
 
-/** JSON.stringify writes the result with all its digits. */
 function exactInteger(value: bigint): unknown {
-  const { rawJSON } = JSON as unknown as { rawJSON(text: string): unknown };
-  return Number.isSafeInteger(Number(value)) ? Number(value) : rawJSON(String(value));
+  return Number.isSafeInteger(Number(value)) ? Number(value) : exactNumber(String(value));
 }

@@ -14,14 +14,27 @@ import { UsagePage } from "./pages/usage.tsx";
 import { UsersPage } from "./pages/users.tsx";
 import { Dialog } from "./parts/dialog.tsx";
 import { Icon } from "./parts/icon.tsx";
-import { Badge, Empty, Notice, Shown } from "./parts/layout.tsx";
-import { linkTo, type PageName, type Place, useRoute } from "./route.ts";
+import { Badge, CopyButton, Empty, Notice, Shown } from "./parts/layout.tsx";
+import {
+  leaveQuestion,
+  linkTo,
+  type PageName,
+  type Place,
+  separator,
+  setSeparator,
+  useRoute,
+} from "./route.ts";
 
-const pages: readonly { name: PageName; title: string; Page: ComponentType<{ place: Place }> }[] = [
+const pages: readonly {
+  name: PageName;
+  title: string;
+  Page: ComponentType<{ place: Place }>;
+  hasTree?: true;
+}[] = [
   { name: "overview", title: "Overview", Page: OverviewPage },
-  { name: "keys", title: "Keys", Page: KeysPage },
-  { name: "history", title: "History", Page: HistoryPage },
-  { name: "usage", title: "Usage", Page: UsagePage },
+  { name: "keys", title: "Keys", Page: KeysPage, hasTree: true },
+  { name: "history", title: "History", Page: HistoryPage, hasTree: true },
+  { name: "usage", title: "Usage", Page: UsagePage, hasTree: true },
   { name: "leases", title: "Leases", Page: LeasesPage },
   { name: "users", title: "Users", Page: UsersPage },
 ];
@@ -51,7 +64,8 @@ function toggleTheme(): void {
 export function App() {
   const [denied, setDenied] = useState<Unauthorized | undefined>(undefined);
   useLayoutEffect(() => {
-    whenUnauthorized(setDenied);
+    // The login form would replace an editor with its unsaved text.
+    whenUnauthorized((reason) => leaveQuestion === undefined && setDenied(reason));
     document.documentElement.dataset["theme"] = localStorage.getItem(themeItem) ?? "";
   }, []);
   return denied === undefined ? <Admitted /> : <Login denied={denied} onDone={() => setDenied(undefined)} />;
@@ -83,7 +97,6 @@ function Frame() {
   const { page, place } = useRoute();
   const current = pages.find(({ name }) => name === page);
   const [showsHelp, setShowsHelp] = useState(false);
-  const [copiedHash, setCopiedHash] = useState<string | undefined>(undefined);
   const action = useAction();
   useEffect(() => {
     document.title = `${current?.title ?? "Not found"} · etcdlike console`;
@@ -103,10 +116,6 @@ function Frame() {
     addEventListener("keydown", onKey);
     return () => removeEventListener("keydown", onKey);
   }, []);
-  const copyLink = async () => {
-    await navigator.clipboard.writeText(location.origin + location.pathname + location.hash);
-    setCopiedHash(location.hash);
-  };
   return (
     <div class="frame">
       <nav aria-label="Pages">
@@ -140,13 +149,25 @@ function Frame() {
           <Badge>{about.kind}</Badge>
           {about.user !== "" && <Badge>user {about.user}</Badge>}
           {about.allowsWrites ? <Badge tone="warning">writes allowed</Badge> : <Badge>read-only</Badge>}
-          <button
-            type="button"
+          {current?.hasTree && (
+            <label class="check">
+              Separator
+              <input
+                class="key separator"
+                defaultValue={separator}
+                maxLength={1}
+                title="The punctuation mark at which keys are split into prefixes"
+                onFocus={({ currentTarget }) => currentTarget.select()}
+                onInput={({ currentTarget }) => setSeparator(currentTarget.value, current.name, place)}
+                onBlur={({ currentTarget }) => Object.assign(currentTarget, { value: separator })}
+              />
+            </label>
+          )}
+          <CopyButton
+            noun="Link"
             title="The link does not contain your token"
-            onClick={() => action.run(copyLink)}
-          >
-            {copiedHash === location.hash ? "Link copied" : "Copy link"}
-          </button>
+            textOf={() => location.origin + location.pathname + linkTo(current?.name ?? "overview", place)}
+          />
           {about.hasLogin && (
             <button type="button" onClick={() => action.run(() => logOut().then(() => location.reload()))}>
               Log out
@@ -154,7 +175,11 @@ function Frame() {
           )}
         </header>
         {action.error && <Notice tone="critical">{action.error}</Notice>}
-        {current === undefined ? <Empty title="There is no such page" /> : <current.Page place={place} />}
+        {current === undefined ? (
+          <Empty title="There is no such page" />
+        ) : (
+          <current.Page key={separator} place={place} />
+        )}
       </main>
       {showsHelp && (
         <Dialog title="Keyboard shortcuts" onClose={() => setShowsHelp(false)}>

@@ -78,6 +78,13 @@ export function usePoll<Name extends "overview" | "top">(name: Name): Loaded<Res
   return useLoad(name, (options) => call(name, {}, options), useInterval(2_000), 0);
 }
 
+/** Returns the times of revisions as far as they are known. They load separately, because they need a quorum. */
+export function useTimes(revisions: readonly number[]): ResultOf<"times"> {
+  return (
+    useCall("times", { revisions: useAbout().kind === "etcdlike" ? revisions.slice(0, 100) : [] }).data ?? {}
+  );
+}
+
 function useIsVisible(): boolean {
   const [isVisible, setIsVisible] = useState(!document.hidden);
   useEffect(() => {

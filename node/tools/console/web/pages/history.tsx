@@ -1,18 +1,32 @@
-// A key's versions with their differences, or a prefix as it was at a revision.
+// A key's versions with their differences, a prefix's recent changes, or a prefix as it was at a revision.
 
 import { useState } from "preact/hooks";
 import type { Version, Versions } from "../../calls.ts";
 import { call } from "../api.ts";
-import { bytesText } from "../format.ts";
-import { useAbout, useAction, useFollow, useLoad } from "../hooks.ts";
+import { bytesText, prefixesOf, timeText } from "../format.ts";
+import { useAbout, useAction, useFollow, useLoad, useTimes } from "../hooks.ts";
 import { Diff } from "../parts/diff.tsx";
 import { KeyTree } from "../parts/key-tree.tsx";
-import { Card, Empty, Notice, Shown, submitted } from "../parts/layout.tsx";
-import { UndoDialog } from "../parts/undo.tsx";
+import { Card, Empty, Notice, Shown, scrollTo, submitted } from "../parts/layout.tsx";
+import { RecentChanges } from "../parts/recent-changes.tsx";
+import { type Undo, UndoDialog } from "../parts/undo.tsx";
 import { ValuePane } from "../parts/value.tsx";
 import { goTo, linkTo, type Place } from "../route.ts";
 
+type OnUndo = (undo: Undo) => void;
+
 export function HistoryPage({ place }: { readonly place: Place }) {
+  // The dialog keeps its own target, so that neither a live update nor a navigation changes it.
+  const [undo, setUndo] = useState<Undo | undefined>(undefined);
+  return (
+    <>
+      <History place={place} onUndo={setUndo} />
+      {undo && <UndoDialog undo={undo} onClose={() => setUndo(undefined)} />}
+    </>
+  );
+}
+
+function History({ place, onUndo }: { readonly place: Place; readonly onUndo: OnUndo }) {
   const { key, prefix, revision } = place;
   const tabs = (
     <div class="segments">
@@ -20,14 +34,15 @@ export function HistoryPage({ place }: { readonly place: Place }) {
         A key
       </a>
       <a
-        href={linkTo("history", { prefix: prefix ?? key?.replace(/[^/]*$/, "") ?? "", revision })}
+        href={linkTo("history", { prefix: prefix ?? prefixesOf(key ?? "").at(-1) ?? "", revision })}
         aria-current={prefix !== undefined}
       >
         A prefix
       </a>
     </div>
   );
-  if (prefix !== undefined) return <PrefixHistory tabs={tabs} place={place} prefix={prefix} />;
+  if (prefix !== undefined)
+    return <PrefixHistory tabs={tabs} place={place} prefix={prefix} onUndo={onUndo} />;
   return (
     <>
       <form class="toolbar" onSubmit={submitted((field) => goTo("history", { key: field("key") }))}>
@@ -52,7 +67,7 @@ export function HistoryPage({ place }: { readonly place: Place }) {
           </Empty>
         </div>
       ) : (
-        <KeyHistory key={key} name={key} revision={revision} />
+        <KeyHistory key={key} name={key} revision={revision} onUndo={onUndo} />
       )}
     </>
   );
@@ -68,7 +83,9 @@ const endings: Readonly<Record<Versions["end"], string>> = {
 function KeyHistory({
   name: key,
   revision,
+  onUndo,
 }: {
+  readonly onUndo: OnUndo;
   readonly name: string;
   readonly revision: number | undefined;
 }) {
@@ -80,18 +97,33 @@ function KeyHistory({
       const found = from === "all" ? undefined : await call("versions", { key, revision: from }, { stop });
       return found === undefined || found.end === "missing" ? call("changes", { key }, { stop }) : found;
     },
-    useFollow(key, false, from === 0),
+    useFollow(key, false, from === 0 || from === "all"),
   );
   const linked = useLoad(String(revision), async ({ stop }) => {
-    if (revision === undefined || listed.data?.items.some((one) => one.revision === revision)) return null;
-    return (await call("versions", { key, revision }, { stop })).items[0] ?? null;
+    if (revision === undefined) return undefined;
+    const at = ({ items }: Versions) => items.find((one) => one.revision <= revision);
+    const found =
+      listed.data?.items.find((one) => one.revision === revision) ??
+      at(await call("versions", { key, revision }, { stop })) ??
+      at(await call("changes", { key }, { stop }));
+    if (found === undefined)
+      throw new Error(`The key did not exist at revision ${revision}, or that revision has been compacted.`);
+    return found;
   });
+  const times = useTimes(listed.data?.items.map((one) => one.revision) ?? []);
+  const { allowsWrites } = useAbout();
+  const restore = ({ version, revision, readableAt }: Version) =>
+    onUndo({
+      prefix: key,
+      isKey: true,
+      ...(version === 0 ? { revision: revision - 1 } : { revision: readableAt, shownRevision: revision }),
+    });
   return (
     <Shown of={listed}>
       {({ items, end }) => {
-        const selected: Version | undefined =
-          items.find((one) => one.revision === revision) ?? linked.data ?? items[0];
-        if (selected === undefined)
+        const selected =
+          revision === undefined ? items[0] : (items.find((one) => one.revision === revision) ?? linked.data);
+        if (items.length === 0)
           return (
             <div class="card">
               <Empty title="No history">{endings[end]}</Empty>
@@ -110,9 +142,13 @@ function KeyHistory({
                   <a
                     key={one.revision}
                     href={linkTo("history", { key, revision: one.revision })}
-                    aria-current={one === selected}
+                    ref={one.revision === revision ? scrollTo : null}
+                    aria-current={one.revision === selected?.revision}
                   >
-                    <span>Revision {one.revision}</span>
+                    <div class="lines">
+                      <span>Revision {one.revision}</span>
+                      <small>{timeText(times[one.revision])}</small>
+                    </div>
                     <small>
                       {one.version === 0 ? "deleted" : `version ${one.version} · ${bytesText(one.bytes)}`}
                     </small>
@@ -135,7 +171,19 @@ function KeyHistory({
                 )}
               </div>
             </Card>
-            <Diff key={selected.revision} name={key} version={selected} />
+            {selected === undefined ? (
+              <div class="card">
+                <Shown of={linked}>{() => null}</Shown>
+              </div>
+            ) : (
+              <Diff key={selected.revision} name={key} version={selected}>
+                {allowsWrites && (
+                  <button type="button" onClick={() => restore(selected)}>
+                    {selected.version === 0 ? "Restore the deleted value" : "Restore this version"}
+                  </button>
+                )}
+              </Diff>
+            )}
           </div>
         );
       }}
@@ -147,14 +195,15 @@ function PrefixHistory({
   tabs,
   place: { key, revision },
   prefix,
+  onUndo,
 }: {
+  readonly onUndo: OnUndo;
   readonly tabs: preact.JSX.Element;
   readonly place: Place;
   readonly prefix: string;
 }) {
-  const { kind } = useAbout();
+  const { kind, allowsWrites } = useAbout();
   const action = useAction();
-  const [isUndoing, setIsUndoing] = useState(false);
   const show = submitted((field) =>
     action.run(async () => {
       const time = field("time");
@@ -162,11 +211,18 @@ function PrefixHistory({
         time === ""
           ? Number(field("revision"))
           : await call("revisionAt", { timeMs: new Date(time).getTime() });
-      if (at === 0)
+      const isUndo = field("intent") === "undo";
+      if (at === 0 && isUndo)
         throw new Error(kind === "etcdlike" ? "Enter a revision or a time." : "Enter a revision.");
-      goTo("history", { prefix: field("prefix"), revision: at });
+      goTo("history", { prefix: field("prefix"), revision: at || undefined });
+      if (isUndo) onUndo({ prefix: field("prefix"), revision: at });
     }),
   );
+  // The form has either a revision or a time.
+  const clearing = (name: string) => (event: Event) => {
+    const other = (event.currentTarget as HTMLInputElement).form?.elements.namedItem(name);
+    if (other instanceof HTMLInputElement) other.value = "";
+  };
   return (
     <>
       <form class="toolbar" key={`${revision} ${prefix}`} onSubmit={show}>
@@ -186,30 +242,26 @@ function PrefixHistory({
           defaultValue={revision?.toString()}
           aria-label="Revision"
           placeholder="Revision"
+          onInput={clearing("time")}
         />
         {kind === "etcdlike" && (
           <label class="check">
             or time
-            <input name="time" type="datetime-local" step={1} />
+            <input name="time" type="datetime-local" step={1} onInput={clearing("revision")} />
           </label>
         )}
         <button type="submit" class="primary" disabled={action.isBusy}>
           Show
         </button>
-        {revision !== undefined && kind !== "snapshot" && (
-          <button type="button" onClick={() => setIsUndoing(true)}>
+        {kind !== "snapshot" && (
+          <button type="submit" name="intent" value="undo" disabled={action.isBusy}>
             Preview undo
           </button>
         )}
       </form>
       {action.error && <Notice tone="critical">{action.error}</Notice>}
       {revision === undefined ? (
-        <div class="card">
-          <Empty title="Choose a revision">
-            You will see the keys as they were then.
-            {kind === "etcd" && " Looking up a revision by time needs an etcdlike server."}
-          </Empty>
-        </div>
+        <RecentChanges key={prefix} prefix={prefix} />
       ) : (
         <div class="split" key={`${revision} ${prefix}`}>
           <Card title={`Keys at revision ${revision}`}>
@@ -226,12 +278,15 @@ function PrefixHistory({
               <Empty title="Select a key" />
             </div>
           ) : (
-            <ValuePane key={key} name={key} revision={revision} tick={0} />
+            <ValuePane key={key} name={key} revision={revision} tick={0}>
+              {allowsWrites && (
+                <button type="button" onClick={() => onUndo({ prefix: key, isKey: true, revision })}>
+                  Restore this version
+                </button>
+              )}
+            </ValuePane>
           )}
         </div>
-      )}
-      {isUndoing && revision !== undefined && (
-        <UndoDialog prefix={prefix} revision={revision} onClose={() => setIsUndoing(false)} />
       )}
     </>
   );

@@ -5,7 +5,7 @@ import { countText } from "../format.ts";
 import { useAbout, useCall, useFollow } from "../hooks.ts";
 import { DeleteDialog, EditDialog } from "../parts/edit.tsx";
 import { KeyTree } from "../parts/key-tree.tsx";
-import { Empty, Path, Shown, submitted } from "../parts/layout.tsx";
+import { Empty, Path, Shown, scrollTo, submitted } from "../parts/layout.tsx";
 import { ValuePane } from "../parts/value.tsx";
 import { goTo, linkTo, type Place } from "../route.ts";
 
@@ -63,7 +63,7 @@ export function KeysPage({ place: { key, prefix, search } }: { readonly place: P
             <a href={linkTo("keys", { key })} class="more">
               Back to the tree
             </a>
-            <Matches key={search} search={search} start="" selected={key} hasEarlier={false} />
+            <Matches key={search} search={search} start="" selected={key} tick={tick} hasEarlier={false} />
           </div>
         )}
       </section>
@@ -87,11 +87,12 @@ interface MatchesProps {
   readonly search: string;
   readonly start: string;
   readonly selected: string | undefined;
+  readonly tick: number;
   readonly hasEarlier: boolean;
 }
 
-function Matches({ search, start, selected, hasEarlier }: MatchesProps) {
-  const found = useCall("search", { pattern: search, start });
+function Matches({ search, start, selected, tick, hasEarlier }: MatchesProps) {
+  const found = useCall("search", { pattern: search, start }, tick);
   const [showsMore, setShowsMore] = useState(false);
   return (
     <Shown of={found}>
@@ -100,6 +101,7 @@ function Matches({ search, start, selected, hasEarlier }: MatchesProps) {
           {items.map((key) => (
             <a
               key={key}
+              ref={key === selected ? scrollTo : null}
               href={linkTo("keys", { search, key })}
               title={key.slice(0, 500)}
               aria-current={key === selected}
@@ -117,6 +119,7 @@ function Matches({ search, start, selected, hasEarlier }: MatchesProps) {
               search={search}
               start={next}
               selected={selected}
+              tick={tick}
               hasEarlier={hasEarlier || items.length > 0}
             />
           )}
@@ -164,12 +167,12 @@ function PrefixPane({
       </div>
       <Shown of={counted}>
         {({ count }) => (
-          <Empty title={countText(count, "key")}>Select one in the tree to see its value.</Empty>
+          <Empty title={countText(count, "key")}>
+            Select one in the tree to see its value. History lists the recent changes.
+          </Empty>
         )}
       </Shown>
-      {isDeleting && (
-        <DeleteDialog name={prefix} isPrefix onClose={() => setIsDeleting(false)} onDone={onDone} />
-      )}
+      {isDeleting && <DeleteDialog name={prefix} onClose={() => setIsDeleting(false)} onDone={onDone} />}
     </section>
   );
 }

@@ -2,7 +2,7 @@
 
 import { useState } from "preact/hooks";
 import type { MemberRow, Overview } from "../../calls.ts";
-import { bytesText, numberText } from "../format.ts";
+import { bytesText, numberText, timeText } from "../format.ts";
 import { useAbout, usePoll } from "../hooks.ts";
 import { Chart } from "../parts/chart.tsx";
 import { Badge, Bar, Card, Notice, Shown, Table } from "../parts/layout.tsx";
@@ -33,17 +33,29 @@ export function OverviewPage() {
               </button>
             </Notice>
           ))}
-          {data.problems.length === 0 &&
-            data.members.some(({ status }) => status?.hasLeader) &&
-            overview.error === undefined && (
-              <Notice tone="good">The cluster has a leader, and no problem was found.</Notice>
-            )}
+          {isLive && data.problems.length + data.notes.length === 0 && overview.error === undefined && (
+            <Notice tone="good">
+              <span>All members respond and have a leader, and no problem was found.</span>
+              <small>{timeText(data.samples.at(-1)?.timeMs)}</small>
+            </Notice>
+          )}
+          {data.notes.length > 0 && (
+            <Notice>
+              <div class="lines">
+                {isLive && <b>Not everything was checked.</b>}
+                {data.notes.map((note) => (
+                  <span key={note}>{note}</span>
+                ))}
+              </div>
+            </Notice>
+          )}
           <Figures overview={data} isLive={isLive} />
           <Card title="Members">
             {isLive ? (
               <Table
                 headings={[
                   "Name",
+                  "ID",
                   "Role",
                   "Client URL",
                   "Version",
@@ -71,9 +83,6 @@ export function OverviewPage() {
               </Card>
             </div>
           )}
-          {data.notes.map((note) => (
-            <Notice key={note}>{note}</Notice>
-          ))}
           {runbook !== undefined && <Runbook name={runbook} onClose={() => setRunbook(undefined)} />}
         </>
       )}
@@ -90,9 +99,14 @@ function Figures({
 }) {
   const statuses = members.flatMap(({ status }) => status ?? []);
   const [largest] = statuses.toSorted((a, b) => b.sizeBytes - a.sizeBytes);
-  const askedCount = statuses.length + members.filter(({ error }) => error !== "").length;
+  const uncheckedCount = members.filter(({ status, error }) => status === undefined && error === "").length;
   const live = {
-    "Members responding": askedCount === 0 ? "–" : `${statuses.length} of ${askedCount}`,
+    "Members responding": (
+      <>
+        {statuses.length} of {members.length}{" "}
+        {uncheckedCount > 0 && <small>{uncheckedCount} not checked</small>}
+      </>
+    ),
     Leader: members.find(({ role }) => role === "leader")?.name ?? "–",
     Database:
       largest === undefined ? (
@@ -121,20 +135,21 @@ function Figures({
   );
 }
 
-function cellsOf({ id, name, url, role, status, error }: MemberRow) {
+function cellsOf(
+  { id, name, url, role, status, error, reachedBy, missedBy }: MemberRow,
+  _: number,
+  all: readonly MemberRow[],
+) {
+  const isUnasked = status === undefined && error === "";
+  const fault = error !== "" ? "not responding" : isUnasked && missedBy.length > 0 && "unreachable";
   const first = [
-    <b key="name" title={id && `ID ${id}`}>
-      {name}
-    </b>,
-    error !== "" ? (
-      <Badge key="role" tone="critical">
-        not responding
-      </Badge>
-    ) : (
-      <Badge key="role" tone={role === "leader" ? "accent" : "neutral"}>
-        {role}
-      </Badge>
-    ),
+    <b key="name">{name}</b>,
+    <span key="id" class="key whole">
+      {id}
+    </span>,
+    <Badge key="role" tone={fault ? "critical" : role === "leader" ? "accent" : "neutral"}>
+      {fault || (isUnasked && role === "follower" && reachedBy.length === 0 ? "not checked" : role)}
+    </Badge>,
     <span key="url" class="key whole">
       {url}
     </span>,
@@ -144,11 +159,11 @@ function cellsOf({ id, name, url, role, status, error }: MemberRow) {
   return [
     ...first,
     status.version,
-    numberText(status.lag),
+    all.some((one) => one.role === "leader" && one.status) ? numberText(status.lag) : "–",
     <span key="size" class="measured">
       <Bar
         shares={[sizeInUseBytes / quotaBytes, (sizeBytes - sizeInUseBytes) / quotaBytes]}
-        tone={sizeBytes > 0.85 * quotaBytes ? "critical" : "accent"}
+        tone={status.isNearQuota ? "critical" : "accent"}
       />
       {bytesText(sizeBytes)}
     </span>,

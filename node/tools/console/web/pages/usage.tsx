@@ -6,7 +6,7 @@ import { bytesText, countText, numberText, secondsText } from "../format.ts";
 import { useAbout, useCall, usePoll } from "../hooks.ts";
 import { Bar, Card, Empty, KeyLink, Notice, Path, Shown, Table } from "../parts/layout.tsx";
 import { branching, sizeOf, Treemap } from "../parts/treemap.tsx";
-import { linkTo, type Place } from "../route.ts";
+import { linkTo, type Place, separator } from "../route.ts";
 
 const rowsMax = 10;
 
@@ -29,7 +29,7 @@ export function UsagePage({ place: { prefix = "" } }: { readonly place: Place })
 }
 
 function Sizes({ prefix }: { readonly prefix: string }) {
-  const usage = useCall("usage", { prefix });
+  const usage = useCall("usage", { prefix, separator });
   const { data } = usage;
   return (
     <>
@@ -124,7 +124,7 @@ function TopLists({ top }: { readonly top: Top }) {
     numberText(writeCount),
     bytesText(bytes),
   ];
-  const none = "There were no requests.";
+  const none = "No request was counted.";
   return (
     <>
       {top.missing.map(({ endpoint, isSupported }) => (
@@ -136,7 +136,12 @@ function TopLists({ top }: { readonly top: Top }) {
           .
         </Notice>
       ))}
-
+      {top.unaskedCount > 0 && (
+        <Notice tone="warning">
+          The traffic and watchers of {countText(top.unaskedCount, "member")} are missing. Add all members to
+          --endpoints, or pass --cluster.
+        </Notice>
+      )}
       <List
         title="Busiest clients"
         aside={aside}
@@ -175,7 +180,7 @@ function TopLists({ top }: { readonly top: Top }) {
       <List
         title="Slow watchers"
         aside={aside}
-        none="All watchers have kept up."
+        none="No slow watcher was seen."
         headings={["Client", "Key", ">Revisions behind"]}
         rows={top.slowWatchers.map((one) => [
           one.client,

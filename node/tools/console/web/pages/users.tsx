@@ -1,12 +1,12 @@
 // Users with their roles, and roles with their key ranges.
 
 import type { Role } from "../../calls.ts";
-import { useCall } from "../hooks.ts";
+import { useCall, useInterval } from "../hooks.ts";
 import { Badge, Card, Empty, Notice, Shown, Table } from "../parts/layout.tsx";
 
 export function UsersPage() {
   return (
-    <Shown of={useCall("accounts", {})}>
+    <Shown of={useCall("accounts", {}, useInterval(5_000))}>
       {({ isEnabled, isOwnOnly, isTruncated, users, roles }) => (
         <>
           {!isEnabled && (

@@ -2,21 +2,35 @@
 
 import type { ComponentChildren } from "preact";
 import { useLayoutEffect, useRef } from "preact/hooks";
+import { mayLeave, useLeaveQuestion } from "../route.ts";
 
 interface Props {
   readonly title: string;
+  /** If set, the user must confirm this before the dialog closes or the page is left. */
+  readonly question?: string | undefined;
   readonly onClose: () => void;
   readonly children: ComponentChildren;
 }
 
-export function Dialog({ title, onClose, children }: Props) {
+export function Dialog({ title, question, onClose, children }: Props) {
   const dialog = useRef<HTMLDialogElement>(null);
   useLayoutEffect(() => dialog.current?.showModal(), []);
+  useLeaveQuestion(question);
+  // A page cannot always prevent Escape from closing a dialog, so it is opened again instead.
+  const closed = () => (mayLeave() ? onClose() : dialog.current?.showModal());
+  const cancelled = (event: Event) => {
+    if (question === undefined || !event.cancelable) return;
+    event.preventDefault();
+    if (mayLeave()) onClose();
+  };
   return (
-    <dialog ref={dialog} aria-label={title} onClose={onClose}>
+    <dialog ref={dialog} aria-label={title} onClose={closed} onCancel={cancelled}>
       <div class="card-head">
         <h2>{title}</h2>
-        <button type="button" onClick={() => dialog.current?.close()}>
+        <button
+          type="button"
+          onClick={(event) => (question === undefined ? dialog.current?.close() : cancelled(event))}
+        >
           Close
         </button>
       </div>

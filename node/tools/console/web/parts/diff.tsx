@@ -1,13 +1,14 @@
 // Shows how a version of a key differs from the one before it.
 
 import { diffLines } from "diff";
+import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
-import type { Version } from "../../calls.ts";
+import type { Format, Value, Version } from "../../calls.ts";
 import { call } from "../api.ts";
 import { countText } from "../format.ts";
 import { useLoad } from "../hooks.ts";
-import { Card, Empty, Notice, Shown } from "./layout.tsx";
-import { RevealButton } from "./value.tsx";
+import { Card, Empty, marked, Notice, Shown } from "./layout.tsx";
+import { Formats, RevealButton } from "./value.tsx";
 
 const contextLines = 4;
 const diffMs = 1_000;
@@ -17,46 +18,67 @@ interface Part {
   readonly text: string;
 }
 
-export function Diff({ name: key, version }: { readonly name: string; readonly version: Version }) {
+interface Comparison {
+  readonly parts: readonly Part[];
+  /** Why the earlier version could not be read. */
+  readonly note: string | undefined;
+  readonly shown: Value | null;
+  readonly hasSecret: boolean;
+  readonly isTruncated: boolean;
+  /** True if a lack of differences means that the bytes are equal. */
+  readonly isIdentical: boolean;
+}
+
+interface Props {
+  readonly name: string;
+  readonly version: Version;
+  /** Further buttons. */
+  readonly children: ComponentChildren;
+}
+
+export function Diff({ name: key, version, children }: Props) {
   const [reveal, setReveal] = useState(false);
-  const loaded = useLoad(JSON.stringify([key, version.revision, reveal]), async ({ stop }) => {
-    const after = await call(
-      "value",
-      { key, revision: version.readableAt, format: "auto", reveal },
-      { stop },
-    );
-    const request = { key, revision: version.revision - 1, format: after?.format ?? "auto", reveal } as const;
-    // The earlier version may have been compacted.
-    const before =
-      version.version === 1 ? null : await call("value", request, { stop }).catch((error: Error) => error);
-    const [older, note] = before instanceof Error ? [null, before.message] : [before, undefined];
-    const parts =
-      note === undefined
-        ? partsOf(older?.text ?? "", after?.text ?? "")
-        : [{ kind: "same", text: after?.text ?? "" }];
-    const hasSecret = [older, after].some((value) => value !== null && value.secret !== "none");
-    return { parts, note, hasSecret, isTruncated: older?.isTruncated || after?.isTruncated };
-  });
+  const [format, setFormat] = useState<Format | "auto">("auto");
+  const loaded = useLoad(JSON.stringify([reveal, format]), ({ stop }) =>
+    compared(version, format, (revision, format) =>
+      call("value", { key, revision, format, reveal }, { stop }),
+    ),
+  );
   const what = version.version === 0 ? "Deleted" : version.version === 1 ? "Created" : "Changed";
+  const { shown, hasSecret } = loaded.data ?? {};
   return (
     <Card
       title={`${what} at revision ${version.revision}`}
-      aside={loaded.data?.hasSecret && <RevealButton isRevealed={reveal} onChange={setReveal} />}
+      aside={
+        <>
+          {shown && <Formats formats={shown.formats} format={shown.format} onChange={setFormat} />}
+          {hasSecret && <RevealButton isRevealed={reveal} onChange={setReveal} />}
+          {children}
+        </>
+      }
     >
       <Shown of={loaded}>
-        {({ parts, note, hasSecret, isTruncated }) => (
+        {({ parts, note, isTruncated, isIdentical }) => (
           <>
             {note && <Notice>There is nothing to compare with. {note}</Notice>}
             {isTruncated && <Notice>Only the start of the value is compared.</Notice>}
-            {note === undefined && !parts.some(({ kind }) => kind === "added" || kind === "removed") ? (
-              <Empty title="No visible difference">
+            {parts.length === 0 ? (
+              <Empty title="The value is empty" />
+            ) : note === undefined && !parts.some(({ kind }) => kind === "added" || kind === "removed") ? (
+              <Empty
+                title={
+                  isIdentical
+                    ? "The key was written again with the same value"
+                    : "No difference in this format"
+                }
+              >
                 {hasSecret && !reveal && "The Secret's data is masked."}
               </Empty>
             ) : (
               <pre class="diff">
                 {parts.map(({ kind, text }, i) => (
                   <span key={i} class={kind}>
-                    {text}
+                    {kind === "same" ? text : marked(text)}
                   </span>
                 ))}
               </pre>
@@ -68,9 +90,47 @@ export function Diff({ name: key, version }: { readonly name: string; readonly v
   );
 }
 
+/** With "auto", this goes on to more literal formats until one shows a difference, such as in the whitespace of JSON. */
+async function compared(
+  version: Version,
+  wanted: Format | "auto",
+  read: (revision: number, format: Format | "auto") => Promise<Value | null>,
+  fallbacks: readonly Format[] = wanted === "auto" ? ["json", "text", "hex"] : [],
+): Promise<Comparison> {
+  const after = await read(version.readableAt, wanted);
+  // The earlier version may have been compacted.
+  const earlier =
+    version.version === 1
+      ? null
+      : await read(version.revision - 1, after?.format ?? wanted).catch((error: Error) => error);
+  const [before, note] = earlier instanceof Error ? [null, earlier.message] : [earlier, undefined];
+  const values = [before, after].filter((value) => value !== null);
+  const endingsDiffer = new Set(values.map(({ editFormat }) => editFormat === "crlf")).size > 1;
+  const [older = "", newer = ""] = [before, after].map((value) =>
+    endingsDiffer && value?.editFormat === "crlf" && value.format === "text"
+      ? value.text.replaceAll("\n", "\\u000d\n")
+      : value?.text,
+  );
+  const [next, ...rest] = fallbacks;
+  const hidesChange =
+    older === newer || before?.format !== after?.format || (endingsDiffer && wanted !== "text");
+  if (values.length === 2 && hidesChange && next !== undefined) return compared(version, next, read, rest);
+  const isTruncated = values.some((value) => value.isTruncated);
+  return {
+    parts: note === undefined ? partsOf(older, newer) : [{ kind: "same", text: newer }],
+    note,
+    shown: after ?? before,
+    hasSecret: values.some(({ secret }) => secret !== "none"),
+    isTruncated,
+    isIdentical: !isTruncated && values.every(({ format }) => format === "hex"),
+  };
+}
+
 /** Each line starts with "+", "-" or a space. Values that take too long to compare count as replaced. */
 function partsOf(before: string, after: string): Part[] {
-  const ended = (text: string) => (text === "" || text.endsWith("\n") ? text : `${text}\n`);
+  // The final newline is shown if only one of the values has it.
+  const end = before !== "" && after !== "" && before.endsWith("\n") !== after.endsWith("\n") ? "↵\n" : "\n";
+  const ended = (text: string) => (text.endsWith("\n") ? text.slice(0, -1) + end : text && `${text}\n`);
   const changes = diffLines(ended(before), ended(after), { timeout: diffMs }) ?? [
     { value: ended(before), added: false, removed: true },
     { value: ended(after), added: true, removed: false },
@@ -79,7 +139,7 @@ function partsOf(before: string, after: string): Part[] {
     const lines = value
       .split("\n")
       .slice(0, -1)
-      .map((line) => `${added ? "+" : removed ? "-" : " "} ${line}`);
+      .map((line) => `${added ? "+" : removed ? "-" : " "}${line && ` ${line}`}`);
     const kind = added ? "added" : removed ? "removed" : "same";
     const hidden = lines.length - 2 * contextLines;
     if (kind !== "same" || hidden < 3) return [{ kind, text: lines.join("\n") }];

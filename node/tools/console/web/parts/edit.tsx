@@ -1,13 +1,13 @@
 // The dialogs that create, edit and delete keys. The server makes each write conditional on what the dialog showed.
 
 import { useState } from "preact/hooks";
-import type { Value } from "../../calls.ts";
+import type { Editable, EditFormat } from "../../calls.ts";
 import { call } from "../api.ts";
 import { countText } from "../format.ts";
 import { useAction, useCall, useLoad } from "../hooks.ts";
 import { goTo } from "../route.ts";
 import { Dialog } from "./dialog.tsx";
-import { Notice, Shown, submitted } from "./layout.tsx";
+import { Notice, Scope, Shown, submitted } from "./layout.tsx";
 
 interface Props {
   /** The key. For a new key, this is the text that its field starts with. */
@@ -16,56 +16,83 @@ interface Props {
   readonly onDone: () => void;
 }
 
-/** Without `value`, the dialog creates a key. */
-export function EditDialog({ name, value, onClose, onDone }: Props & { readonly value?: Value }) {
-  const [format, setFormat] = useState(value?.editFormat ?? "text");
-  const original = useLoad(name, async ({ stop }) => {
-    if (value === undefined) return "";
-    const base64 = await call(
-      "download",
-      { key: name, revision: 0, reveal: value.secret === "revealed" },
-      { stop },
-    );
-    const bytes = Uint8Array.from(atob(base64), (character) => character.charCodeAt(0));
-    if (value.editFormat === "text") return new TextDecoder("utf-8", { ignoreBOM: true }).decode(bytes);
-    return Array.from(
-      bytes,
-      (byte, i) => byte.toString(16).padStart(2, "0") + (i % 16 === 15 ? "\n" : " "),
-    ).join("");
-  });
-  const action = useAction();
-  const save = submitted((field) =>
-    action.run(async () => {
-      await call("put", { key: field("key"), revision: value?.revision ?? 0, text: field("value"), format });
-      onDone();
-      if (value === undefined) goTo("keys", { key: field("key") });
-    }),
+const valueLabels: Readonly<Record<EditFormat, string>> = {
+  text: "Value",
+  crlf: "Value, saved with CRLF line endings",
+  escaped: "Value, with \\u000d for a control character and \\\\ for a backslash",
+  hex: "Value in hexadecimal",
+};
+const absent: Editable = { revision: 0, text: "", format: "text" };
+
+/** Without `reveal`, the dialog creates a key. */
+export function EditDialog({ name, reveal, onClose, onDone }: Props & { readonly reveal?: boolean }) {
+  const isNew = reveal === undefined;
+  const loaded = useLoad("", async (options) =>
+    isNew ? absent : call("editable", { key: name, reveal }, options),
   );
+  const [typed, setTyped] = useState<Partial<Editable & { key: string }>>({});
+  const original = loaded.data ?? absent;
+  const edited = { key: name, ...original, ...typed };
+  const { key, text, format, revision } = edited;
+  const type = (fields: typeof typed) => setTyped((old) => ({ ...old, ...fields }));
+  // A new value counts as JSON if it starts like JSON, which "[section]" does not.
+  const isJson = isNew
+    ? /^\s*(\{|\[\s*["[{])/.test(text)
+    : /^\s*[[{]/.test(original.text) && jsonErrorOf(original.text) === undefined;
+  const jsonError = isJson && (format === "text" || format === "crlf") ? jsonErrorOf(text) : undefined;
+  const action = useAction();
+  const save = submitted(() => {
+    if (jsonError !== undefined && !confirm("The value is not valid JSON. Save it anyway?")) return;
+    action.run(async () => {
+      await call("put", edited);
+      onDone();
+      if (isNew) goTo("keys", { key });
+    });
+  });
   return (
-    <Dialog title={value === undefined ? "New key" : "Edit value"} onClose={onClose}>
-      <Shown of={original}>
-        {(text) => (
+    <Dialog
+      title={isNew ? "New key" : "Edit value"}
+      question={key === name && text === original.text ? undefined : "Discard the text that you have typed?"}
+      onClose={onClose}
+    >
+      <Shown of={loaded}>
+        {() => (
           <form class="stack" onSubmit={save}>
             <label>
               Key
-              <input name="key" class="key" defaultValue={name} readOnly={value !== undefined} required />
+              <input
+                name="key"
+                class="key"
+                value={key}
+                readOnly={!isNew}
+                required
+                onInput={({ currentTarget }) => type({ key: currentTarget.value })}
+              />
             </label>
+            {key.includes("\\") && <small>In a key, \\ stands for a backslash, and \xff for a byte.</small>}
             <label>
-              {format === "hex" ? "Value in hexadecimal" : "Value"}
-              <textarea name="value" rows={14} spellcheck={false} defaultValue={text} />
+              {valueLabels[format]}
+              <textarea
+                name="value"
+                rows={14}
+                spellcheck={false}
+                value={text}
+                onInput={({ currentTarget }) => type({ text: currentTarget.value })}
+              />
             </label>
+            {jsonError && <Notice tone="warning">The value is not valid JSON: {jsonError}</Notice>}
             {action.error && <Notice tone="critical">{action.error}</Notice>}
             <div class="toolbar">
-              {value === undefined ? (
+              {isNew ? (
                 <label class="check">
                   <input
                     type="checkbox"
-                    onChange={({ currentTarget }) => setFormat(currentTarget.checked ? "hex" : "text")}
+                    onChange={({ currentTarget }) => type({ format: currentTarget.checked ? "hex" : "text" })}
                   />
                   The value is in hexadecimal
                 </label>
               ) : (
-                <small>It is saved only if the key is still at revision {value.revision}.</small>
+                <small>It is saved only if the key is still at revision {revision}.</small>
               )}
               <button type="submit" class="primary last" disabled={action.isBusy}>
                 Save
@@ -78,17 +105,28 @@ export function EditDialog({ name, value, onClose, onDone }: Props & { readonly 
   );
 }
 
+function jsonErrorOf(text: string): string | undefined {
+  try {
+    JSON.parse(text);
+    return undefined;
+  } catch (error) {
+    return (error as SyntaxError).message;
+  }
+}
+
+/** With `shownRevision`, the dialog deletes one key, and only the version that the page showed. Otherwise it deletes a prefix. */
 export function DeleteDialog({
   name: key,
-  isPrefix,
+  shownRevision,
   onClose,
   onDone,
-}: Props & { readonly isPrefix: boolean }) {
+}: Props & { readonly shownRevision?: number }) {
+  const isPrefix = shownRevision === undefined;
   const counted = useCall("count", { key, isPrefix });
   const action = useAction();
   const remove = (revision: number) =>
     action.run(() =>
-      call("delete", { key, isPrefix, revision }).then(onDone, (error) => {
+      call("delete", { key, isPrefix, revision: shownRevision ?? revision }).then(onDone, (error) => {
         counted.reload();
         throw error;
       }),
@@ -99,12 +137,12 @@ export function DeleteDialog({
         {({ count, revision }) => (
           <div class="stack">
             <p>
-              This deletes <b>{countText(count, "key")}</b>
-              {isPrefix ? " with the prefix " : ": "}
-              <span class="key">{key}</span>
+              This deletes <Scope name={key} isPrefix={isPrefix} />
+              {isPrefix ? `: ${countText(count, "key")}.` : `, if it is still at revision ${shownRevision}.`}
             </p>
             <small>
-              Until the next compaction, you can undo it on the History page, at revision {revision}.
+              Until the next compaction, you can restore {isPrefix ? "them" : "it"} on the History page, from
+              revision {revision}. A key with a lease can be restored only while that lease exists.
             </small>
             {action.error && <Notice tone="critical">{action.error}</Notice>}
             <button

@@ -3,10 +3,11 @@
 import { useEffect, useState } from "preact/hooks";
 import type { Name } from "../../calls.ts";
 import { call } from "../api.ts";
-import { bytesText, countText, nameBelow, prefixesOf } from "../format.ts";
+import { bytesText, countText, isBefore, nameBelow, prefixesOf } from "../format.ts";
 import { useAbout, useCall, useLoad } from "../hooks.ts";
+import { separator } from "../route.ts";
 import { Icon } from "./icon.tsx";
-import { Empty, Shown } from "./layout.tsx";
+import { Empty, marked, Shown, scrollTo } from "./layout.tsx";
 
 interface Props {
   readonly root: string;
@@ -44,7 +45,8 @@ export function KeyTree(props: Props) {
   );
 }
 
-/** One page of a prefix's children, followed by the next page or by a button for it. */
+/** One page of a prefix's children, followed by the next page or by a button for it. If the selected key is further down,
+ * a page that starts with it follows the button. */
 function Children({
   tree,
   prefix,
@@ -57,15 +59,24 @@ function Children({
   readonly level: number;
 }) {
   const { revision, selected, tick } = tree;
-  const names = useCall("names", { prefix, start, revision }, tick);
+  const names = useCall("names", { prefix, separator, start, revision }, tick);
   const limit = useAbout().kind === "etcd" || revision > 0 ? 0 : (names.data?.items.length ?? 0);
   const figures = useLoad(
     JSON.stringify([prefix, start, limit > 0]),
     // Deleted children have figures too, so the list needs room for them.
-    async (options) => (limit === 0 ? [] : call("figures", { prefix, start, limit: limit + 50 }, options)),
+    async (options) =>
+      limit === 0 ? [] : call("figures", { prefix, separator, start, limit: limit + 50 }, options),
     tick,
   );
   const [showsMore, setShowsMore] = useState(false);
+  const [skipTo, setSkipTo] = useState("");
+  const last = names.data?.next ? names.data.items.at(-1)?.key : undefined;
+  const isLater = (key: string) => last !== undefined && isBefore(last, key);
+  useEffect(() => {
+    if (!selected?.key.startsWith(prefix)) return;
+    const child = prefixesOf(selected.key).find(({ length }) => length > prefix.length) ?? selected.key;
+    if (isLater(child) && (!isLater(skipTo) || isBefore(child, skipTo))) setSkipTo(child);
+  }, [selected?.key, last]);
   const idOf = ({ key, isPrefix }: Name) => `${isPrefix} ${key}`;
   const sizes = new Map(figures.data?.map((one) => [idOf(one), one]));
   const indent = { paddingLeft: `${Math.min(level, 16) * 14 - 6}px` };
@@ -88,6 +99,7 @@ function Children({
             return (
               <div key={idOf(name)} role="none">
                 <a
+                  ref={isSelected ? scrollTo : null}
                   role="treeitem"
                   href={tree.linkOf(name)}
                   title={key.slice(0, 500)}
@@ -100,7 +112,7 @@ function Children({
                   onClick={() => isPrefix && tree.choose(key, !isOpen)}
                 >
                   <Icon name={isPrefix ? (isOpen ? "open" : "closed") : "key"} />
-                  <span class="key">{nameBelow(prefix, key).slice(0, 500)}</span>
+                  <span class="key">{marked(nameBelow(prefix, key).slice(0, 500))}</span>
                   {size && (
                     <small>
                       {isPrefix && `${countText(size.keyCount, "key")} · `}
@@ -125,6 +137,9 @@ function Children({
             >
               Show more
             </button>
+          )}
+          {!showsMore && isLater(skipTo) && (
+            <Children key={skipTo} tree={tree} prefix={prefix} start={skipTo} level={level} />
           )}
         </>
       )}

@@ -1,8 +1,9 @@
 // Small elements that all pages use: cards, tables, badges, and the loading, empty and error states.
 
 import type { ComponentChildren } from "preact";
+import { useEffect, useState } from "preact/hooks";
 import { nameBelow, prefixesOf } from "../format.ts";
-import type { Loaded } from "../hooks.ts";
+import { type Loaded, useAction } from "../hooks.ts";
 import { linkTo, type PageName } from "../route.ts";
 
 type Tone = "neutral" | "good" | "warning" | "critical" | "accent";
@@ -168,17 +169,69 @@ export function Path({
             {nameBelow(prefixes[i - 1] ?? "", prefix)}
           </a>
         ))}
-        {path.slice(prefixes.at(-1)?.length ?? 0)}
+        {marked(path.slice(prefixes.at(-1)?.length ?? 0))}
       </span>
     </div>
   );
 }
 
-/** Returns a submit handler that passes the form's fields on. */
-export function submitted(use: (field: (name: string) => string) => void): (event: Event) => void {
+/** Names the keys that a deletion or an undo covers. */
+export function Scope({ name, isPrefix }: { readonly name: string; readonly isPrefix: boolean }) {
+  if (name === "") return <b>all keys in the store</b>;
+  return (
+    <>
+      {isPrefix ? "all keys that start with " : "the key "}
+      <b class="key">{marked(name)}</b>
+    </>
+  );
+}
+
+const markedCharactersMax = 100_000;
+
+/** Highlights the characters that the eye would miss: spaces at the end of a line, tabs, and unusual or zero-width spaces. */
+export function marked(text: string): ComponentChildren {
+  if (text.length > markedCharactersMax) return text;
+  return text
+    .split(/((?<! ) +$|(?:[^\S\n ]|[\u00ad\u200b\u2060])+)/m)
+    .map((part, i) => (i % 2 === 0 ? part : <mark key={i}>{part}</mark>));
+}
+
+/** A `ref` for the selected row of a list. */
+export function scrollTo(row: HTMLElement | null): void {
+  row?.scrollIntoView({ block: "nearest" });
+}
+
+export function CopyButton({
+  noun,
+  title,
+  textOf,
+}: {
+  readonly noun: string;
+  readonly title?: string;
+  readonly textOf: () => string | Promise<string>;
+}) {
+  const action = useAction();
+  const [isCopied, setIsCopied] = useState(false);
+  useEffect(() => {
+    const timer = isCopied ? setTimeout(() => setIsCopied(false), 3_000) : undefined;
+    return () => clearTimeout(timer);
+  }, [isCopied]);
+  const copy = async () => {
+    await navigator.clipboard.writeText(await textOf());
+    setIsCopied(true);
+  };
+  return (
+    <button type="button" title={action.error ?? title} onClick={() => action.run(copy)}>
+      {action.error ? "Copy failed" : isCopied ? `${noun} copied` : `Copy ${noun.toLowerCase()}`}
+    </button>
+  );
+}
+
+/** Returns a submit handler that passes the form's fields on, including the name and value of the pressed button. */
+export function submitted(use: (field: (name: string) => string) => void): (event: SubmitEvent) => void {
   return (event) => {
     event.preventDefault();
-    const fields = new FormData(event.currentTarget as HTMLFormElement);
+    const fields = new FormData(event.currentTarget as HTMLFormElement, event.submitter);
     use((name) => String(fields.get(name) ?? ""));
   };
 }

@@ -73,7 +73,7 @@ export function Treemap({ root }: { readonly root: UsageNode }) {
     if (x1 - x0 < 2 || y1 - y0 < 2) return [];
     const inner = x1 - x0 > 70 && y1 - y0 > 3 * titlePixels ? (node.children ?? []) : [];
     const label = isRest ? "others" : nameBelow(parent?.data.key ?? "", key).slice(0, 200) || "All keys";
-    const figures = `${countText(keyCount, "key")}, ${bytesText(liveBytes)} live, ${bytesText(historyBytes)} of history`;
+    const figures = `${countText(keyCount, "key")}, ${bytesText(liveBytes)} live${historyBytes > 0 ? `, ${bytesText(historyBytes)} of history` : ""}`;
     return [
       <a
         key={`${isRest} ${isPrefix} ${key}`}

@@ -1,12 +1,12 @@
-// Shows what it would take to put a prefix back to a revision, and does it after a confirmation.
+// Shows what it would take to put a prefix or one key back to a revision, and does it after a confirmation.
 
 import { useState } from "preact/hooks";
-import type { ResultOf, UndoAction } from "../../calls.ts";
+import type { UndoAction, UndoResult, UndoTarget } from "../../calls.ts";
 import { call } from "../api.ts";
-import { countText, numberText } from "../format.ts";
-import { useAbout, useAction, useCall } from "../hooks.ts";
+import { countText, numberText, timeText } from "../format.ts";
+import { useAbout, useAction, useCall, useTimes } from "../hooks.ts";
 import { Dialog } from "./dialog.tsx";
-import { Badge, Empty, Notice, Progress, Shown, Table } from "./layout.tsx";
+import { Badge, Empty, Notice, Progress, Scope, Shown, Table } from "./layout.tsx";
 
 const actions = {
   create: ["good", "create"],
@@ -15,41 +15,51 @@ const actions = {
   leaseGone: ["neutral", "skip: lease expired"],
 } as const satisfies Record<UndoAction, unknown>;
 
-export function UndoDialog({
-  prefix,
-  revision,
-  onClose,
-}: {
-  readonly prefix: string;
-  readonly revision: number;
-  readonly onClose: () => void;
-}) {
-  const preview = useCall("undoPreview", { prefix, revision });
+export interface Undo extends UndoTarget {
+  /** An earlier revision at which the key had the same value. The user knows the version by it, but it may be compacted. */
+  readonly shownRevision?: number;
+}
+
+export function UndoDialog({ undo, onClose }: { readonly undo: Undo; readonly onClose: () => void }) {
+  const { shownRevision: revision = undo.revision, ...target } = undo;
+  const preview = useCall("undoPreview", target);
+  const time = timeText(useTimes([revision])[revision]);
   const { allowsWrites } = useAbout();
   const action = useAction();
   const [progress, setProgress] = useState("");
-  const [result, setResult] = useState<ResultOf<"undo"> | undefined>(undefined);
+  const [result, setResult] = useState<UndoResult | undefined>(undefined);
   const apply = (previewRevision: number) =>
     action.run(() =>
-      call("undo", { prefix, revision, previewRevision }, { onProgress: setProgress }).then(setResult),
+      call("undo", { ...target, previewRevision }, { onProgress: setProgress }).then(setResult),
     );
   return (
-    <Dialog title={`Undo to revision ${revision}`} onClose={onClose}>
+    <Dialog
+      title={`${undo.isKey ? "Restore" : "Undo to"} revision ${revision}`}
+      question={action.isBusy ? "The undo is still running. Leave without seeing its result?" : undefined}
+      onClose={onClose}
+    >
+      <p class="scope">
+        This returns <Scope name={undo.prefix} isPrefix={!undo.isKey} /> to revision {revision}
+        {time && ` (${time})`}.
+      </p>
       <Shown of={preview}>
         {({ previewRevision, counts, steps }) => {
           const total = counts.create + counts.change + counts.delete;
           if (result !== undefined) {
-            const rest =
-              result.leftAlone > 0 &&
-              ` Left ${countText(result.leftAlone, "key")} alone, which changed after the preview or lost a lease.`;
+            // A key whose lease has expired since the preview is not reported, so this counts from the preview.
+            const leftCount = total - result.done;
+            const why = result.rejection
+              ? `. The cluster rejected a write: ${result.rejection}`
+              : ", which changed after the preview or lost a lease";
             return (
-              <Notice tone={rest ? "warning" : "good"}>
-                Put back {countText(result.done, "key")}.{rest}
+              <Notice tone={leftCount > 0 ? "warning" : "good"}>
+                {effectText(result.done - result.deleted, result.deleted, "deleted")}.
+                {leftCount > 0 && ` Left ${countText(leftCount, "key")} alone${why}.`}
               </Notice>
             );
           }
           if (steps.length === 0)
-            return <Empty title="Nothing to undo">The keys are as they were at revision {revision}.</Empty>;
+            return <Empty title="Nothing to undo">Nothing differs from revision {revision}.</Empty>;
           return (
             <div class="stack">
               <p>
@@ -75,11 +85,11 @@ export function UndoDialog({
               {allowsWrites ? (
                 <button
                   type="button"
-                  class="primary last"
+                  class={counts.delete > 0 ? "primary danger last" : "primary last"}
                   disabled={action.isBusy || total === 0}
                   onClick={() => apply(previewRevision)}
                 >
-                  Put back {countText(total, "key")}
+                  {effectText(total - counts.delete, counts.delete, "delete")}
                 </button>
               ) : (
                 <Notice>The console is read-only. Start it with --allow-writes to apply this.</Notice>
@@ -90,4 +100,13 @@ export function UndoDialog({
       </Shown>
     </Dialog>
   );
+}
+
+function effectText(putCount: number, deleteCount: number, verb: "delete" | "deleted"): string {
+  const [puts, deletes] = [
+    `Put back ${countText(putCount, "key")}`,
+    `${verb} ${countText(deleteCount, "key")}`,
+  ];
+  if (deleteCount === 0) return puts;
+  return putCount === 0 ? `D${deletes.slice(1)}` : `${puts} and ${deletes}`;
 }

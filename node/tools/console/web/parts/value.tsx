@@ -1,13 +1,14 @@
 // Shows one key with its value, now or at a revision.
 
+import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 import type { Format, Value } from "../../calls.ts";
 import { call } from "../api.ts";
-import { bytesText, numberText } from "../format.ts";
-import { useAbout, useAction, useCall } from "../hooks.ts";
+import { countText, numberText, timeText } from "../format.ts";
+import { useAbout, useAction, useCall, useTimes } from "../hooks.ts";
 import { linkTo } from "../route.ts";
 import { DeleteDialog, EditDialog } from "./edit.tsx";
-import { Badge, Empty, Notice, Path, Shown } from "./layout.tsx";
+import { Badge, CopyButton, Empty, marked, Notice, Path, Shown } from "./layout.tsx";
 
 const highlightedCharactersMax = 100_000;
 const formatNames: Readonly<Record<Format, string>> = {
@@ -23,43 +24,49 @@ interface Props {
   readonly revision: number;
   readonly tick: number;
   readonly onWritten?: () => void;
+  /** Further buttons. */
+  readonly children?: ComponentChildren;
 }
 
-export function ValuePane({ name: key, revision, tick, onWritten }: Props) {
+export function ValuePane({ name: key, revision, tick, onWritten, children }: Props) {
   const [format, setFormat] = useState<Format | "auto">("auto");
   const [reveal, setReveal] = useState(false);
-  // An edit starts from the value that was shown, even if a live update replaces it.
-  const [dialog, setDialog] = useState<{ readonly edited: Value } | "delete" | undefined>(undefined);
+  // A deletion is for the version that was shown, even if a live update replaces it.
+  const [dialog, setDialog] = useState<{ readonly deleted: Value } | "edit" | undefined>(undefined);
   const loaded = useCall("value", { key, revision, format, reveal }, tick);
   const action = useAction();
   const canWrite = useAbout().allowsWrites && revision === 0;
   const value = loaded.data ?? undefined;
   const isOpen = value !== undefined && value.secret !== "masked";
-  const onClose = () => setDialog(undefined);
+  const times = useTimes(value === undefined ? [] : [value.revision]);
+  const onClose = () => {
+    setDialog(undefined);
+    loaded.reload();
+  };
   const onDone = () => {
     onClose();
-    loaded.reload();
     onWritten?.();
   };
   return (
     <section class="card pane" aria-label="Value">
       <div class="card-head">
         <Path page="keys" path={key} />
+        {value && children}
         <a class="button" href={linkTo("history", { key })}>
           History
         </a>
         {isOpen && (
-          <button type="button" onClick={() => action.run(() => download(key, revision, value))}>
+          <button type="button" onClick={() => action.run(() => download(key, value))}>
             Download
           </button>
         )}
         {isOpen && canWrite && (
-          <button type="button" onClick={() => setDialog({ edited: value })}>
+          <button type="button" onClick={() => setDialog("edit")}>
             Edit
           </button>
         )}
         {value && canWrite && (
-          <button type="button" class="danger" onClick={() => setDialog("delete")}>
+          <button type="button" class="danger" onClick={() => setDialog({ deleted: value })}>
             Delete
           </button>
         )}
@@ -80,7 +87,7 @@ export function ValuePane({ name: key, revision, tick, onWritten }: Props) {
               <dl class="facts">
                 <div>
                   <dt>Value size</dt>
-                  <dd>{bytesText(shown.bytes)}</dd>
+                  <dd>{countText(shown.bytes, "byte")}</dd>
                 </div>
                 <div>
                   <dt>Version</dt>
@@ -88,7 +95,9 @@ export function ValuePane({ name: key, revision, tick, onWritten }: Props) {
                 </div>
                 <div>
                   <dt>Modified</dt>
-                  <dd>revision {shown.revision}</dd>
+                  <dd>
+                    revision {shown.revision} <small>{timeText(times[shown.revision])}</small>
+                  </dd>
                 </div>
                 <div>
                   <dt>Created</dt>
@@ -108,20 +117,14 @@ export function ValuePane({ name: key, revision, tick, onWritten }: Props) {
                 </div>
               </dl>
               <div class="toolbar">
-                <div class="segments">
-                  {shown.formats.map((one) => (
-                    <button
-                      key={one}
-                      type="button"
-                      aria-pressed={one === shown.format}
-                      onClick={() => setFormat(one)}
-                    >
-                      {formatNames[one]}
-                    </button>
-                  ))}
-                </div>
+                <Formats formats={shown.formats} format={shown.format} onChange={setFormat} />
+                {shown.editFormat === "crlf" && <Badge>CRLF line endings</Badge>}
                 {shown.description && <Badge tone="accent">{shown.description}</Badge>}
                 {shown.secret !== "none" && <RevealButton isRevealed={reveal} onChange={setReveal} />}
+                <span class="toolbar last">
+                  <CopyButton noun="Key" textOf={() => key} />
+                  {isOpen && <CopyButton noun="Value" textOf={() => copiedText(key, shown)} />}
+                </span>
               </div>
               {shown.bytes === 0 ? (
                 <Empty title="The value is empty" />
@@ -135,21 +138,45 @@ export function ValuePane({ name: key, revision, tick, onWritten }: Props) {
           )
         }
       </Shown>
-      {dialog === "delete" && <DeleteDialog name={key} isPrefix={false} onClose={onClose} onDone={onDone} />}
       {typeof dialog === "object" && (
-        <EditDialog name={key} value={dialog.edited} onClose={onClose} onDone={onDone} />
+        <DeleteDialog name={key} shownRevision={dialog.deleted.revision} onClose={onClose} onDone={onDone} />
       )}
+      {dialog === "edit" && <EditDialog name={key} reveal={reveal} onClose={onClose} onDone={onDone} />}
     </section>
   );
 }
 
-/** Marks the field names of JSON and YAML. */
+/** Marks the field names of JSON and YAML, and a text's final newline. */
 function highlighted({ text, format }: Value) {
-  if (text.length > highlightedCharactersMax || (format !== "json" && format !== "yaml")) return text;
+  if (format === "text" && text.endsWith("\n"))
+    return [
+      marked(text.slice(0, -1)),
+      <mark key="end" class="newline">
+        {"\n"}
+      </mark>,
+    ];
+  if (format === "text") return marked(text);
+  if (format === "hex" || text.length > highlightedCharactersMax) return text;
   return text.split("\n").flatMap((line, i) => {
-    const [, indent, name, rest] = /^([ -]*)("[^"]*"|\w[^\s]*)(:(?: .*)?)$/.exec(line) ?? [];
-    return [i > 0 && "\n", ...(name === undefined ? [line] : [indent, <b key={i}>{name}</b>, rest])];
+    const [, indent, name, rest = line] = /^([ -]*)("[^"]*"|\w[^\s]*)(:(?: .*)?)$/.exec(line) ?? [];
+    return [i > 0 && "\n", indent, name && <b key={i}>{name}</b>, marked(rest)];
   });
+}
+
+export function Formats({
+  formats,
+  format,
+  onChange,
+}: Pick<Value, "formats" | "format"> & { readonly onChange: (format: Format) => void }) {
+  return (
+    <div class="segments">
+      {formats.map((one) => (
+        <button key={one} type="button" aria-pressed={one === format} onClick={() => onChange(one)}>
+          {formatNames[one]}
+        </button>
+      ))}
+    </div>
+  );
 }
 
 export function RevealButton({
@@ -166,17 +193,30 @@ export function RevealButton({
   );
 }
 
-/** The file has the exact bytes. Its extension never comes from the key, so that no program opens it as a page or a script. */
-async function download(key: string, revision: number, value: Value): Promise<void> {
-  const base64 = await call("download", { key, revision, reveal: value.secret === "revealed" });
-  const bytes = Uint8Array.from(atob(base64), (character) => character.charCodeAt(0));
+/** Returns the bytes of the version that is shown, even if the key has changed since. */
+async function bytesOf(key: string, { readableAt, secret }: Value) {
+  const base64 = await call("download", { key, revision: readableAt, reveal: secret === "revealed" });
+  return Uint8Array.from(atob(base64), (character) => character.charCodeAt(0));
+}
+
+/** Text is copied as it is stored. A binary value is copied as it is shown. */
+async function copiedText(key: string, value: Value): Promise<string> {
+  if (value.editFormat !== "hex")
+    return new TextDecoder("utf-8", { ignoreBOM: true }).decode(await bytesOf(key, value));
+  if (value.isTruncated) throw new Error("The value is too large to copy. Download it instead.");
+  return value.text;
+}
+
+/** The file's extension never comes from the key, so that no program opens it as a page or a script. */
+async function download(key: string, value: Value): Promise<void> {
+  const bytes = await bytesOf(key, value);
   const link = document.createElement("a");
   const stem =
     key
       .replace(/[^\w-]+/g, "_")
       .replace(/^[_-]+/, "")
       .slice(-100) || "value";
-  link.download = `${stem}.${value.editFormat === "text" ? "txt" : "bin"}`;
+  link.download = `${stem}.${value.editFormat === "hex" ? "bin" : "txt"}`;
   link.href = URL.createObjectURL(new Blob([bytes], { type: "application/octet-stream" }));
   link.click();
   setTimeout(() => URL.revokeObjectURL(link.href), 10_000);
