@@ -57,7 +57,7 @@ try {
     const { namespaces } = settingsOf(flags);
     const client = createTransport(await defaultAccess(), {
       userAgent: "etcdlike-operator",
-      onAnswer: () => {},
+      onResponse: () => {},
     });
     await removeAll({ client, clock: realClock, log, namespaces }, stop.signal);
     endProcess(stop.signal.aborted ? 1 : 0);

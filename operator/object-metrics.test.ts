@@ -12,7 +12,7 @@ async function shown(registry: Registry): Promise<readonly string[]> {
 }
 
 test("a cluster's conditions are shown with their reasons, as alerts ask for them", async () => {
-  const observation = observationOf({ silent: ["c-1", "c-2"], hasQuorum: false });
+  const observation = observationOf({ unreachable: ["c-1", "c-2"], hasQuorum: false });
   const { status } = decide(observation);
   const registry = new Registry();
   const cluster = { ...observation.cluster, status };
@@ -40,7 +40,7 @@ test("a schedule without a success yet is behind its last run", async () => {
     lastRunSeconds: 7,
     lastSuccessSeconds: 0,
   };
-  const snapshot = { namespace: "a", name: "s", cluster: "c", isRefuted: true };
+  const snapshot = { namespace: "a", name: "s", cluster: "c", hasFailedVerification: true };
   registerSnapshotMetrics(
     registry,
     () => [schedule],

@@ -40,7 +40,7 @@ export function snapshotMetricValues({ metadata, spec, status }: Snapshot): Snap
     namespace: metadata.namespace,
     name: metadata.name,
     cluster: spec.clusterRef.name,
-    isRefuted: verified?.status === "False",
+    hasFailedVerification: verified?.status === "False",
   };
 }
 

@@ -15,14 +15,14 @@ import type { Logger } from "./lib/log.ts";
 import { runOperator } from "./operator.ts";
 import { settingsOf } from "./settings.ts";
 
-const definitions = ["clusters", "members", "snapshots", "snapshotschedules", "restores", "defrags"];
+const crds = ["clusters", "members", "snapshots", "snapshotschedules", "restores", "defrags"];
 const unknown = /\/etcdlike(users|roles)(\/|$)/;
 const forbidden = /\/namespaces\/gone\//;
 
-async function answerOf(api: MemoryApi, request: IncomingMessage): Promise<unknown> {
+async function responseOf(api: MemoryApi, request: IncomingMessage): Promise<unknown> {
   const url = new URL(request.url ?? "", "http://server");
   const name = /\/customresourcedefinitions\/etcdlike(\w+)\./.exec(url.pathname)?.[1];
-  if (name !== undefined && definitions.includes(name)) {
+  if (name !== undefined && crds.includes(name)) {
     return { metadata: { name, annotations: { "etcdlike.io/schema-revision": "4" } } };
   }
   if (name !== undefined || unknown.test(url.pathname)) {
@@ -46,8 +46,8 @@ function serverOf(api: MemoryApi) {
       response.writeHead(200).flushHeaders();
       return;
     }
-    answerOf(api, request).then(
-      (answer) => response.writeHead(200).end(JSON.stringify(answer)),
+    responseOf(api, request).then(
+      (body) => response.writeHead(200).end(JSON.stringify(body)),
       (error: ApiError) => {
         const { status: code = 500, reason, message } = error;
         response.writeHead(code).end(JSON.stringify({ code, reason, message }));
@@ -76,20 +76,20 @@ test("without CRDs of users and roles, and with a forbidden namespace, the opera
     { name: "test" },
   );
   const port = await freePort();
-  const said: string[] = [];
-  const note = (message: string) => void said.push(message);
+  const messages: string[] = [];
+  const note = (message: string) => void messages.push(message);
   const log: Logger = { info: note, warn: note, error: note };
   const stop = new AbortController();
   const settings = settingsOf(["--namespaces=default,gone", `--listen=127.0.0.1:${port}`]);
   const running = runOperator(settings, config, log, stop.signal);
   try {
     await eventually("it is ready", async () => {
-      const answer = await fetch(`http://127.0.0.1:${port}/readyz`).catch(() => undefined);
-      return answer?.status === 200;
+      const body = await fetch(`http://127.0.0.1:${port}/readyz`).catch(() => undefined);
+      return body?.status === 200;
     });
     await eventually("it makes the first object of the cluster", () => api.all("services").length > 0);
     await eventually("it reports the namespace", () =>
-      said.some((message) => message.includes("missing or forbidden")),
+      messages.some((message) => message.includes("missing or forbidden")),
     );
     const metrics = await (await fetch(`http://127.0.0.1:${port}/metrics`)).text();
     assert.match(metrics, /accessible\{namespace="default"\} 1\n.*accessible\{namespace="gone"\} 0\n/);
@@ -99,7 +99,7 @@ test("without CRDs of users and roles, and with a forbidden namespace, the opera
     server.close();
     server.closeAllConnections();
   }
-  const about = said.filter((message) => message.includes("EtcdLikeUser"));
+  const about = messages.filter((message) => message.includes("EtcdLikeUser"));
   assert.deepEqual(
     about,
     Array(2).fill("cannot list EtcdLikeUser and EtcdLikeRole objects"),

@@ -2,19 +2,19 @@
 
 import { randomBytes, randomUUID } from "node:crypto";
 import { hostname } from "node:os";
-import { AccountCopies } from "./account-copies.ts";
 import { labels } from "./api/group.ts";
-import { accountKinds, CrdRevision, problemOfDefinitions } from "./clusters/definitions.ts";
-import { Memory } from "./clusters/memory.ts";
-import { type PassPorts, pass } from "./clusters/pass.ts";
+import { AuthCaches } from "./auth-caches.ts";
+import { accountKinds, CrdRevision, problemOfCrds } from "./clusters/crds.ts";
+import { ReconcileMemory } from "./clusters/memory.ts";
 import {
   clusterKeyOf,
   isKnownByLabel,
   ownedKinds,
-  readCopies,
+  readCaches,
   readFresh,
-  readRemains,
+  readRemainingObjects,
 } from "./clusters/readers.ts";
+import { type ReconcilePorts, reconcile } from "./clusters/reconcile.ts";
 import { SecretReader } from "./clusters/secret-reader.ts";
 import type { ApiAccess } from "./kube/access.ts";
 import type { KubeClient } from "./kube/client.ts";
@@ -44,16 +44,16 @@ import { LeaderElection } from "./runtime/leader-election.ts";
 import { createMetrics } from "./runtime/metrics.ts";
 import { Reflector } from "./runtime/reflector.ts";
 import { registerSnapshotMetrics } from "./runtime/snapshot-metrics.ts";
-import { unfollowedRetryMs, type Watched } from "./runtime/watched.ts";
+import { unsyncedRetryMs, type Watched } from "./runtime/watched.ts";
 import { WorkQueue } from "./runtime/work-queue.ts";
-import { type Place, Scope } from "./scope.ts";
+import { type NamespaceCaches, Scope } from "./scope.ts";
 import type { OperatorSettings } from "./settings.ts";
 import { SnapshotController } from "./snapshots/controller.ts";
 
 /** Longer silence of a watch than its watchdog allows means that the process is not well. */
 const silenceMaxMs = 300_000;
-const answerMaxMs = 60_000;
-const definitionPauseMs = 5_000;
+const responseAgeMaxMs = 60_000;
+const crdPollMs = 5_000;
 
 /** Runs until the signal is aborted ("stopped") or leadership is lost ("lost"). */
 export async function runOperator(
@@ -84,11 +84,11 @@ export async function runOperator(
   registerArchiveMetrics(metrics.registry, () =>
     clustersOf(scope.accessible).flatMap((cluster) => archiveMetricValues(cluster, clock.wallMs()) ?? []),
   );
-  let answeredAtMs = clock.nowMs();
+  let respondedAtMs = clock.nowMs();
   const client = createTransport(access, {
     userAgent: "etcdlike-operator",
-    onAnswer: (method, code) => {
-      if (code > 0) answeredAtMs = clock.nowMs();
+    onResponse: (method, code) => {
+      if (code > 0) respondedAtMs = clock.nowMs();
       metrics.request(method, code);
     },
   });
@@ -100,7 +100,7 @@ export async function runOperator(
     namespace: settings.leaseNamespace,
     name: settings.leaseName,
     identity,
-    onBack: () => {
+    onReconnect: () => {
       log.info("the API server is reachable again");
       for (const { reflector } of scope.all) reflector.retryNow();
       queue.retryNow();
@@ -114,21 +114,21 @@ export async function runOperator(
     random: Math.random,
     log,
     clusters: () => objectsOf<KubeObject>(scope.accessible, kinds.cluster),
-    isFollowed: (namespace) => scope.isFollowed(namespace),
+    isSynced: (namespace) => scope.isSynced(namespace),
   });
-  const placeOf = (namespace: string | undefined): Place => {
-    const copiesFor = (resources: readonly Resource[]) =>
+  const cachesIn = (namespace: string | undefined): NamespaceCaches => {
+    const cachesFor = (resources: readonly Resource[]) =>
       resources.map((resource) => watchedOf({ client, queue, log, namespace, resource, snapshots }));
     const ofSnapshots = snapshots.watched.filter((one) => one.namespace === namespace);
     const paths = accountKinds.map((kind) => resourcePath(kind, { namespace }));
     return {
       namespace,
-      watched: [...copiesFor([kinds.cluster, ...ownedKinds, kinds.defrag]), ...ofSnapshots],
-      accounts: new AccountCopies({ client, clock, log, paths, follow: () => copiesFor(accountKinds) }),
+      watched: [...cachesFor([kinds.cluster, ...ownedKinds, kinds.defrag]), ...ofSnapshots],
+      accounts: new AuthCaches({ client, clock, log, paths, createCaches: () => cachesFor(accountKinds) }),
     };
   };
   const scope: Scope = new Scope(
-    (settings.namespaces.length === 0 ? [undefined] : settings.namespaces).map(placeOf),
+    (settings.namespaces.length === 0 ? [undefined] : settings.namespaces).map(cachesIn),
   );
 
   const ended = new AbortController();
@@ -144,7 +144,7 @@ export async function runOperator(
       {
         name: "watches",
         problem: () =>
-          clock.nowMs() - answeredAtMs > answerMaxMs ? undefined : silentWatch(scope.accessible),
+          clock.nowMs() - respondedAtMs > responseAgeMaxMs ? undefined : silentWatch(scope.accessible),
       },
     ],
     ready: [{ name: "copies", problem: () => scope.problem }],
@@ -153,7 +153,7 @@ export async function runOperator(
   const members = new GrpcMembers();
   let outcome: "stopped" | "lost" = "stopped";
   try {
-    await checkDefinitions(client, log, ended.signal);
+    await waitForCrds(client, log, ended.signal);
     if (await election.acquire(ended.signal)) {
       log.info("leading", { identity, namespaces: settings.namespaces });
       const keeping = election.keep(ended.signal).then((how) => {
@@ -179,25 +179,25 @@ export async function runOperator(
         allowsPodTemplates: settings.allowsPodTemplates,
         leavesIdsToPlatform: settings.leavesIdsToPlatform,
       };
-      const ports: PassPorts = {
+      const ports: ReconcilePorts = {
         client: fenced,
         members,
         pki: createPki(),
         // 32 characters, of which none has a meaning in URLs, shells or YAML.
-        makePassword: () => randomBytes(24).toString("base64url"),
+        generatePassword: () => randomBytes(24).toString("base64url"),
         secrets: new SecretReader(client, clock),
         crdRevision: new CrdRevision(client, clock),
         clock,
         holder: identity,
         settings: memberSettings,
-        memory: new Memory(),
+        memory: new ReconcileMemory(),
         fetchPage,
         archiveOf: (cluster) => snapshots.archiveOf(cluster),
         readCached: (namespace, name) =>
-          readCopies(copiesOf(scope.accessible), namespace, name, scope.accountsObstacleOf(namespace)),
+          readCaches(cachesOf(scope.accessible), namespace, name, scope.accountsObstacleOf(namespace)),
         readFresh: (namespace, name) => readFresh(client, namespace, name),
-        readRemains: (namespace, name) => readRemains(client, namespace, name),
-        tell: (cluster, event) => void recorder.tell(kinds.cluster, cluster, event),
+        readRemainingObjects: (namespace, name) => readRemainingObjects(client, namespace, name),
+        recordEvent: (cluster, event) => void recorder.recordEvent(kinds.cluster, cluster, event),
         onAction: ({ metadata: { namespace, name: cluster } }, { kind, why, member }, result) => {
           metrics.action(kind, result);
           log.info("action", { namespace, cluster, member, kind, why, result });
@@ -208,7 +208,7 @@ export async function runOperator(
           client: fenced,
           settings: memberSettings,
           fetchPage,
-          tell: (resource, about, event) => void recorder.tell(resource, about, event),
+          recordEvent: (resource, about, event) => void recorder.recordEvent(resource, about, event),
         },
         ended.signal,
       );
@@ -218,17 +218,17 @@ export async function runOperator(
           workers: settings.workers,
           clock,
           log,
-          onPass: metrics.pass,
+          onReconcile: metrics.reconcile,
           fieldsOf: (key) => {
             const [namespace, cluster] = key.split("/");
             return { namespace, cluster };
           },
-          pass: async (key) => {
+          reconcile: async (key) => {
             const [namespace = "", name = ""] = key.split("/");
-            if (scope.isFollowed(namespace)) return pass(ports, namespace, name);
+            if (scope.isSynced(namespace)) return reconcile(ports, namespace, name);
             // A binding Secret may name a namespace outside of the scope.
             const isInScope = settings.namespaces.length === 0 || settings.namespaces.includes(namespace);
-            return isInScope ? unfollowedRetryMs : undefined;
+            return isInScope ? unsyncedRetryMs : undefined;
           },
         },
         ended.signal,
@@ -280,7 +280,7 @@ function watchedOf(of: {
   };
 }
 
-function copiesOf(watched: readonly Watched[]) {
+function cachesOf(watched: readonly Watched[]) {
   return watched.map(({ resource, reflector }) => ({ resource, all: () => reflector.all() }));
 }
 
@@ -320,11 +320,11 @@ function readyClusters(watched: readonly Watched[]) {
 }
 
 /** Waits until the API server has definitions that keep what this operator depends on. */
-async function checkDefinitions(client: KubeClient, log: Logger, signal: AbortSignal): Promise<void> {
+async function waitForCrds(client: KubeClient, log: Logger, signal: AbortSignal): Promise<void> {
   while (!signal.aborted) {
-    const found = await problemOfDefinitions(client);
+    const found = await problemOfCrds(client);
     if (found === undefined) return;
     log.error("a CRD does not match this version of the operator", { ...found });
-    await pause(realClock, definitionPauseMs, signal);
+    await pause(realClock, crdPollMs, signal);
   }
 }

@@ -47,7 +47,7 @@ async function removed(
 }
 
 /** As an operator does for what is being deleted. */
-function letGo(api: MemoryApi): void {
+function finalizeAll(api: MemoryApi): void {
   for (const plural of ["etcdlikemembers", "etcdlikesnapshots"]) {
     for (const { metadata } of api.all(plural)) {
       if (metadata.deletionTimestamp !== undefined) api.erase(plural, metadata.name);
@@ -56,7 +56,7 @@ function letGo(api: MemoryApi): void {
 }
 
 test("everything declared is deleted, clusters last, and the operator waited for", async () => {
-  const { api, seconds, order } = await removed(letGo);
+  const { api, seconds, order } = await removed(finalizeAll);
   assert.deepEqual(order, ["etcdlikesnapshotschedules/daily", "etcdlikesnapshots/s", "etcdlikeclusters/c"]);
   assert.equal(api.objects.size, 0);
   assert.ok(seconds < 10);
@@ -65,7 +65,7 @@ test("everything declared is deleted, clusters last, and the operator waited for
 test("finalizers of others stay, and hold up nothing but their object", async () => {
   const finalizers = ["example.com/audit"];
   const { api, seconds } = await removed((there) => {
-    letGo(there);
+    finalizeAll(there);
     const cluster = there.get("etcdlikeclusters", "c");
     if (cluster !== undefined && cluster.metadata.finalizers === undefined) {
       there.edit("etcdlikeclusters", "c", { metadata: { finalizers } });

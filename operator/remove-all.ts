@@ -1,7 +1,7 @@
 // `etcdlike-operator remove-all`: deletes everything that is declared, and waits until the operator has let it go. The
 // chart runs it before it deletes the definitions and the operator itself, after which nobody would take finalizers off.
 import { archiveFinalizer, memberFinalizer, migrationFinalizer, snapshotFinalizer } from "./api/group.ts";
-import { isAnother, isStatus, type KubeClient, patchTypes } from "./kube/client.ts";
+import { isGoneOrReplaced, isStatus, type KubeClient, patchTypes } from "./kube/client.ts";
 import { deleteOptionsOf, type KubeObject, kinds, type Resource, resourcePath } from "./kube/objects.ts";
 import { type Clock, pause } from "./lib/clock.ts";
 import type { Logger } from "./lib/log.ts";
@@ -16,16 +16,16 @@ export interface RemoveAllPorts {
 
 interface Round {
   readonly declared: readonly Resource[];
-  readonly made: readonly Resource[];
+  readonly owned: readonly Resource[];
   /** Without any object gone for so long, no operator works on them. */
-  readonly patienceMs: number;
+  readonly timeoutMs: number;
 }
 
 /** Snapshots go while their clusters are there, and after the schedules that make more. Members go with their cluster. */
 const rounds: readonly Round[] = [
   // A Job deletes the file of a snapshot, and its image may have to be fetched.
-  { declared: [kinds.schedule, kinds.restore, kinds.defrag, kinds.snapshot], made: [], patienceMs: 180_000 },
-  { declared: [kinds.cluster], made: [kinds.member], patienceMs: 60_000 },
+  { declared: [kinds.schedule, kinds.restore, kinds.defrag, kinds.snapshot], owned: [], timeoutMs: 180_000 },
+  { declared: [kinds.cluster], owned: [kinds.member], timeoutMs: 60_000 },
 ];
 const pollMs = 1_000;
 const ownFinalizers: readonly string[] = [
@@ -42,11 +42,11 @@ interface Found {
 
 /** Resolves when nothing is left, or when the signal is aborted. */
 export async function removeAll(ports: RemoveAllPorts, signal: AbortSignal): Promise<void> {
-  for (const { declared, made, patienceMs } of rounds) {
+  for (const { declared, owned, timeoutMs } of rounds) {
     let count = Number.POSITIVE_INFINITY;
     let movedAtMs = ports.clock.nowMs();
     while (!signal.aborted) {
-      const found = await findAll(ports, [...declared, ...made]);
+      const found = await findAll(ports, [...declared, ...owned]);
       if (found.length === 0) break;
       if (found.length < count) movedAtMs = ports.clock.nowMs();
       count = found.length;
@@ -54,7 +54,7 @@ export async function removeAll(ports: RemoveAllPorts, signal: AbortSignal): Pro
         const isLeft = object.metadata.deletionTimestamp === undefined;
         if (isLeft && declared.includes(resource)) await remove(ports, resource, object);
       }
-      if (ports.clock.nowMs() - movedAtMs >= patienceMs) {
+      if (ports.clock.nowMs() - movedAtMs >= timeoutMs) {
         for (const one of found) await release(ports, one);
         // What was made for them goes with them, whenever that is.
         const left = found.filter(({ resource }) => declared.includes(resource));
@@ -101,7 +101,7 @@ async function remove(
   const { namespace, name, uid } = object.metadata;
   log.info("deleting", { kind: resource.kind, namespace, name });
   const path = resourcePath(resource, { namespace, name });
-  await unlessAnother(() => client.request({ method: "DELETE", path, body: deleteOptionsOf(uid) }));
+  await ignoreGoneOrReplaced(() => client.request({ method: "DELETE", path, body: deleteOptionsOf(uid) }));
 }
 
 async function release({ client, log }: RemoveAllPorts, { resource, object }: Found): Promise<void> {
@@ -115,14 +115,16 @@ async function release({ client, log }: RemoveAllPorts, { resource, object }: Fo
   });
   const path = resourcePath(resource, { namespace, name });
   const body = { metadata: { uid, finalizers: others } };
-  await unlessAnother(() => client.request({ method: "PATCH", path, contentType: patchTypes.merge, body }));
+  await ignoreGoneOrReplaced(() =>
+    client.request({ method: "PATCH", path, contentType: patchTypes.merge, body }),
+  );
 }
 
 /** Ignores an object that is gone or was created again: the next list shows it. */
-async function unlessAnother(request: () => Promise<unknown>): Promise<void> {
+async function ignoreGoneOrReplaced(request: () => Promise<unknown>): Promise<void> {
   try {
     await request();
   } catch (error) {
-    if (!isAnother(error)) throw error;
+    if (!isGoneOrReplaced(error)) throw error;
   }
 }

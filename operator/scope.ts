@@ -1,6 +1,6 @@
 // The operator's copies of objects, by namespace. A namespace of --namespaces that is missing or forbidden affects only
 // itself: its objects wait, and the operator stays ready for the others. Tested in operator.test.ts.
-import type { AccountCopies } from "./account-copies.ts";
+import type { AuthCaches } from "./auth-caches.ts";
 import { type Clock, pause } from "./lib/clock.ts";
 import type { Logger } from "./lib/log.ts";
 import type { Watched } from "./runtime/watched.ts";
@@ -8,52 +8,52 @@ import type { Watched } from "./runtime/watched.ts";
 const reportMs = 1_000;
 
 /** One namespace of --namespaces, or all namespaces. */
-export interface Place {
+export interface NamespaceCaches {
   readonly namespace: string | undefined;
   /** The kinds without which nothing can be decided. */
   readonly watched: readonly Watched[];
-  readonly accounts: AccountCopies<Watched>;
+  readonly accounts: AuthCaches<Watched>;
 }
 
 export class Scope {
-  readonly #places: readonly Place[];
+  readonly #namespaceCaches: readonly NamespaceCaches[];
 
-  constructor(places: readonly Place[]) {
-    this.#places = places;
+  constructor(namespaceCaches: readonly NamespaceCaches[]) {
+    this.#namespaceCaches = namespaceCaches;
   }
 
   /** The copies of the places that the operator may read. */
   get accessible(): readonly Watched[] {
-    return this.#places.filter((place) => refusalOf(place) === undefined).flatMap(copiesOf);
+    return this.#namespaceCaches.filter((caches) => rejectionOf(caches) === undefined).flatMap(cachesOf);
   }
 
   get all(): readonly Watched[] {
-    return this.#places.flatMap(copiesOf);
+    return this.#namespaceCaches.flatMap(cachesOf);
   }
 
   get namespaces(): readonly { readonly namespace: string; readonly isAccessible: boolean }[] {
-    return this.#places.flatMap((place) => {
-      const { namespace } = place;
-      return namespace === undefined ? [] : [{ namespace, isAccessible: refusalOf(place) === undefined }];
+    return this.#namespaceCaches.flatMap((caches) => {
+      const { namespace } = caches;
+      return namespace === undefined ? [] : [{ namespace, isAccessible: rejectionOf(caches) === undefined }];
     });
   }
 
   /** Why the operator is not ready: a copy is still being read, or it may read no namespace at all. */
   get problem(): string | undefined {
-    const accessible = this.#places.filter((place) => refusalOf(place) === undefined);
-    if (accessible.length === 0) return this.#places.map(refusalOf).join("; ");
-    const unread = accessible.flatMap(unreadOf);
-    return unread.length === 0 ? undefined : `caches not synced yet: ${unread.join(", ")}`;
+    const accessible = this.#namespaceCaches.filter((caches) => rejectionOf(caches) === undefined);
+    if (accessible.length === 0) return this.#namespaceCaches.map(rejectionOf).join("; ");
+    const unsynced = accessible.flatMap(unsyncedOf);
+    return unsynced.length === 0 ? undefined : `caches not synced yet: ${unsynced.join(", ")}`;
   }
 
   /** Whether the copies of this namespace are complete and current. */
-  isFollowed(namespace: string): boolean {
-    const place = this.#placeOf(namespace);
-    return place !== undefined && refusalOf(place) === undefined && unreadOf(place).length === 0;
+  isSynced(namespace: string): boolean {
+    const caches = this.#cachesIn(namespace);
+    return caches !== undefined && rejectionOf(caches) === undefined && unsyncedOf(caches).length === 0;
   }
 
   accountsObstacleOf(namespace: string): string | undefined {
-    return this.#placeOf(namespace)?.accounts.obstacle;
+    return this.#cachesIn(namespace)?.accounts.obstacle;
   }
 
   /** Fills the copies, and logs when a namespace is lost or comes back, until the signal is aborted. It does not reject. */
@@ -61,18 +61,18 @@ export class Scope {
     { clock, log }: { readonly clock: Clock; readonly log: Logger },
     signal: AbortSignal,
   ): Promise<void> {
-    const running = this.#places
+    const running = this.#namespaceCaches
       .flatMap(({ watched, accounts }) => [...watched.map(({ reflector }) => reflector), accounts])
       .map((one) => one.run(signal));
-    const lost = new Set<Place>();
+    const lost = new Set<NamespaceCaches>();
     while (!signal.aborted) {
-      for (const place of this.#places) {
-        const { namespace } = place;
-        const error = refusalOf(place);
-        if (error === undefined && lost.delete(place))
+      for (const caches of this.#namespaceCaches) {
+        const { namespace } = caches;
+        const error = rejectionOf(caches);
+        if (error === undefined && lost.delete(caches))
           log.info("a namespace is accessible again", { namespace });
-        if (error === undefined || lost.has(place)) continue;
-        lost.add(place);
+        if (error === undefined || lost.has(caches)) continue;
+        lost.add(caches);
         log.error("a namespace is missing or forbidden, so its clusters are not managed", {
           namespace,
           error,
@@ -83,20 +83,20 @@ export class Scope {
     await Promise.all(running);
   }
 
-  #placeOf(namespace: string): Place | undefined {
-    return this.#places.find((place) => (place.namespace ?? namespace) === namespace);
+  #cachesIn(namespace: string): NamespaceCaches | undefined {
+    return this.#namespaceCaches.find((caches) => (caches.namespace ?? namespace) === namespace);
   }
 }
 
-function copiesOf({ watched, accounts }: Place): readonly Watched[] {
+function cachesOf({ watched, accounts }: NamespaceCaches): readonly Watched[] {
   return [...watched, ...accounts.watched];
 }
 
-function refusalOf({ watched }: Place): string | undefined {
-  return watched.find(({ reflector }) => reflector.refusal !== undefined)?.reflector.refusal;
+function rejectionOf({ watched }: NamespaceCaches): string | undefined {
+  return watched.find(({ reflector }) => reflector.rejection !== undefined)?.reflector.rejection;
 }
 
-function unreadOf({ watched, accounts }: Place): readonly string[] {
+function unsyncedOf({ watched, accounts }: NamespaceCaches): readonly string[] {
   const names = watched.filter(({ reflector }) => !reflector.hasSynced).map(({ name }) => name);
   return accounts.missing === undefined ? names : [...names, accounts.missing];
 }

@@ -127,7 +127,7 @@ const observedGeneration = optional(
 );
 
 /** They say that it is the operator's, even if the status of the cluster forgets it. */
-const place = {
+const ownership = {
   clusterId: optional(
     string({ description: "ID of the cluster that holds this user or role, in hexadecimal.", maxLength: 16 }),
   ),
@@ -135,14 +135,14 @@ const place = {
 } as const;
 
 export const roleStatus = object(
-  { observedGeneration, ...place, conditions: optional(conditions) },
+  { observedGeneration, ...ownership, conditions: optional(conditions) },
   { description: "Observed state of the role." },
 );
 
 export const userStatus = object(
   {
     observedGeneration,
-    ...place,
+    ...ownership,
     secretName: optional(
       string({ description: "Name of the Secret that holds the user's password.", maxLength: 253 }),
     ),

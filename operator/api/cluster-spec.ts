@@ -14,9 +14,9 @@ import {
   object,
   oneOf,
   optional,
-  passedOn,
   quantity,
   string,
+  unvalidated,
 } from "./schema.ts";
 import { servicesSpec } from "./services-spec.ts";
 import { templateSpec } from "./template-spec.ts";
@@ -134,7 +134,7 @@ const access = object(
     }),
     peers: optional(
       list(
-        passedOn<k8s.NetworkPolicyPeer>(
+        unvalidated<k8s.NetworkPolicyPeer>(
           "A podSelector, namespaceSelector or ipBlock, in the same format as an ingress from entry of a " +
             "NetworkPolicy.",
         ),
@@ -162,7 +162,7 @@ const access = object(
   },
 );
 
-export type Reach = Infer<typeof access>;
+export type ClientAccess = Infer<typeof access>;
 
 const updateStrategy = object(
   {

@@ -3,7 +3,7 @@
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join, relative } from "node:path";
 import { stringify } from "yaml";
-import { customResourceDefinitions } from "./definitions.ts";
+import { customResourceDefinitions } from "./crds.ts";
 
 const root = join(import.meta.dirname, "..", "..");
 const folders = [join(root, "crds"), join(root, "charts", "etcdlike", "files", "crds")];

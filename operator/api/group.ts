@@ -72,7 +72,7 @@ export const annotations = {
   /** On volume claims: what the operator asked for when it made the claim. Webhooks may have changed it since. */
   requestedBytes: `${group}/requested-bytes`,
   /** On volume claims: size, time and text of a refused growth, as JSON. */
-  resizeRefusal: `${group}/resize-refusal`,
+  resizeRejection: `${group}/resize-refusal`,
   /** On PVCs: the part of the cluster's status that must survive a backup of the objects, as JSON. */
   record: `${group}/record`,
   /** On snapshots and restores: what tells a copy from a backup apart from a new object, as JSON. */

@@ -17,7 +17,7 @@ export type ProblemReason = (typeof problems)[number];
  * Why the API server, or a policy behind it, refuses something to the operator. These are the reasons of
  * kube/refusal.ts.
  */
-export const refusals = [
+export const rejectionReasons = [
   "NameTaken",
   "NamespaceTerminating",
   "QuotaExceeded",
@@ -61,7 +61,7 @@ export const clusterReasons = {
     "Blocked",
     "DeadlineExceeded",
     ...problems,
-    ...refusals,
+    ...rejectionReasons,
   ],
   Degraded: ["AllHealthy", "MemberUnhealthy", "CertificateProblem", "SecretMissing", ...alarms, "Alarm"],
   AllMembersUpdated: ["Updated", "Outdated"],
@@ -82,24 +82,24 @@ export const clusterReasons = {
 type Reasons = typeof clusterReasons;
 
 /** A condition of a cluster before it gets its times. `Ready` takes its reason from the others. */
-export type ClusterVerdict =
-  | { readonly [T in keyof Reasons]: VerdictOf<T, Reasons[T][number]> }[keyof Reasons]
-  | VerdictOf<"Ready", "Ready" | "Incomplete" | Reasons[keyof Reasons][number]>;
+export type ClusterCondition =
+  | { readonly [T in keyof Reasons]: ConditionOf<T, Reasons[T][number]> }[keyof Reasons]
+  | ConditionOf<"Ready", "Ready" | "Incomplete" | Reasons[keyof Reasons][number]>;
 
-interface VerdictOf<T extends string, R extends string> {
+interface ConditionOf<T extends string, R extends string> {
   readonly type: T;
   /** Undefined stands for the status Unknown. */
-  readonly holds: T extends "ArchiveReady" ? boolean | undefined : boolean;
+  readonly isTrue: T extends "ArchiveReady" ? boolean | undefined : boolean;
   readonly reason: R;
   readonly message: string;
 }
 
-export type ClusterVerdictOf<T extends ClusterVerdict["type"]> = ClusterVerdict & { readonly type: T };
+export type ClusterConditionOf<T extends ClusterCondition["type"]> = ClusterCondition & { readonly type: T };
 
 /** The reasons of snapshots, schedules and restores. */
 export const snapshotReasons = [
   ...problems,
-  ...refusals,
+  ...rejectionReasons,
   "Stored",
   "Running",
   "Restored",

@@ -178,6 +178,6 @@ export function list<T>(
 }
 
 /** A part of a Kubernetes object that is passed on as it is. The API server checks it where it is used. */
-export function passedOn<T>(description: string): Schema<T> {
+export function unvalidated<T>(description: string): Schema<T> {
   return { json: { type: "object", description, "x-kubernetes-preserve-unknown-fields": true } };
 }

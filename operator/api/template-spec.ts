@@ -1,6 +1,6 @@
 // spec.template of EtcdLikeCluster: settings for the member Pods and the snapshot agent Pods.
 import type * as k8s from "../lib/manifests.ts";
-import { integer, type Json, list, map, object, optional, passedOn, quantity } from "./schema.ts";
+import { integer, type Json, list, map, object, optional, quantity, unvalidated } from "./schema.ts";
 import { smallText, stringMap } from "./text-fields.ts";
 
 const containerResources = (description: string) =>
@@ -61,13 +61,13 @@ export const templateSpec = object(
       stringMap("Node selector for the member Pods. Changing it triggers a rolling update."),
     ),
     tolerations: optional(
-      list(passedOn<k8s.Toleration>("A toleration, in the same format as in a Pod spec."), {
+      list(unvalidated<k8s.Toleration>("A toleration, in the same format as in a Pod spec."), {
         description: "Tolerations for the member Pods. Changing it triggers a rolling update.",
         maxItems: 32,
       }),
     ),
     affinity: optional(
-      passedOn<k8s.Affinity>(
+      unvalidated<k8s.Affinity>(
         "Affinity for the member Pods, in the same format as in a Pod spec. It applies in addition to " +
           "spec.spread. Changing it triggers a rolling update.",
       ),
@@ -76,7 +76,7 @@ export const templateSpec = object(
       smallText("Name of the PriorityClass of the member Pods. Changing it triggers a rolling update."),
     ),
     pod: optional(
-      passedOn<Readonly<Record<string, Json>>>(
+      unvalidated<Readonly<Record<string, Json>>>(
         "A strategic merge patch for the spec of the member Pods, for example to add sidecars, " +
           "environment variables, volumes, a ServiceAccount or a security context. It requires the chart " +
           "value allowPodTemplates, because it grants more access than the permission to create a " +

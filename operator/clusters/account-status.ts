@@ -7,7 +7,7 @@ import { canonical } from "../lib/canonical.ts";
 import type { Clock } from "../lib/clock.ts";
 import { plainLine } from "../lib/plain-text.ts";
 import { secondTime } from "../lib/time.ts";
-import { placeOf } from "../model/accounts.ts";
+import { passwordRefOf } from "../model/accounts.ts";
 import { userBindingNameOf } from "../model/bindings.ts";
 import type { Role, User } from "../model/objects.ts";
 import type { AccountReport } from "./decide/accounts.ts";
@@ -64,7 +64,7 @@ function statusOf(report: AccountReport, nowMs: number): AccountStatus {
     lastTransitionTime: before?.status === status ? before.lastTransitionTime : secondTime(nowMs),
     message: plainLine(message).slice(0, 4_096),
   };
-  const secretName = kind === "User" ? placeOf(object as User)?.secret : undefined;
+  const secretName = kind === "User" ? passwordRefOf(object as User)?.secret : undefined;
   const { clusterId = object.status?.clusterId } = report;
   const name = reason === "Applied" ? (object.spec.name ?? object.metadata.name) : object.status?.name;
   const isMarked = clusterId !== undefined && name !== undefined && reason !== "NameTaken";

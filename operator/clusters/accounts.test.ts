@@ -20,26 +20,26 @@ async function declare(run: Run, kind: "User" | "Role", name: string, spec: obje
     metadata: { name },
     spec: { clusterRef: { name: "c" }, adopt: false, ...defaults, ...spec },
   };
-  await run.world.api.request({ method: "POST", path: `${group}/${plural}`, body });
+  await run.sim.api.request({ method: "POST", path: `${group}/${plural}`, body });
 }
 
 function readyOf(run: Run, kind: "User" | "Role", name: string) {
-  const object = run.world.api.get(`etcdlike${kind.toLowerCase()}s`, name) as unknown as User | Role;
+  const object = run.sim.api.get(`etcdlike${kind.toLowerCase()}s`, name) as unknown as User | Role;
   const ready = object.status?.conditions?.find(({ type }) => type === "Ready");
   return [ready?.status, ready?.reason, ready?.message];
 }
 
 function passwordIn(run: Run, secret: string): string {
-  const found = must(run.world.api.get("secrets", secret), "the Secret is there", { secret });
+  const found = must(run.sim.api.get("secrets", secret), "the Secret is there", { secret });
   return Buffer.from((found["data"] as { password: string }).password, "base64").toString();
 }
 
 async function writeSecret(run: Run, name: string, password: string, user = "root"): Promise<void> {
   const data = { username: base64(user), password: base64(password) };
-  if (run.world.api.get("secrets", name) !== undefined) run.world.api.edit("secrets", name, { data });
+  if (run.sim.api.get("secrets", name) !== undefined) run.sim.api.edit("secrets", name, { data });
   else {
     const path = "/api/v1/namespaces/default/secrets";
-    await run.world.api.request({ method: "POST", path, body: { kind: "Secret", metadata: { name }, data } });
+    await run.sim.api.request({ method: "POST", path, body: { kind: "Secret", metadata: { name }, data } });
   }
 }
 
@@ -55,7 +55,7 @@ async function runWithAuth(options: Omit<RunOptions, "spec"> = {}): Promise<Run>
 
 /** Fails when a member gets behind the client Service while it asks for no login. */
 async function untilServing(run: Run, done: () => boolean): Promise<void> {
-  const { api, accounts } = run.world;
+  const { api, accounts } = run.sim;
   const { beforeChange } = api;
   let isOpen = false;
   api.beforeChange = (request) => {
@@ -70,32 +70,32 @@ async function untilServing(run: Run, done: () => boolean): Promise<void> {
 
 test("a new cluster serves nobody before authentication is enabled, with a password that was made", async () => {
   const run = new Run({ spec: { auth: { enabled: true } } });
-  const { world } = run;
+  const { sim } = run;
   await untilServing(run, () => run.isReady());
   const password = passwordIn(run, "c-root-login");
-  assert.deepEqual(world.accounts.users.get("root"), { password, roles: ["root"] });
+  assert.deepEqual(sim.accounts.users.get("root"), { password, roles: ["root"] });
   assert.equal(authReady(run)?.reason, "Enabled");
-  const { metadata } = must(world.api.get("secrets", "c-root-login"), "it was made");
+  const { metadata } = must(sim.api.get("secrets", "c-root-login"), "it was made");
   assert.equal(metadata.ownerReferences?.[0]?.uid, run.cluster().metadata.uid);
-  assert.ok(!JSON.stringify([run.cluster(), run.told]).includes(password));
+  assert.ok(!JSON.stringify([run.cluster(), run.events]).includes(password));
 });
 
 test("a cluster that was put back to before authentication serves nobody until it is enabled again", async () => {
   const run = await runWithAuth();
   await declare(run, "User", "shop", {});
   await run.until(() => readyOf(run, "User", "shop")[0] === "True");
-  run.world.accounts.isSnapshotOlder = true;
+  run.sim.accounts.isSnapshotOlder = true;
   await run.restore("back");
   await untilServing(run, () => run.cluster().status?.lastRestore?.name === "back" && run.isReady());
-  assert.equal(run.world.restorations, 1);
-  assert.equal(run.world.accounts.users.get("shop")?.password, passwordIn(run, "shop-login"));
+  assert.equal(run.sim.restorations, 1);
+  assert.equal(run.sim.accounts.users.get("shop")?.password, passwordIn(run, "shop-login"));
 });
 
 test("volumes of a cluster without authentication are taken over by one with it, which serves nobody before", async () => {
   const run = new Run({ spec: { storage: { size: "1Gi", reclaimPolicy: "Retain" } } });
   await run.until(() => run.isReady());
   const clusterId = run.cluster().status?.clusterId;
-  await run.declareAgain();
+  await run.recreate();
   run.set({ bootstrap: { adoptFrom: { clusterId } }, auth: { enabled: true } });
   await untilServing(run, () => run.isReady());
   assert.equal(run.cluster().status?.clusterId, clusterId);
@@ -106,30 +106,30 @@ test("root's password outlives the cluster with its volumes, and opens them agai
   const run = new Run({ spec: { storage, auth: { enabled: true } } });
   await run.until(() => run.isReady());
   const [password, clusterId] = [passwordIn(run, "c-root-login"), run.cluster().status?.clusterId];
-  await run.declareAgain();
-  const { labels } = must(run.world.api.get("secrets", "c-root-login"), "it is kept").metadata;
+  await run.recreate();
+  const { labels } = must(run.sim.api.get("secrets", "c-root-login"), "it is kept").metadata;
   assert.equal(labels?.["etcdlike.io/cluster"], "c");
   assert.ok(!("app.kubernetes.io/instance" in labels), "Argo CD would delete it");
   run.set({ bootstrap: { adoptFrom: { clusterId } } });
   await run.until(() => run.isReady());
-  assert.equal(run.world.accounts.users.get("root")?.password, password);
+  assert.equal(run.sim.accounts.users.get("root")?.password, password);
   assert.equal(passwordIn(run, "c-root-login"), password);
 });
 
 test("root's password stays from when the volumes are to stay", async () => {
   const run = await runWithAuth();
-  const metadataNow = () => run.world.api.get("secrets", "c-root-login")?.metadata;
+  const metadataNow = () => run.sim.api.get("secrets", "c-root-login")?.metadata;
   const password = passwordIn(run, "c-root-login");
   assert.equal(metadataNow()?.ownerReferences?.length, 1);
   run.set({ storage: { reclaimPolicy: "Retain" } });
   await run.until(() => metadataNow()?.ownerReferences?.length === 0 && run.isReady());
   assert.ok(!("app.kubernetes.io/instance" in (metadataNow()?.labels ?? {})));
-  assert.equal(run.world.accounts.users.get("root")?.password, password);
+  assert.equal(run.sim.accounts.users.get("root")?.password, password);
 });
 
 test("a change that members refuse keeps no new cluster from serving", async () => {
   const run = new Run({ spec: { auth: { enabled: true } } });
-  run.world.accounts.refused.add("first");
+  run.sim.accounts.rejected.add("first");
   await declare(run, "Role", "first", {});
   await untilServing(run, () => run.cluster().status?.readyReplicas === 3);
 });
@@ -137,39 +137,35 @@ test("a change that members refuse keeps no new cluster from serving", async () 
 test("a running cluster gets authentication and loses it again, and no Pod is touched for it", async () => {
   const run = new Run({ spec: {} });
   await run.until(() => run.isReady());
-  const uids = () => run.world.api.all("pods").map(({ metadata }) => metadata.uid);
+  const uids = () => run.sim.api.all("pods").map(({ metadata }) => metadata.uid);
   const before = uids();
   run.set({ auth: { enabled: true } });
-  await run.until(() => run.isReady() && run.world.accounts.isEnabled);
+  await run.until(() => run.isReady() && run.sim.accounts.isEnabled);
   run.set({ auth: { enabled: false } });
-  await run.until(() => run.isReady() && !run.world.accounts.isEnabled);
+  await run.until(() => run.isReady() && !run.sim.accounts.isEnabled);
   assert.equal(authReady(run)?.reason, "Disabled");
   assert.deepEqual(uids(), before);
   // Meanwhile everybody was root.
-  run.world.accounts.users.delete("etcdlike-operator");
-  run.world.accounts.users.set("root", { password: "forgotten", roles: ["root"] });
+  run.sim.accounts.users.delete("etcdlike-operator");
+  run.sim.accounts.users.set("root", { password: "forgotten", roles: ["root"] });
   run.set({ auth: { enabled: true } });
-  await run.until(() => run.isReady() && run.world.accounts.isEnabled);
-  assert.equal(run.world.accounts.users.get("root")?.password, passwordIn(run, "c-root-login"));
+  await run.until(() => run.isReady() && run.sim.accounts.isEnabled);
+  assert.equal(run.sim.accounts.users.get("root")?.password, passwordIn(run, "c-root-login"));
 });
 
 // While the copy of a new Secret is late, the operator asks for it by name, and must not go back to that answer.
 for (const lag of [0, 1]) {
   test(`a changed password of root is followed; a lost one is told and stays (copies ${lag} passes behind)`, async () => {
     const run = await runWithAuth({ staleness: () => lag });
-    const { users } = run.world.accounts;
+    const { users } = run.sim.accounts;
     await writeSecret(run, "c-root-login", "changed");
     await run.until(() => users.get("root")?.password === "changed");
-    run.world.api.erase("secrets", "c-root-login");
+    run.sim.api.erase("secrets", "c-root-login");
     await run.until(() => authReady(run)?.reason === "SecretMissing");
     assert.equal(users.get("root")?.password, "changed");
-    assert.equal(
-      run.world.api.get("secrets", "c-root-login"),
-      undefined,
-      "another one would lock people out",
-    );
+    assert.equal(run.sim.api.get("secrets", "c-root-login"), undefined, "another one would lock people out");
     run.set({ replicas: 5 });
-    await run.until(() => run.world.entries.length === 5);
+    await run.until(() => run.sim.entries.length === 5);
     await writeSecret(run, "c-root-login", "new");
     await run.until(() => users.get("root")?.password === "new" && run.isReady());
   });
@@ -177,21 +173,21 @@ for (const lag of [0, 1]) {
 
 test("the operator's own password is made again when it is lost, with the help of root's", async () => {
   const run = await runWithAuth();
-  run.world.api.erase("secrets", "c-operator-login");
-  await run.until(() => run.isReady() && run.world.api.get("secrets", "c-operator-login") !== undefined);
+  run.sim.api.erase("secrets", "c-operator-login");
+  await run.until(() => run.isReady() && run.sim.api.get("secrets", "c-operator-login") !== undefined);
   const password = passwordIn(run, "c-operator-login");
-  await run.until(() => run.world.accounts.users.get("etcdlike-operator")?.password === password);
+  await run.until(() => run.sim.accounts.users.get("etcdlike-operator")?.password === password);
 });
 
 test("without any login that counts nothing is changed, and the status says what to do", async () => {
   const run = await runWithAuth();
-  const { users } = run.world.accounts;
+  const { users } = run.sim.accounts;
   for (const name of ["root", "etcdlike-operator"]) users.set(name, { password: "other", roles: ["root"] });
-  const { history } = run.world;
+  const { history } = run.sim;
   const count = history.length;
   await run.until(() => authReady(run)?.reason === "LoginRefused");
-  run.world.tick(3_600);
-  await run.passes();
+  run.sim.tick(3_600);
+  await run.reconcileUntilIdle();
   assert.match(authReady(run)?.message ?? "", /into Secret c-root-login/);
   assert.equal(history.length, count);
   await writeSecret(run, "c-root-login", "other");
@@ -204,7 +200,7 @@ test("the login of authentication that was enabled by hand counts until spec has
   const play = async (crashAt?: RunOptions["crashAt"]) => {
     const spec = { replicas: 1, auth: { credentialsSecretRef: { name: "given" } } };
     const run = new Run({ spec, ...(crashAt === undefined ? {} : { crashAt }) });
-    const { accounts } = run.world;
+    const { accounts } = run.sim;
     await writeSecret(run, "given", "by hand", "admin");
     await run.until(() => run.isReady());
     for (const name of ["root", "admin"]) accounts.users.set(name, { password: "by hand", roles: ["root"] });
@@ -226,17 +222,17 @@ test("the login of authentication that was enabled by hand counts until spec has
 test("a named Secret is waited for, before the new cluster serves anybody", async () => {
   const run = new Run({ spec: { auth: { enabled: true, credentialsSecretRef: { name: "given" } } } });
   await run.until(() => authReady(run)?.reason === "SecretMissing");
-  run.world.tick(60);
-  await run.passes();
-  assert.ok(run.world.api.all("pods").every(({ metadata }) => !metadata.labels?.["etcdlike.io/role"]));
+  run.sim.tick(60);
+  await run.reconcileUntilIdle();
+  assert.ok(run.sim.api.all("pods").every(({ metadata }) => !metadata.labels?.["etcdlike.io/role"]));
   await writeSecret(run, "given", "secret");
   await run.until(() => run.isReady());
-  assert.equal(run.world.accounts.users.get("root")?.password, "secret");
+  assert.equal(run.sim.accounts.users.get("root")?.password, "secret");
 });
 
 test("users and roles come, change and go with their objects; those of others stay", async () => {
   const run = await runWithAuth();
-  const { users, roles } = run.world.accounts;
+  const { users, roles } = run.sim.accounts;
   users.set("by-hand", { password: "x", roles: [] });
   roles.set("by-hand", []);
   await declare(run, "User", "shop", { roles: ["orders"] });
@@ -254,34 +250,34 @@ test("users and roles come, change and go with their objects; those of others st
   assert.deepEqual(readyOf(run, "Role", "by-hand").slice(0, 2), ["False", "NameTaken"]);
   assert.deepEqual(readyOf(run, "User", "shop-2")[2], "another object already declares the user shop");
 
-  run.world.api.edit("etcdlikeroles", "orders", { spec: { permissions: [{ access: "Read", key: "a" }] } });
+  run.sim.api.edit("etcdlikeroles", "orders", { spec: { permissions: [{ access: "Read", key: "a" }] } });
   await writeSecret(run, "shop-login", "changed", "shop");
   const changed = [{ access: "Read", key: "61", rangeEnd: "" }];
   await run.until(() => isDeepStrictEqual(roles.get("orders"), changed));
   await run.until(() => users.get("shop")?.password === "changed");
 
   // As after an operator of before that knew nothing of users.
-  run.world.api.edit("etcdlikeclusters", "c", { status: { accounts: null } });
+  run.sim.api.edit("etcdlikeclusters", "c", { status: { accounts: null } });
   await run.until(() => run.cluster().status?.accounts?.users.some(({ name }) => name === "shop") === true);
   assert.equal(readyOf(run, "User", "shop")[0], "True");
   assert.deepEqual(readyOf(run, "User", "by-hand").slice(0, 2), ["False", "NameTaken"]);
 
-  for (const name of ["shop-2", "by-hand", "shop"]) run.world.api.erase("etcdlikeusers", name);
-  for (const name of ["by-hand", "orders"]) run.world.api.erase("etcdlikeroles", name);
+  for (const name of ["shop-2", "by-hand", "shop"]) run.sim.api.erase("etcdlikeusers", name);
+  for (const name of ["by-hand", "orders"]) run.sim.api.erase("etcdlikeroles", name);
   await run.until(() => !users.has("shop") && !roles.has("orders"));
   assert.ok(users.has("by-hand") && roles.has("by-hand"));
 });
 
 test("the access to each of several ranges that begin at one key is changed once", async () => {
   const run = await runWithAuth();
-  const { roles } = run.world.accounts;
+  const { roles } = run.sim.accounts;
   const declared = (access: string) => [
     { access: "Read", key: "/a" },
     { access, prefix: "/a" },
   ];
   await declare(run, "Role", "both", { permissions: declared("Read") });
   await run.until(() => readyOf(run, "Role", "both")[0] === "True");
-  run.world.api.edit("etcdlikeroles", "both", { spec: { permissions: declared("ReadWrite") } });
+  run.sim.api.edit("etcdlikeroles", "both", { spec: { permissions: declared("ReadWrite") } });
   const wanted = [
     { access: "Read", key: "2f61", rangeEnd: "" },
     { access: "ReadWrite", key: "2f61", rangeEnd: "2f62" },
@@ -295,13 +291,13 @@ test("the access to each of several ranges that begin at one key is changed once
 
 test("a user that is replaced by one of the other authentication is made anew", async () => {
   const run = await runWithAuth();
-  const { users } = run.world.accounts;
+  const { users } = run.sim.accounts;
   await declare(run, "User", "shop", {});
   await run.until(
     () => users.get("shop")?.password !== undefined && readyOf(run, "User", "shop")[0] === "True",
   );
   const replace = async (authentication: string) => {
-    run.world.api.erase("etcdlikeusers", "shop");
+    run.sim.api.erase("etcdlikeusers", "shop");
     await declare(run, "User", "shop", { authentication });
     await run.until(() => readyOf(run, "User", "shop")[0] === "True");
   };
@@ -313,13 +309,13 @@ test("a user that is replaced by one of the other authentication is made anew", 
 
 test("a Secret that spec names no more is followed by one that is made", async () => {
   const run = new Run({ spec: { auth: { enabled: true, credentialsSecretRef: { name: "given" } } } });
-  const { users } = run.world.accounts;
+  const { users } = run.sim.accounts;
   await writeSecret(run, "given", "secret");
   await writeSecret(run, "given-to-shop", "secret", "shop");
   await declare(run, "User", "shop", { passwordSecretRef: { name: "given-to-shop" } });
   await run.until(() => run.isReady() && readyOf(run, "User", "shop")[0] === "True");
   run.set({ auth: { credentialsSecretRef: null } });
-  run.world.api.edit("etcdlikeusers", "shop", { spec: { passwordSecretRef: null } });
+  run.sim.api.edit("etcdlikeusers", "shop", { spec: { passwordSecretRef: null } });
   await run.until(() => users.get("root")?.password !== "secret" && users.get("shop")?.password !== "secret");
   assert.equal(users.get("root")?.password, passwordIn(run, "c-root-login"));
   assert.equal(users.get("shop")?.password, passwordIn(run, "shop-login"));
@@ -327,19 +323,19 @@ test("a Secret that spec names no more is followed by one that is made", async (
 
 test("a change that members refuse is told, and holds up no other", async () => {
   const run = await runWithAuth();
-  const { accounts } = run.world;
-  accounts.refused.add("first");
+  const { accounts } = run.sim;
+  accounts.rejected.add("first");
   await declare(run, "Role", "first", {});
   await declare(run, "Role", "second", {});
   await run.until(() => accounts.roles.has("second"));
   await run.until(() => run.warnings.some((warning) => warning.includes("first is refused")));
-  accounts.refused.clear();
+  accounts.rejected.clear();
   await run.until(() => readyOf(run, "Role", "first")[0] === "True");
 });
 
 test("roles follow while the API server refuses a Pod and a Secret, and the status comes to rest", async () => {
   const run = await runWithAuth();
-  const { accounts, api } = run.world;
+  const { accounts, api } = run.sim;
   const check = api.beforeChange;
   let isFull = true;
   api.beforeChange = (request) => {
@@ -348,17 +344,17 @@ test("roles follow while the API server refuses a Pod and a Secret, and the stat
     }
     check(request);
   };
-  api.erase("pods", run.world.podNames()[0] ?? "");
+  api.erase("pods", run.sim.podNames()[0] ?? "");
   await declare(run, "Role", "orders", {});
   await run.until(() => accounts.roles.has("orders"), 60);
-  accounts.refused.add("refused");
+  accounts.rejected.add("refused");
   await declare(run, "Role", "refused", {});
   await declare(run, "User", "shop", {});
-  await run.passFor(30);
-  assert.ok(await run.isAtRest());
+  await run.runFor(30);
+  assert.ok(await run.isStable());
   isFull = false;
   await run.until(() => accounts.users.get("shop")?.password !== undefined);
-  accounts.refused.clear();
+  accounts.rejected.clear();
   await run.until(() => run.isReady() && readyOf(run, "Role", "refused")[0] === "True");
 });
 
@@ -371,7 +367,7 @@ test("an operator that crashes at any change leaves nobody locked out, and arriv
     await declare(run, "Role", "orders", { permissions: [{ access: "Read", prefix: "" }] });
     await declare(run, "User", "shop", { roles: ["orders"] });
     await run.until(() => run.isReady() && readyOf(run, "User", "shop")[0] === "True");
-    const { users } = run.world.accounts;
+    const { users } = run.sim.accounts;
     for (const [name, secret] of [
       ["root", "c-root-login"],
       ["shop", "shop-login"],

@@ -3,18 +3,18 @@
 import { annotations, labels } from "../api/group.ts";
 import { fieldManager, isStatus, type KubeClient, patchTypes } from "../kube/client.ts";
 import { kinds, type OwnerReference, resourcePath } from "../kube/objects.ts";
-import { nameTaken } from "../kube/refusal.ts";
+import { nameTaken } from "../kube/rejection.ts";
 import { must, never } from "../lib/assert.ts";
 import type * as k8s from "../lib/manifests.ts";
 import { secondTime } from "../lib/time.ts";
-import { namesNoteOf } from "../model/certificates.ts";
+import { namesHashOf } from "../model/certificates.ts";
 import type { Plane } from "../model/names.ts";
 import type { Observation } from "../model/observation.ts";
 import { ownerIn, ownerOf, secretLabelsOf } from "../model/owner.ts";
-import { authoritySecretNameOf } from "../model/tls-names.ts";
-import type { Pair, Pki } from "../pki/port.ts";
+import { caSecretNameOf } from "../model/tls-names.ts";
+import type { KeyPair, Pki } from "../pki/port.ts";
 import type { CertificateAction } from "./decide/action.ts";
-import { authorityValidityMs, certificateValidityMs } from "./decide/certificates.ts";
+import { caValidityMs, certificateValidityMs } from "./decide/certificates.ts";
 import { isUnlabelled, patch as label } from "./requests.ts";
 import { nextCert, nextKey, type Secret, textOf } from "./secrets.ts";
 
@@ -34,52 +34,52 @@ export async function actOnCertificates(
 ): Promise<boolean> {
   switch (action.kind) {
     case "CreateAuthority":
-      return createAuthority(ports, observation, action);
+      return createCaSecret(ports, observation, action);
     case "RotateAuthority":
-      return rotateAuthority(ports, observation, action);
+      return rotateCa(ports, observation, action);
     case "IssueCertificate":
       return issueCertificate(ports, observation, action);
     case "UpdateTrust": {
-      const authority = await readAuthority(ports, observation, action.plane);
-      return patch(ports, observation, action, { "ca.crt": textOf(authority, "ca.crt") });
+      const ca = await readCa(ports, observation, action.plane);
+      return patch(ports, observation, action, { "ca.crt": textOf(ca, "ca.crt") });
     }
     default:
       return never(action);
   }
 }
 
-async function createAuthority(
+async function createCaSecret(
   ports: CertificatePorts,
   observation: Observation,
   { plane, request }: CertificateAction & { kind: "CreateAuthority" },
 ): Promise<boolean> {
-  const { certPem, keyPem } = await newAuthority(ports, observation, plane);
+  const { certPem, keyPem } = await newCa(ports, observation, plane);
   return create(ports, observation, {
-    name: authoritySecretNameOf(observation.cluster, plane),
+    name: caSecretNameOf(observation.cluster, plane),
     owner: ownerOf(observation.cluster),
-    notes: {
-      ...notesOf(observation, request),
+    annotationSet: {
+      ...annotationsOf(observation, request),
       [annotations.authorityPhase]: "Steady",
     },
     data: { "tls.crt": certPem, "tls.key": keyPem, "ca.crt": certPem },
   });
 }
 
-async function rotateAuthority(
+async function rotateCa(
   ports: CertificatePorts,
   observation: Observation,
   action: CertificateAction & { kind: "RotateAuthority" },
 ): Promise<boolean> {
   const { plane, to, resourceVersion, request } = action;
-  const name = authoritySecretNameOf(observation.cluster, plane);
-  const notes = { [annotations.authorityPhase]: to, ...notesOf(observation, request) };
+  const name = caSecretNameOf(observation.cluster, plane);
+  const annotationSet = { [annotations.authorityPhase]: to, ...annotationsOf(observation, request) };
   const write = (data: Readonly<Record<string, string | undefined>>) =>
-    patch(ports, observation, { name, resourceVersion }, data, notes);
-  const authority = await readAuthority(ports, observation, plane);
-  const file = (key: string) => must(textOf(authority, key), "an authority is read whole", { name, key });
+    patch(ports, observation, { name, resourceVersion }, data, annotationSet);
+  const ca = await readCa(ports, observation, plane);
+  const file = (key: string) => must(textOf(ca, key), "an authority is read whole", { name, key });
   switch (to) {
     case "Introducing": {
-      const next = await newAuthority(ports, observation, plane);
+      const next = await newCa(ports, observation, plane);
       const trusted = file("tls.crt") + next.certPem;
       return write({ [nextCert]: next.certPem, [nextKey]: next.keyPem, "ca.crt": trusted });
     }
@@ -103,12 +103,11 @@ async function issueCertificate(
   action: CertificateAction & { kind: "IssueCertificate" },
 ): Promise<boolean> {
   const { plane, name, commonName, hosts, resourceVersion, request, member } = action;
-  const authority = await readAuthority(ports, observation, plane);
-  const certPem = must(textOf(authority, "tls.crt"), "an authority that signs has a certificate", { name });
-  const keyPem = must(textOf(authority, "tls.key"), "an authority that signs has a key", { name });
-  const endMs = observation.secrets.find(
-    (one) => one.name === authoritySecretNameOf(observation.cluster, plane),
-  )?.certificate?.notAfterMs;
+  const ca = await readCa(ports, observation, plane);
+  const certPem = must(textOf(ca, "tls.crt"), "an authority that signs has a certificate", { name });
+  const keyPem = must(textOf(ca, "tls.key"), "an authority that signs has a key", { name });
+  const endMs = observation.secrets.find((one) => one.name === caSecretNameOf(observation.cluster, plane))
+    ?.certificate?.notAfterMs;
   const pair = await ports.pki.issue(
     { certPem, keyPem },
     {
@@ -121,47 +120,43 @@ async function issueCertificate(
   const data = {
     "tls.crt": pair.certPem,
     "tls.key": pair.keyPem,
-    "ca.crt": textOf(authority, "ca.crt"),
+    "ca.crt": textOf(ca, "ca.crt"),
   };
-  const notes = {
-    [annotations.certificateHosts]: namesNoteOf(action),
-    ...notesOf(observation, request),
+  const annotationSet = {
+    [annotations.certificateHosts]: namesHashOf(action),
+    ...annotationsOf(observation, request),
   };
   if (resourceVersion !== undefined) {
-    return patch(ports, observation, { name, resourceVersion }, data, notes);
+    return patch(ports, observation, { name, resourceVersion }, data, annotationSet);
   }
   return create(ports, observation, {
     name,
     owner: ownerOfLeaf(observation, action),
-    notes,
+    annotationSet,
     data,
     ...(member === undefined ? {} : { member }),
   });
 }
 
-function newAuthority({ pki }: CertificatePorts, { nowMs }: Observation, plane: Plane): Promise<Pair> {
+function newCa({ pki }: CertificatePorts, { nowMs }: Observation, plane: Plane): Promise<KeyPair> {
   // A name that no other has: which of two signed something can then be told by the name alone.
   const commonName = `etcdlike ${plane} ca ${Math.floor(nowMs / 1_000).toString(16)}`;
-  return pki.makeAuthority(commonName, {
+  return pki.createCa(commonName, {
     notBeforeMs: nowMs - skewMs,
-    notAfterMs: nowMs + authorityValidityMs,
+    notAfterMs: nowMs + caValidityMs,
   });
 }
 
-function notesOf({ nowMs }: Observation, request: string | undefined): Record<string, string> {
+function annotationsOf({ nowMs }: Observation, request: string | undefined): Record<string, string> {
   return {
     [annotations.writtenAt]: secondTime(nowMs),
     ...(request === undefined ? {} : { [annotations.rotationRequest]: request }),
   };
 }
 
-async function readAuthority(
-  { client }: CertificatePorts,
-  { cluster }: Observation,
-  plane: Plane,
-): Promise<Secret> {
+async function readCa({ client }: CertificatePorts, { cluster }: Observation, plane: Plane): Promise<Secret> {
   const { namespace } = cluster.metadata;
-  const name = authoritySecretNameOf(cluster, plane);
+  const name = caSecretNameOf(cluster, plane);
   return (await client.request({
     method: "GET",
     path: resourcePath(kinds.secret, { namespace, name }),
@@ -175,12 +170,12 @@ async function create(
     readonly name: string;
     readonly owner: OwnerReference;
     readonly member?: string;
-    readonly notes: Readonly<Record<string, string>>;
+    readonly annotationSet: Readonly<Record<string, string>>;
     readonly data: Readonly<Record<string, string | undefined>>;
   },
 ): Promise<boolean> {
   const { namespace } = cluster.metadata;
-  const { name, owner, member, notes, data } = secret;
+  const { name, owner, member, annotationSet, data } = secret;
   const metadata = {
     name,
     namespace,
@@ -188,7 +183,7 @@ async function create(
       ...secretLabelsOf(cluster),
       ...(member === undefined ? {} : { [labels.member]: member }),
     },
-    annotations: notes,
+    annotations: annotationSet,
     ownerReferences: [owner],
   };
   const secretFields: k8s.Secret = { apiVersion: "v1", kind: "Secret", type: "kubernetes.io/tls", metadata };
@@ -218,7 +213,7 @@ async function patch(
   { cluster, nowMs }: Observation,
   { name, resourceVersion }: { readonly name: string; readonly resourceVersion: string },
   data: Readonly<Record<string, string | undefined>>,
-  notes: Readonly<Record<string, string>> = { [annotations.writtenAt]: secondTime(nowMs) },
+  annotationSet: Readonly<Record<string, string>> = { [annotations.writtenAt]: secondTime(nowMs) },
 ): Promise<boolean> {
   try {
     await client.request({
@@ -226,7 +221,7 @@ async function patch(
       path: resourcePath(kinds.secret, { namespace: cluster.metadata.namespace, name }),
       query: { fieldManager },
       contentType: patchTypes.merge,
-      body: { metadata: { resourceVersion, annotations: notes }, data: encoded(data) },
+      body: { metadata: { resourceVersion, annotations: annotationSet }, data: encoded(data) },
     });
     return true;
   } catch (error) {

@@ -11,7 +11,7 @@ import type { Observation } from "../model/observation.ts";
 import type { Action } from "./decide/action.ts";
 import { withOutcome } from "./decide/defragment.ts";
 import { endpointOf } from "./endpoint.ts";
-import { ifThere, type Outcome, patch } from "./requests.ts";
+import { ignoreGone, type Outcome, patch } from "./requests.ts";
 
 export function defragObject(
   { cluster }: Observation,
@@ -39,7 +39,7 @@ export async function defragment(
   const at = endpointOf(observation, member);
   const outcome = await members.defragment(at);
   if (!outcome.isOver) return { kind: "NotYet", message: `${member} is being defragmented` };
-  const { probe } = await members.ask(at);
+  const { probe } = await members.probeMember(at);
   const run = must(
     observation.defrags.find((one) => one.metadata.name === name),
     "a member is defragmented for a run that exists",
@@ -48,10 +48,10 @@ export async function defragment(
   const status = withOutcome(run.status ?? {}, member, {
     outcome: outcome.problem === undefined ? "Defragmented" : "Failed",
     ...(outcome.problem === undefined ? {} : { reason: outcome.problem.slice(0, 512) }),
-    ...(probe.isAnswered ? { dbSizeBytesAfter: probe.dbSizeBytes } : {}),
+    ...(probe.hasResponded ? { dbSizeBytesAfter: probe.dbSizeBytes } : {}),
   });
   const { namespace } = observation.cluster.metadata;
-  return ifThere(writeDefrag(client, resourcePath(kinds.defrag, { namespace, name }), status));
+  return ignoreGone(writeDefrag(client, resourcePath(kinds.defrag, { namespace, name }), status));
 }
 
 /** As a whole: a merge patch would keep a message that is over. */

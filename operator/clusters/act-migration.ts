@@ -1,6 +1,6 @@
 // Performs the actions that only a migration needs.
-import { annotations as notes } from "../api/group.ts";
-import { fieldManager, isAnother, isStatus, type KubeClient } from "../kube/client.ts";
+import { annotations as annotationNames } from "../api/group.ts";
+import { fieldManager, isGoneOrReplaced, isStatus, type KubeClient } from "../kube/client.ts";
 import { kinds, resourcePath } from "../kube/objects.ts";
 import { must, never } from "../lib/assert.ts";
 import { secondTime } from "../lib/time.ts";
@@ -35,12 +35,12 @@ export async function actOnMigration(
     }
     case "ScaleStatefulSet": {
       const path = resourcePath(kinds.statefulSet, { namespace, name, subresource: "scale" });
-      return ifSame(
+      return retryIfReplaced(
         patch(client, path, { metadata: { uid: action.uid }, spec: { replicas: action.replicas } }),
       );
     }
     case "TakeOverService":
-      return ifSame(
+      return retryIfReplaced(
         patch(client, resourcePath(kinds.service, { namespace, name }), takeOverOf(observation, action)),
       );
     default:
@@ -72,7 +72,7 @@ function takeOverOf(
       // Helm and Argo CD would otherwise delete the Service together with the source's chart.
       annotations: {
         ...annotations,
-        [notes.writtenAt]: secondTime(observation.nowMs),
+        [annotationNames.writtenAt]: secondTime(observation.nowMs),
         "helm.sh/resource-policy": "keep",
         "argocd.argoproj.io/sync-options": "Prune=false,Delete=false",
       },
@@ -86,11 +86,11 @@ function takeOverOf(
 }
 
 /** With the uid, the API server rejects a change of an object that has replaced the one that was observed. */
-async function ifSame(attempt: Promise<Outcome>): Promise<Outcome> {
+async function retryIfReplaced(attempt: Promise<Outcome>): Promise<Outcome> {
   try {
     return await attempt;
   } catch (error) {
-    if (!isAnother(error)) throw error;
+    if (!isGoneOrReplaced(error)) throw error;
     return { kind: "NotYet", message: "the object was deleted or replaced" };
   }
 }

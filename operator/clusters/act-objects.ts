@@ -1,17 +1,17 @@
 // Services, disruption budgets and network policies: only ever those that the operator made.
 
 import { annotations, labels } from "../api/group.ts";
-import { fieldManager, isAnother, isStatus, type KubeClient, patchTypes } from "../kube/client.ts";
+import { fieldManager, isGoneOrReplaced, isStatus, type KubeClient, patchTypes } from "../kube/client.ts";
 import { appliedResourceOf, type KubeObject, kinds, listByName, resourcePath } from "../kube/objects.ts";
-import { refusalOf } from "../kube/refusal.ts";
+import { rejectionOf } from "../kube/rejection.ts";
 import type { Clock } from "../lib/clock.ts";
 import type * as k8s from "../lib/manifests.ts";
 import { secondTime } from "../lib/time.ts";
 import type { Observation } from "../model/observation.ts";
 import { sliceNameOf } from "../render/aliases.ts";
-import { claimOf } from "../render/objects.ts";
+import { minimalObjectOf } from "../render/objects.ts";
 import { recreateAlias, recreationTextOf } from "./deleted-alias.ts";
-import { done, ifThere, type Outcome, remove } from "./requests.ts";
+import { done, ignoreGone, type Outcome, remove } from "./requests.ts";
 
 /** Takes the name first, which fails where somebody has it, and then applies the rest to what it made. */
 export async function createObject(
@@ -22,15 +22,15 @@ export async function createObject(
   const { metadata } = object;
   const resource = appliedResourceOf(object.kind);
   const path = resourcePath(resource, { namespace: metadata.namespace });
-  const claim = (spec: k8s.ServiceSpec = {}) => {
+  const createMinimal = (spec: k8s.ServiceSpec = {}) => {
     const post = (withLabels: boolean) => {
-      const minimal = claimOf(object, { withLabels });
+      const minimal = minimalObjectOf(object, { withLabels });
       const body = "spec" in minimal ? { ...minimal, spec: { ...minimal.spec, ...spec } } : minimal;
       return client.request({ method: "POST", path, query: { fieldManager }, body }) as Promise<k8s.Service>;
     };
     return post(false).catch((error: unknown) => {
       // An admission policy may require the labels, which would otherwise be applied a moment later.
-      const { reason = "" } = refusalOf(error) ?? {};
+      const { reason = "" } = rejectionOf(error) ?? {};
       if (!["PolicyRefused", "WebhookRefused"].includes(reason)) throw error;
       return post(true);
     });
@@ -38,12 +38,12 @@ export async function createObject(
   const before = observation.cluster.status?.aliases?.find(({ name }) => name === metadata.name);
   const isAlias = object.kind === "Service" && before !== undefined;
   try {
-    const made = await (isAlias ? recreateAlias(clock, object, before, claim) : claim());
-    const outcome = await applyObject(client, observation, object, made.metadata.uid ?? "");
+    const created = await (isAlias ? recreateAlias(clock, object, before, createMinimal) : createMinimal());
+    const outcome = await applyObject(client, observation, object, created.metadata.uid ?? "");
     if (!isAlias || outcome.kind !== "Done") return outcome;
     return {
       kind: "Done",
-      warning: { reason: "ServiceRecreated", message: recreationTextOf(object, before, made) },
+      warning: { reason: "ServiceRecreated", message: recreationTextOf(object, before, created) },
     };
   } catch (error) {
     // Whose it is shows at the next reading.
@@ -61,18 +61,18 @@ export async function applyObject(
 ): Promise<Outcome> {
   const { metadata } = object;
   const resource = appliedResourceOf(object.kind);
-  const notes = { ...metadata.annotations, [annotations.writtenAt]: secondTime(nowMs) };
+  const annotationSet = { ...metadata.annotations, [annotations.writtenAt]: secondTime(nowMs) };
   try {
     await client.request({
       method: "PATCH",
       path: resourcePath(resource, { namespace: metadata.namespace, name: metadata.name }),
       query: { fieldManager, force: "true" },
       contentType: patchTypes.apply,
-      body: { ...object, metadata: { ...metadata, uid, annotations: notes } },
+      body: { ...object, metadata: { ...metadata, uid, annotations: annotationSet } },
     });
     return done;
   } catch (error) {
-    if (!isAnother(error)) throw error;
+    if (!isGoneOrReplaced(error)) throw error;
     return { kind: "NotYet", message: `${resource.kind} ${metadata.name} was replaced by another object` };
   }
 }
@@ -87,7 +87,7 @@ export async function deleteAlias(
   const at = { namespace, name: sliceNameOf(name) };
   const [slice] = await listByName<KubeObject>(client, kinds.endpointSlice, at);
   if (slice?.metadata.labels?.[labels.cluster] === cluster.metadata.name) {
-    await ifThere(remove(client, resourcePath(kinds.endpointSlice, at), slice.metadata.uid));
+    await ignoreGone(remove(client, resourcePath(kinds.endpointSlice, at), slice.metadata.uid));
   }
-  return ifThere(remove(client, resourcePath(kinds.service, { namespace, name }), uid));
+  return ignoreGone(remove(client, resourcePath(kinds.service, { namespace, name }), uid));
 }

@@ -2,11 +2,11 @@
 import { apiVersion, labels } from "../api/group.ts";
 import { ApiError, fieldManager, isStatus, type KubeClient } from "../kube/client.ts";
 import { type KubeObject, kinds, resourcePath } from "../kube/objects.ts";
-import { type CountedPod, hasRoomWithout } from "../kube/quota-headroom.ts";
-import { refusalOf } from "../kube/refusal.ts";
+import { type CountedPod, fitsQuotaWithout } from "../kube/quota-headroom.ts";
+import { rejectionOf } from "../kube/rejection.ts";
 import type { Observation } from "../model/observation.ts";
 import { podLabels, podOf } from "../render/pod.ts";
-import { create, type Outcome, recognize } from "./requests.ts";
+import { create, findAndRelabel, type Outcome } from "./requests.ts";
 
 /** Fields that Kubernetes does not know are left out of the Pod, and told. */
 export async function createPod(
@@ -48,7 +48,7 @@ async function otherPod(
         ],
       },
     };
-    if (await recognize(client, kinds.pod, cluster.metadata.namespace, pod)) return metadata.name;
+    if (await findAndRelabel(client, kinds.pod, cluster.metadata.namespace, pod)) return metadata.name;
   }
   return undefined;
 }
@@ -74,13 +74,13 @@ export async function tryPod(
     if (!(error instanceof ApiError)) throw error;
     // The Pod that it replaces still has the name, which is looked at last; and some webhooks take no trials.
     if (error.reason === "AlreadyExists" || error.message.includes("dry run")) return;
-    const refusal = refusalOf(error);
-    if (refusal?.reason !== "QuotaExceeded") throw error;
+    const rejection = rejectionOf(error);
+    if (rejection?.reason !== "QuotaExceeded") throw error;
     const query = { labelSelector: `${labels.cluster}=${cluster}` };
     const { items } = (await client.request({ method: "GET", path, query })) as {
       readonly items: readonly (KubeObject & { readonly spec: CountedPod })[];
     };
     const leaving = items.filter(({ metadata }) => leave.includes(metadata.name)).map(({ spec }) => spec);
-    if (!hasRoomWithout(leaving, refusal.message)) throw error;
+    if (!fitsQuotaWithout(leaving, rejection.message)) throw error;
   }
 }

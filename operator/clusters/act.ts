@@ -19,7 +19,7 @@ import type { Member } from "../model/objects.ts";
 import type { Observation, Orphan } from "../model/observation.ts";
 import { memberLabelsOf, ownerOf } from "../model/owner.ts";
 import { copyNameOf } from "../model/secret-copies.ts";
-import { volumeClaimOf, volumeOwnersOf } from "../render/volume.ts";
+import { pvcOf, volumeOwnersOf } from "../render/volume.ts";
 import { actOnCertificates, type CertificatePorts } from "./act-certificates.ts";
 import { defragment, defragObject, writeDefrag } from "./act-defragment.ts";
 import { actOnMigration } from "./act-migration.ts";
@@ -30,13 +30,13 @@ import { type Action, isAboutCertificates } from "./decide/action.ts";
 import { endpointOf } from "./endpoint.ts";
 import { updateFinalizers } from "./finalizers.ts";
 import { type LastWritePorts, stopMembers } from "./last-writes.ts";
-import { makeSecret } from "./passwords.ts";
-import { create, done, ifThere, type Outcome, patch, remove, resize } from "./requests.ts";
+import { createPasswordSecret } from "./passwords.ts";
+import { create, done, ignoreGone, type Outcome, patch, remove, resize } from "./requests.ts";
 import { writeCopy } from "./secret-copies.ts";
 
 export interface ActPorts extends CertificatePorts, LastWritePorts {
   /** A random one. */
-  readonly makePassword: () => string;
+  readonly generatePassword: () => string;
 }
 
 export async function perform(ports: ActPorts, observation: Observation, action: Action): Promise<Outcome> {
@@ -65,8 +65,10 @@ export async function perform(ports: ActPorts, observation: Observation, action:
     case "OwnObject":
       return own(client, observation, action.object);
     case "LabelObject": {
-      const { object, labels: marks } = action;
-      return ifThere(patch(client, at(resourceOf(object), object.name), { metadata: { labels: marks } }));
+      const { object, labels: labelSet } = action;
+      return ignoreGone(
+        patch(client, at(resourceOf(object), object.name), { metadata: { labels: labelSet } }),
+      );
     }
     case "CreateMember":
       return create(client, kinds.member, namespace, memberObject(observation, action));
@@ -83,28 +85,28 @@ export async function perform(ports: ActPorts, observation: Observation, action:
       const member = observation.members.find(({ metadata }) => metadata.name === action.name);
       // Those of others stay, and with them the object, which counts as gone from then on.
       const finalizers = member?.metadata.finalizers?.filter((one) => one !== memberFinalizer) ?? [];
-      await ifThere(patch(client, at(kinds.member, action.name), { metadata: { finalizers } }));
-      return ifThere(remove(client, at(kinds.member, action.name)));
+      await ignoreGone(patch(client, at(kinds.member, action.name), { metadata: { finalizers } }));
+      return ignoreGone(remove(client, at(kinds.member, action.name)));
     }
     case "CreateVolume":
-      return create(client, kinds.volumeClaim, namespace, volumeClaimOf(observation, action.member));
+      return create(client, kinds.pvc, namespace, pvcOf(observation, action.member));
     case "ResizeVolume":
-      return resize(client, at(kinds.volumeClaim, action.name), action.size, observation.nowMs);
+      return resize(client, at(kinds.pvc, action.name), action.size, observation.nowMs);
     case "UnlabelVolume":
-      return ifThere(
-        patch(client, at(kinds.volumeClaim, action.name), {
+      return ignoreGone(
+        patch(client, at(kinds.pvc, action.name), {
           metadata: { labels: { [instanceLabel]: null } },
         }),
       );
     case "ClaimVolume":
-      return patch(client, at(kinds.volumeClaim, action.name), {
+      return patch(client, at(kinds.pvc, action.name), {
         metadata: {
           annotations: { [annotations.clusterUid]: observation.cluster.metadata.uid },
           ownerReferences: volumeOwnersOf(observation.cluster),
         },
       });
     case "LatchVolume":
-      return patch(client, at(kinds.volumeClaim, action.name), {
+      return patch(client, at(kinds.pvc, action.name), {
         metadata: {
           annotations: { [annotations.clusterId]: action.clusterId },
           ownerReferences: volumeOwnersOf(observation.cluster),
@@ -112,12 +114,12 @@ export async function perform(ports: ActPorts, observation: Observation, action:
       });
     case "RecordOnVolume": {
       const body = { metadata: { annotations: { [annotations.record]: canonical(action.record) } } };
-      return ifThere(patch(client, at(kinds.volumeClaim, action.name), body));
+      return ignoreGone(patch(client, at(kinds.pvc, action.name), body));
     }
     case "QuarantineVolume":
       // Without an owner it outlives the cluster; its name and labels say whose it was.
-      return ifThere(
-        patch(client, at(kinds.volumeClaim, action.name), {
+      return ignoreGone(
+        patch(client, at(kinds.pvc, action.name), {
           metadata: {
             labels: { [labels.quarantined]: "true" },
             annotations: { [annotations.quarantineReason]: action.reason },
@@ -126,33 +128,33 @@ export async function perform(ports: ActPorts, observation: Observation, action:
         }),
       );
     case "DeleteVolume":
-      return ifThere(remove(client, at(kinds.volumeClaim, action.name)));
+      return ignoreGone(remove(client, at(kinds.pvc, action.name)));
     case "CreatePod":
       return createPod(client, observation, action.member, action.initialClusterState);
     case "UpdatePod": {
       const { role, clusterUid, initialCluster, initialClusterState } = action;
-      const marks = {
+      const labelSet = {
         ...(role === undefined ? {} : { [labels.role]: role }),
         ...(clusterUid === undefined ? {} : { [labels.clusterUid]: clusterUid }),
       };
-      const notes = {
+      const annotationSet = {
         ...(initialCluster === undefined ? {} : { [annotations.initialCluster]: initialCluster }),
         ...(initialClusterState === undefined
           ? {}
           : { [annotations.initialClusterState]: initialClusterState }),
       };
-      return ifThere(
+      return ignoreGone(
         patch(client, at(kinds.pod, action.name), {
           metadata: {
-            ...(Object.keys(marks).length === 0 ? {} : { labels: marks }),
-            ...(Object.keys(notes).length === 0 ? {} : { annotations: notes }),
+            ...(Object.keys(labelSet).length === 0 ? {} : { labels: labelSet }),
+            ...(Object.keys(annotationSet).length === 0 ? {} : { annotations: annotationSet }),
           },
         }),
       );
     }
     case "DeletePod":
       if (action.isReplaced === true) await tryPod(client, observation, action.name, [action.name]);
-      return ifThere(remove(client, at(kinds.pod, action.name), action.uid));
+      return ignoreGone(remove(client, at(kinds.pod, action.name), action.uid));
     case "DeletePods": {
       const { member } = must(observation.cluster.status?.operation, "only a restore stops all members");
       await tryPod(
@@ -166,38 +168,40 @@ export async function perform(ports: ActPorts, observation: Observation, action:
       return done;
     }
     case "AddLearner":
-      return ask(() => ports.members.addLearner(quorumEndpoint(observation), action.peerUrl));
+      return requestChange(() => ports.members.addLearner(quorumEndpoint(observation), action.peerUrl));
     case "PromoteMember":
-      return ask(() => ports.members.promote(quorumEndpoint(observation), action.id));
+      return requestChange(() => ports.members.promote(quorumEndpoint(observation), action.id));
     case "RemoveMember":
-      return ask(() => ports.members.remove(quorumEndpoint(observation, action.member), action.id));
+      return requestChange(() => ports.members.remove(quorumEndpoint(observation, action.member), action.id));
     case "UpdatePeerUrl":
-      return ask(() => ports.members.updatePeerUrl(quorumEndpoint(observation), action.id, action.peerUrl));
+      return requestChange(() =>
+        ports.members.updatePeerUrl(quorumEndpoint(observation), action.id, action.peerUrl),
+      );
     case "MoveLeader":
-      return ask(() => ports.members.moveLeader(endpointOf(observation, action.from), action.toId));
+      return requestChange(() => ports.members.moveLeader(endpointOf(observation, action.from), action.toId));
     case "CreateDefrag":
       return create(client, kinds.defrag, namespace, defragObject(observation, action));
     case "WriteDefrag":
       for (const id of action.disarm) {
         await ports.members.disarm(quorumEndpoint(observation), id, "NOSPACE");
       }
-      return ifThere(writeDefrag(client, at(kinds.defrag, action.name), action.status));
+      return ignoreGone(writeDefrag(client, at(kinds.defrag, action.name), action.status));
     case "DeleteDefrag":
-      return ifThere(remove(client, at(kinds.defrag, action.name)));
+      return ignoreGone(remove(client, at(kinds.defrag, action.name)));
     case "Defragment":
       return defragment(ports, observation, action);
     case "DisarmCorrupt":
       await ports.members.disarm(quorumEndpoint(observation), action.id, "CORRUPT");
       return done;
     case "MakePassword":
-      return makeSecret(client, observation.cluster, action.place, ports.makePassword());
+      return createPasswordSecret(client, observation.cluster, action.ref, ports.generatePassword());
     case "CopySecret": {
       const { cluster, outdatedCopies = [] } = observation;
       const copy = outdatedCopies.find(({ purpose }) => copyNameOf(cluster, purpose) === action.name);
       return writeCopy(client, cluster, must(copy, "a Secret that is copied was read"));
     }
     case "KeepPassword":
-      return ifThere(
+      return ignoreGone(
         patch(client, at(kinds.secret, action.name), {
           metadata: {
             resourceVersion: action.resourceVersion,
@@ -207,9 +211,9 @@ export async function perform(ports: ActPorts, observation: Observation, action:
         }),
       );
     case "WriteBinding":
-      return writeBinding(client, observation, action.place);
+      return writeBinding(client, observation, action.ref);
     case "DeleteBinding":
-      return deleteBinding(client, action.place, action.uid);
+      return deleteBinding(client, action.ref, action.uid);
     case "ChangeAccounts":
       await changeAccounts(ports.members, observation, action.changes);
       return done;
@@ -222,7 +226,7 @@ export async function perform(ports: ActPorts, observation: Observation, action:
 async function own(client: KubeClient, { cluster }: Observation, object: Orphan): Promise<Outcome> {
   const { name, uid, owner = ownerOf(cluster) } = object;
   const { namespace } = cluster.metadata;
-  return ifThere(
+  return ignoreGone(
     patch(client, resourcePath(resourceOf(object), { namespace, name }), {
       metadata: { uid, ownerReferences: [owner] },
     }),
@@ -230,9 +234,9 @@ async function own(client: KubeClient, { cluster }: Observation, object: Orphan)
 }
 
 function resourceOf({ kind }: { readonly kind: string }): Resource {
-  const made = [kinds.member, kinds.pod, kinds.volumeClaim, kinds.secret, ...appliedKinds];
+  const created = [kinds.member, kinds.pod, kinds.pvc, kinds.secret, ...appliedKinds];
   return must(
-    made.find((one) => one.kind === kind),
+    created.find((one) => one.kind === kind),
     "objects of this kind are made for clusters",
     { kind },
   );
@@ -245,19 +249,22 @@ async function changeAccounts(
   changes: readonly AuthChange[],
 ): Promise<void> {
   const at = quorumEndpoint(observation);
-  let refusal: MemberError | undefined;
-  let areOwnUsersMade = true;
+  let rejection: MemberError | undefined;
+  let areOwnUsersCreated = true;
   for (const change of changes) {
-    if (change.kind === "Enable" && !areOwnUsersMade) continue;
+    if (change.kind === "Enable" && !areOwnUsersCreated) continue;
     try {
       await members.changeAuth(at, change, passwordFor(observation, change));
     } catch (error) {
       if (!(error instanceof MemberError)) throw error;
-      refusal ??= error;
-      areOwnUsersMade &&= !("user" in change && (change.user === rootUser || change.user === operatorUser));
+      rejection ??= error;
+      areOwnUsersCreated &&= !(
+        "user" in change &&
+        (change.user === rootUser || change.user === operatorUser)
+      );
     }
   }
-  if (refusal !== undefined) throw refusal;
+  if (rejection !== undefined) throw rejection;
 }
 
 function passwordFor({ passwords }: Observation, change: AuthChange): string | undefined {
@@ -286,7 +293,7 @@ function memberObject(
   };
 }
 
-async function ask(call: () => Promise<void>): Promise<Outcome> {
+async function requestChange(call: () => Promise<void>): Promise<Outcome> {
   try {
     await call();
     return done;
@@ -303,12 +310,12 @@ async function ask(call: () => Promise<void>): Promise<Outcome> {
 function quorumEndpoint(observation: Observation, not?: string): Endpoint {
   const participating = Object.entries(observation.probes)
     .map(([name, probe]) => ({ name, probe }))
-    .filter(({ name, probe }) => probe.isAnswered && probe.isParticipating && name !== not)
+    .filter(({ name, probe }) => probe.hasResponded && probe.isParticipating && name !== not)
     .toSorted((a, b) => leads(b.probe) - leads(a.probe));
   const best = must(participating[0], "a change of members is decided with a quorum in reach");
   return endpointOf(observation, best.name);
 }
 
 function leads(probe: Observation["probes"][string] | undefined): number {
-  return probe?.isAnswered === true && probe.leaderId === probe.memberId ? 1 : 0;
+  return probe?.hasResponded === true && probe.leaderId === probe.memberId ? 1 : 0;
 }

@@ -9,7 +9,7 @@ import { Run } from "./testing/run.ts";
 const shop = { roles: [], authentication: "Password", adopt: false };
 
 function entriesOf(run: Run, name: string): Readonly<Record<string, string | undefined>> {
-  const secret = run.world.api.get("secrets", name) as Secret | undefined;
+  const secret = run.sim.api.get("secrets", name) as Secret | undefined;
   return Object.fromEntries(
     Object.keys(secret?.data ?? {}).map((key) => [key, secret && textOf(secret, key)]),
   );
@@ -33,15 +33,15 @@ test("a cluster has its binding when it becomes Ready, and gets it back when som
     [entriesOf(run, "c-binding"), run.cluster().status?.binding],
     [wanted, { name: "c-binding" }],
   );
-  run.world.api.edit("secrets", "c-binding", { data: { uri: "eA==", password: "eA==", mine: "eA==" } });
-  await run.passes();
+  run.sim.api.edit("secrets", "c-binding", { data: { uri: "eA==", password: "eA==", mine: "eA==" } });
+  await run.reconcileUntilIdle();
   assert.deepEqual(entriesOf(run, "c-binding"), { ...wanted, mine: "x" });
-  assert.ok(await run.isAtRest());
+  assert.ok(await run.isStable());
 });
 
 test("a binding has a password only after the members have it, and follows certificates", async () => {
   const run = new Run({ spec: { replicas: 1, auth: { enabled: true }, tls: mutual() } });
-  const { api, accounts } = run.world;
+  const { api, accounts } = run.sim;
   const { beforeChange } = api;
   api.beforeChange = (request) => {
     beforeChange(request);
@@ -59,7 +59,7 @@ test("a binding has a password only after the members have it, and follows certi
   assert.deepEqual([before["username"], before["uri"]], ["shop", "https://c-client.default.svc:2379"]);
   api.edit("secrets", "shop-login", { data: { password: btoa("another") } });
   run.annotate({ "etcdlike.io/rotate-certificates": "now" });
-  await run.passFor(3);
+  await run.runFor(3);
   const after = entriesOf(run, "shop-user-binding");
   assert.equal(after["password"], "another");
   assert.notEqual(after["tls.crt"], before["tls.crt"]);
@@ -78,13 +78,13 @@ function mutual(client: object = {}) {
 test("a user with a certificate gets one of its name, but not for a name that is somebody else's", async () => {
   const run = new Run({ spec: { replicas: 1, auth: { enabled: true }, tls: mutual() } });
   await run.until(() => run.isReady());
-  run.world.accounts.users.set("admin", { password: "x", roles: ["root"] });
+  run.sim.accounts.users.set("admin", { password: "x", roles: ["root"] });
   for (const name of ["shop", "admin"])
     await run.declare("etcdlikeusers", name, { ...shop, authentication: "Certificate" });
-  await run.passFor(3);
+  await run.runFor(3);
   assert.equal(new X509Certificate(entriesOf(run, "shop-user-binding")["tls.crt"] ?? "").subject, "CN=shop");
   assert.deepEqual(
-    run.world.api.all("secrets").filter(({ metadata }) => metadata.name.startsWith("admin")),
+    run.sim.api.all("secrets").filter(({ metadata }) => metadata.name.startsWith("admin")),
     [],
   );
 });
@@ -92,10 +92,10 @@ test("a user with a certificate gets one of its name, but not for a name that is
 test("the key of a Secret that members use is in no binding", async () => {
   const issuer = new Run({ spec: { replicas: 1, tls: mutual() } });
   await issuer.until(() => issuer.isReady());
-  const { data } = issuer.world.api.get("secrets", `${issuer.world.podNames()[0]}-client-tls`) as Secret;
+  const { data } = issuer.sim.api.get("secrets", `${issuer.sim.podNames()[0]}-client-tls`) as Secret;
   const run = new Run({ spec: { replicas: 1, tls: mutual({ source: "Secret", secretName: "given" }) } });
   const body = { kind: "Secret", metadata: { name: "given" }, data };
-  await run.world.api.request({ method: "POST", path: "/api/v1/namespaces/default/secrets", body });
+  await run.sim.api.request({ method: "POST", path: "/api/v1/namespaces/default/secrets", body });
   await run.until(isCurrent(run));
   const keys = Object.keys(entriesOf(run, "c-binding"));
   assert.deepEqual(
@@ -118,7 +118,7 @@ test("clients are told to use TLS only when every member serves it", async () =>
 test("a copy follows its original, and goes with its entry in the spec, its user or its cluster", async () => {
   const deliverTo = [{ namespace: "web", user: "shop" }, { namespace: "admin" }];
   const run = new Run({ spec: { replicas: 1, auth: { enabled: true }, binding: { deliverTo } } });
-  const { api } = run.world;
+  const { api } = run.sim;
   const copies = () =>
     api
       .all("secrets")
@@ -134,7 +134,7 @@ test("a copy follows its original, and goes with its entry in the spec, its user
   await run.until(() => entriesOf(run, "default.shop-user-binding")["password"] === "another", 3);
 
   run.accountsObstacle = "the CRD is missing";
-  await run.passFor(3);
+  await run.runFor(3);
   assert.equal(copies().length, 2);
   run.accountsObstacle = undefined;
   api.erase("etcdlikeusers", "shop");
@@ -149,7 +149,7 @@ test("a copy follows its original, and goes with its entry in the spec, its user
 
 test("a copy that is rejected is reported, and holds up neither Ready nor healing", async () => {
   const run = new Run({ spec: { binding: { deliverTo: [{ namespace: "closed" }] } } });
-  const { api } = run.world;
+  const { api } = run.sim;
   const { beforeChange } = api;
   api.beforeChange = (request) => {
     if (request.path.includes("/closed/"))
@@ -158,7 +158,7 @@ test("a copy that is rejected is reported, and holds up neither Ready nor healin
   };
   await run.until(() => run.isReady() && run.condition("BindingsReady")?.reason === "NotWritten");
   assert.match(run.condition("BindingsReady")?.message ?? "", /closed\/default\.c-binding/);
-  const [name = ""] = run.world.podNames();
-  run.world.damage(name);
-  await run.until(() => run.isReady() && !run.world.podNames().includes(name));
+  const [name = ""] = run.sim.podNames();
+  run.sim.damage(name);
+  await run.until(() => run.isReady() && !run.sim.podNames().includes(name));
 });

@@ -5,17 +5,11 @@ import type { KubeClient } from "../kube/client.ts";
 import { kinds, resourcePath } from "../kube/objects.ts";
 import { must } from "../lib/assert.ts";
 import type * as k8s from "../lib/manifests.ts";
-import {
-  type BindingPlace,
-  type Bindings,
-  bindingKeys,
-  bindingType,
-  type Entries,
-} from "../model/bindings.ts";
+import { type BindingRef, type Bindings, bindingKeys, bindingType, type Entries } from "../model/bindings.ts";
 import type { Observation } from "../model/observation.ts";
 import { ownerIn, ownerOf, secretLabelsOf } from "../model/owner.ts";
 import { wantedBindingsOf } from "../render/binding.ts";
-import { create, ifThere, type Outcome, patch, remove } from "./requests.ts";
+import { create, ignoreGone, type Outcome, patch, remove } from "./requests.ts";
 import { encodeData, type Secret, textOf } from "./secrets.ts";
 
 // Stored objects never change, and a cluster may have a thousand of these.
@@ -44,10 +38,10 @@ export function bindingsOf(existing: readonly Secret[], certificates: readonly S
 export function writeBinding(
   client: KubeClient,
   observation: Observation,
-  place: BindingPlace,
+  ref: BindingRef,
 ): Promise<Outcome> {
   const { cluster, bindings } = observation;
-  const isHere = ({ namespace, name }: BindingPlace) => namespace === place.namespace && name === place.name;
+  const isHere = ({ namespace, name }: BindingRef) => namespace === ref.namespace && name === ref.name;
   const { user, isCopy, entries } = must(
     wantedBindingsOf(observation).find(isHere),
     "a binding that is written is wanted",
@@ -57,11 +51,11 @@ export function writeBinding(
   if (uid !== undefined) {
     const removed = Object.fromEntries(bindingKeys.map((key) => [key, null]));
     const body = { metadata: { uid }, data: { ...removed, ...data } };
-    return ifThere(patch(client, resourcePath(kinds.secret, place), body));
+    return ignoreGone(patch(client, resourcePath(kinds.secret, ref), body));
   }
   const { namespace, name, uid: clusterUid } = cluster.metadata;
   // A copy has no owner, so it lacks the label by which Argo CD would delete it.
-  const marks = isCopy
+  const ownership = isCopy
     ? {
         labels: { ...cluster.spec.objectLabels, [labels.cluster]: name },
         annotations: { [annotations.deliveredFrom]: namespace, [annotations.clusterUid]: clusterUid },
@@ -74,12 +68,12 @@ export function writeBinding(
     apiVersion: "v1",
     kind: "Secret",
     type: bindingType,
-    metadata: { ...place, ...marks },
+    metadata: { ...ref, ...ownership },
     data,
   };
-  return create(client, kinds.secret, place.namespace, secret);
+  return create(client, kinds.secret, ref.namespace, secret);
 }
 
-export function deleteBinding(client: KubeClient, place: BindingPlace, uid: string): Promise<Outcome> {
-  return ifThere(remove(client, resourcePath(kinds.secret, place), uid));
+export function deleteBinding(client: KubeClient, ref: BindingRef, uid: string): Promise<Outcome> {
+  return ignoreGone(remove(client, resourcePath(kinds.secret, ref), uid));
 }

@@ -48,15 +48,15 @@ test("a new certificate authority takes over while everybody goes on trusting ev
 test("more than a year passes, and no certificate in use ever ends", async () => {
   const run = new Run({ spec: { tls: mutual } });
   await run.until(() => run.isReady());
-  const authority = run.certificates().get("c-peer-ca");
+  const ca = run.certificates().get("c-peer-ca");
   const seen = new Set<string>();
   for (let day = 0; day < 400; day++) {
-    await run.passes();
-    run.world.tick(86_400);
+    await run.reconcileUntilIdle();
+    run.sim.tick(86_400);
     for (const text of run.certificates().values()) seen.add(text);
   }
   await run.until(() => run.isReady());
-  assert.equal(run.certificates().get("c-peer-ca"), authority);
+  assert.equal(run.certificates().get("c-peer-ca"), ca);
   // Two authorities, and a certificate every sixty days for three members on two sides, the operator and clients.
   assert.ok(seen.size >= 8 * 6 && seen.size <= 8 * 9, `${seen.size} certificates`);
 });
@@ -64,9 +64,9 @@ test("more than a year passes, and no certificate in use ever ends", async () =>
 test("a Secret that somebody spoilt is reported, left as it is, and made anew once it is deleted", async () => {
   const run = new Run({ spec: { tls: mutual } });
   await run.until(() => run.isReady());
-  const name = `${run.world.podNames()[0]}-peer-tls`;
-  const spoilt = Buffer.from("spoilt").toString("base64");
-  run.world.api.edit("secrets", name, { data: { "tls.key": spoilt } });
+  const name = `${run.sim.podNames()[0]}-peer-tls`;
+  const corrupted = Buffer.from("spoilt").toString("base64");
+  run.sim.api.edit("secrets", name, { data: { "tls.key": corrupted } });
   await run.until(() => {
     const found = run.cluster().status?.conditions?.find((one) => one.type === "CertificatesReady");
     return (
@@ -74,9 +74,9 @@ test("a Secret that somebody spoilt is reported, left as it is, and made anew on
       found.message.includes(`Secret ${name}: tls.key contains no valid private key`)
     );
   });
-  const { data } = run.world.api.get("secrets", name) as unknown as { data: Record<string, string> };
-  assert.equal(data["tls.key"], spoilt);
-  run.world.api.erase("secrets", name);
+  const { data } = run.sim.api.get("secrets", name) as unknown as { data: Record<string, string> };
+  assert.equal(data["tls.key"], corrupted);
+  run.sim.api.erase("secrets", name);
   await run.until(() => run.isReady());
 });
 
@@ -84,7 +84,7 @@ test("a lost authority is reported and not replaced, and members go on with what
   const run = new Run({ spec: { tls: mutual } });
   await run.until(() => run.isReady());
   const before = run.certificates();
-  run.world.api.erase("secrets", "c-peer-ca");
+  run.sim.api.erase("secrets", "c-peer-ca");
   await run.until(() => {
     const found = run.cluster().status?.conditions?.find((one) => one.type === "CertificatesReady");
     return (
@@ -92,14 +92,14 @@ test("a lost authority is reported and not replaced, and members go on with what
     );
   });
   for (let i = 0; i < 300; i++) {
-    await run.passes();
-    run.world.tick();
+    await run.reconcileUntilIdle();
+    run.sim.tick();
   }
   assert.deepEqual(
     [...run.certificates().keys()].sort(),
     [...before.keys()].filter((name) => name !== "c-peer-ca").sort(),
   );
-  assert.ok(run.world.hasQuorum);
+  assert.ok(run.sim.hasQuorum);
 });
 
 test("with all its Secrets deleted while it is paused, a cluster begins anew with other authorities", async () => {
@@ -107,13 +107,13 @@ test("with all its Secrets deleted while it is paused, a cluster begins anew wit
   await run.until(() => run.isReady());
   const before = run.certificates();
   run.set({ paused: true });
-  await run.passes();
-  for (const name of before.keys()) run.world.api.erase("secrets", name);
+  await run.reconcileUntilIdle();
+  for (const name of before.keys()) run.sim.api.erase("secrets", name);
   // Kubelets need two minutes at most, and the client reads its Secret every ten.
-  run.world.certificates.forgivenUntilMs = run.world.nowMs + 11 * 60_000;
+  run.sim.certificates.skipTrustChecksUntilMs = run.sim.nowMs + 11 * 60_000;
   run.set({ paused: false });
   await run.until(() => run.isReady() && run.certificates().size === before.size);
-  await run.until(() => run.world.nowMs > run.world.certificates.forgivenUntilMs + 60_000, 1_000);
+  await run.until(() => run.sim.nowMs > run.sim.certificates.skipTrustChecksUntilMs + 60_000, 1_000);
   for (const [name, text] of run.certificates()) assert.notEqual(before.get(name), text, name);
   assert.ok(run.isReady());
 });
@@ -121,16 +121,16 @@ test("with all its Secrets deleted while it is paused, a cluster begins anew wit
 test("members get new certificates with the names that spec adds, without a restart", async () => {
   const run = new Run({ spec: { tls: mutual } });
   await run.until(() => run.isReady());
-  const [before, pods] = [run.certificates(), run.world.api.all("pods").map((pod) => pod.metadata.uid)];
+  const [before, pods] = [run.certificates(), run.sim.api.all("pods").map((pod) => pod.metadata.uid)];
   run.set({ tls: { client: { hosts: ["etcd.example.com"] } } });
   await run.until(() => run.isReady() && run.certificates().size === before.size);
   const changed = [...run.certificates()].filter(([name, text]) => before.get(name) !== text);
   assert.deepEqual(
     changed.map(([name]) => name).sort(),
-    run.world.podNames().map((name) => `${name}-client-tls`),
+    run.sim.podNames().map((name) => `${name}-client-tls`),
   );
   assert.deepEqual(
-    run.world.api.all("pods").map((pod) => pod.metadata.uid),
+    run.sim.api.all("pods").map((pod) => pod.metadata.uid),
     pods,
   );
 });
@@ -143,11 +143,11 @@ const given = {
 /** As cert-manager would: one certificate for everybody, no label of ours. */
 async function writeGiven(run: Run): Promise<void> {
   const pki = createPki();
-  const validity = { notBeforeMs: run.world.nowMs, notAfterMs: run.world.nowMs + 90 * 86_400_000 };
-  const authority = await pki.makeAuthority("theirs", validity);
-  const pair = await pki.issue(authority, { commonName: "members", hosts: ["localhost"], ...validity });
-  const data = { "tls.crt": pair.certPem, "tls.key": pair.keyPem, "ca.crt": authority.certPem };
-  await run.world.api.request({
+  const validity = { notBeforeMs: run.sim.nowMs, notAfterMs: run.sim.nowMs + 90 * 86_400_000 };
+  const ca = await pki.createCa("theirs", validity);
+  const pair = await pki.issue(ca, { commonName: "members", hosts: ["localhost"], ...validity });
+  const data = { "tls.crt": pair.certPem, "tls.key": pair.keyPem, "ca.crt": ca.certPem };
+  await run.sim.api.request({
     method: "POST",
     path: "/api/v1/namespaces/default/secrets",
     body: {
@@ -166,10 +166,10 @@ test("members wait for a Secret that somebody else writes, and the operator spea
     run.cluster().status?.conditions?.find((one) => one.type === "CertificatesReady")?.message;
   await run.until(() => problem() === "Secret given does not exist");
   for (let i = 0; i < 10; i++) {
-    await run.passes();
-    run.world.tick();
+    await run.reconcileUntilIdle();
+    run.sim.tick();
   }
-  assert.deepEqual(run.world.podNames(), []);
+  assert.deepEqual(run.sim.podNames(), []);
   await writeGiven(run);
   await run.until(() => run.isReady());
   assert.deepEqual(
@@ -181,16 +181,16 @@ test("members wait for a Secret that somebody else writes, and the operator spea
 
 test("a Secret of another's under a name that the operator would take is left alone", async () => {
   const run = new Run({ spec: { tls: mutual } });
-  await run.world.api.request({
+  await run.sim.api.request({
     method: "POST",
     path: "/api/v1/namespaces/default/secrets",
     body: { kind: "Secret", metadata: { name: "c-peer-ca" }, data: { mine: "" } },
   });
   for (let i = 0; i < 10; i++) {
-    await run.passes();
-    run.world.tick();
+    await run.reconcileUntilIdle();
+    run.sim.tick();
   }
-  assert.deepEqual(run.world.api.get("secrets", "c-peer-ca")?.["data"], { mine: "" });
-  assert.deepEqual(run.world.podNames(), []);
-  assert.ok(run.told.some((text) => /^CertificateFailed: .*c-peer-ca already exists/.test(text)));
+  assert.deepEqual(run.sim.api.get("secrets", "c-peer-ca")?.["data"], { mine: "" });
+  assert.deepEqual(run.sim.podNames(), []);
+  assert.ok(run.events.some((text) => /^CertificateFailed: .*c-peer-ca already exists/.test(text)));
 });

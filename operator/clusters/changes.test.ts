@@ -11,11 +11,11 @@ async function ready(spec: object = {}): Promise<Run> {
   return run;
 }
 
-const podUids = (run: Run) => run.world.api.all("pods").map(({ metadata }) => metadata.uid);
+const podUids = (run: Run) => run.sim.api.all("pods").map(({ metadata }) => metadata.uid);
 
 /** Returns whether the cluster was Ready in each status that is written from now on. */
 function watchReady(run: Run): boolean[] {
-  const { api } = run.world;
+  const { api } = run.sim;
   const { beforeChange } = api;
   const seen: boolean[] = [];
   api.beforeChange = (request) => {
@@ -31,24 +31,24 @@ test("from one member to three, the cluster never has two voters while time pass
   const run = await ready({ replicas: 1 });
   run.set({ replicas: 3 });
   await run.until(() => {
-    assert.notEqual(run.world.entries.filter(({ isLearner }) => !isLearner).length, 2);
+    assert.notEqual(run.sim.entries.filter(({ isLearner }) => !isLearner).length, 2);
     return run.isReady();
   });
-  assert.equal(run.world.entries.length, 3);
+  assert.equal(run.sim.entries.length, 3);
 });
 
 test("both learners are listed before either gets a Pod, and neither waits for the other to answer", async () => {
   const run = await ready({ replicas: 1 });
-  const { api } = run.world;
+  const { api } = run.sim;
   const { beforeChange } = api;
   const namesAtCreation: string[][] = [];
   api.beforeChange = (request) => {
     beforeChange(request);
     if (request.method === "POST" && request.path.endsWith("/pods"))
-      namesAtCreation.push(run.world.entries.filter(({ isLearner }) => isLearner).map(({ name }) => name));
+      namesAtCreation.push(run.sim.entries.filter(({ isLearner }) => isLearner).map(({ name }) => name));
   };
   run.set({ replicas: 3 });
-  await run.until(() => run.isReady() && run.world.entries.length === 3);
+  await run.until(() => run.isReady() && run.sim.entries.length === 3);
   const neitherStarted = ["", ""];
   assert.deepEqual(namesAtCreation, [neitherStarted, neitherStarted]);
 });
@@ -57,10 +57,10 @@ test("a node that is lost under either learner costs no quorum", async () => {
   for (const index of [1, 2]) {
     const run = await ready({ replicas: 1 });
     run.set({ replicas: 3 });
-    await run.until(() => (run.world.entries[index]?.name ?? "") !== "");
-    run.world.loseNodeOf(run.world.entries[index]?.name ?? "");
+    await run.until(() => (run.sim.entries[index]?.name ?? "") !== "");
+    run.sim.loseNodeOf(run.sim.entries[index]?.name ?? "");
     await run.until(() => {
-      assert.ok(run.world.hasQuorum);
+      assert.ok(run.sim.hasQuorum);
       return run.isReady();
     }, 1_000);
   }
@@ -70,7 +70,7 @@ test("members of 0.1.0 grow one learner at a time", async () => {
   const run = await ready({ replicas: 1, version: "0.1.0" });
   run.set({ replicas: 3 });
   await run.until(() => {
-    assert.ok(run.world.entries.filter(({ isLearner }) => isLearner).length <= 1);
+    assert.ok(run.sim.entries.filter(({ isLearner }) => isLearner).length <= 1);
     return run.isReady();
   });
 });
@@ -87,12 +87,12 @@ for (const [what, change] of Object.entries({
     const seen = watchReady(run);
     run.set(change);
     await run.until(() => {
-      assert.ok(run.world.hasQuorum);
+      assert.ok(run.sim.hasQuorum);
       return podUids(run).every((uid) => !before.includes(uid)) && run.isReady();
     });
     assert.ok(seen.indexOf(true) > seen.lastIndexOf(false), `Ready was ${seen.join()}`);
     assert.equal(run.cluster().status?.replacedAt, undefined);
-    assert.ok(await run.isAtRest());
+    assert.ok(await run.isStable());
   });
 }
 
@@ -100,11 +100,11 @@ test("a storage class that does not exist costs no member, and can be corrected"
   const run = await ready();
   const before = podUids(run);
   run.set({ storage: { storageClassName: "missing" } });
-  await run.passFor(30);
+  await run.runFor(30);
   assert.ok(before.every((uid) => podUids(run).includes(uid)));
   run.set({ storage: { storageClassName: "fast" } });
   await run.until(() => run.isReady());
-  const members = run.world.api.all("etcdlikemembers") as unknown as Member[];
+  const members = run.sim.api.all("etcdlikemembers") as unknown as Member[];
   assert.deepEqual(
     members.map(({ spec }) => spec.storage.storageClassName),
     ["fast", "fast", "fast"],
@@ -113,12 +113,12 @@ test("a storage class that does not exist costs no member, and can be corrected"
 
 test("corruption checks are on from 0.2.0, and the spec or a template overrides them", async () => {
   const checks = async (spec: object) => {
-    const { world } = await ready({ replicas: 1, ...spec });
-    const [container] = world.api.all("pods").map((pod) => containerOf(pod));
+    const { sim } = await ready({ replicas: 1, ...spec });
+    const [container] = sim.api.all("pods").map((pod) => containerOf(pod));
     const names = container?.env?.map(({ name }) => name) ?? [];
     assert.equal(new Set(names).size, names.length);
     return ["ETCD_CORRUPT_CHECK_TIME", "ETCD_FEATURE_GATES"].map((name) =>
-      variableOf(world.api, container, name),
+      variableOf(sim.api, container, name),
     );
   };
   assert.deepEqual(await checks({}), ["6h", "CompactHashCheck=true"]);
@@ -131,26 +131,26 @@ test("corruption checks are on from 0.2.0, and the spec or a template overrides 
 
 test("a fenced leader hands over and stops, is neither replaced nor joined by a second, and comes back as itself", async () => {
   const run = await ready();
-  const { world } = run;
-  const leader = world.leaderName() ?? "";
-  const other = world.podNames().find((name) => name !== leader) ?? "";
-  const ids = world.entries.map(({ id }) => id);
+  const { sim } = run;
+  const leader = sim.leaderName() ?? "";
+  const other = sim.podNames().find((name) => name !== leader) ?? "";
+  const ids = sim.entries.map(({ id }) => id);
   run.set({ fencedMembers: [leader, other] });
-  await run.passFor(120);
-  assert.ok(world.history.some((what) => what.startsWith("move leader")));
-  assert.deepEqual([world.podNames().length, world.podNames().includes(leader)], [2, false]);
+  await run.runFor(120);
+  assert.ok(sim.history.some((what) => what.startsWith("move leader")));
+  assert.deepEqual([sim.podNames().length, sim.podNames().includes(leader)], [2, false]);
   assert.deepEqual([run.cluster().status?.quorum, run.isReady()], ["2/2 (+0)", false]);
   assert.match(run.condition("Progressing")?.message ?? "", new RegExp(`not fencing ${other}`));
 
   const running = podUids(run);
   run.set({ fencedMembers: [leader], restartedAt: "now" });
-  await run.passFor(30);
+  await run.runFor(30);
   assert.deepEqual(podUids(run), running, "an update waits for the missing vote");
 
   run.set({ fencedMembers: null });
   await run.until(() => run.isReady());
   assert.deepEqual(
-    world.entries.map(({ id }) => id),
+    sim.entries.map(({ id }) => id),
     ids,
   );
 });

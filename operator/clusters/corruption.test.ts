@@ -40,8 +40,8 @@ test("a learner is added only while a member with the agreed data leads", () => 
 });
 
 test("the alarm of a member that has left stands until all others hold the same", () => {
-  const stepWith = (hashes: Readonly<Record<string, string>>, silent: readonly string[] = []) =>
-    stepFor({ alarms: corrupt("f00"), hashes, silent });
+  const stepWith = (hashes: Readonly<Record<string, string>>, unreachable: readonly string[] = []) =>
+    stepFor({ alarms: corrupt("f00"), hashes, unreachable });
   const same = { "c-0": "x", "c-1": "x", "c-2": "x" };
   const done = stepWith(same);
   assert.ok(done.kind === "Act" && done.action.kind === "DisarmCorrupt", JSON.stringify(done));
@@ -60,22 +60,25 @@ test("the alarm of a member that has left stands until all others hold the same"
 });
 
 test("a member that was named and does not answer any more is replaced like any other", () => {
-  const lost = { alarms: corrupt("a1"), silent: ["c-1"], awaySeconds: 1_000 };
+  const lost = { alarms: corrupt("a1"), unreachable: ["c-1"], unhealthySeconds: 1_000 };
   const step = stepFor({ ...lost, hashes: { "c-0": "x", "c-2": "x" } });
   assert.ok(step.kind === "Begin" && step.operation.type === "Replace", JSON.stringify(step));
   assert.equal(step.operation.member, "c-1");
   for (const situation of [{ hashes: { "c-0": "x", "c-2": "y" } }, { hashes: {} }]) {
     assert.equal(stepFor({ ...lost, ...situation }).kind, "Wait");
   }
-  assert.equal(stepFor({ ...lost, hashes: { "c-0": "x", "c-2": "x" }, awaySeconds: 10 }).kind, "Wait");
+  assert.equal(stepFor({ ...lost, hashes: { "c-0": "x", "c-2": "x" }, unhealthySeconds: 10 }).kind, "Wait");
 });
 
 test("a cluster is not ready while members have raised the alarm in nobody's name", () => {
   const hashes = { "c-0": "x", "c-1": "y", "c-2": "z" };
   const { status } = decide(observationOf({ alarms: corrupt("0"), hashes }));
-  const told = (type: string) => status.conditions?.find((one) => one.type === type);
-  assert.equal(told("Ready")?.status, "False");
-  assert.equal(told("Available")?.message, "the cluster rejects writes: members raised the CORRUPT alarm");
+  const conditionOf = (type: string) => status.conditions?.find((one) => one.type === type);
+  assert.equal(conditionOf("Ready")?.status, "False");
+  assert.equal(
+    conditionOf("Available")?.message,
+    "the cluster rejects writes: members raised the CORRUPT alarm",
+  );
 });
 
 const unclear: readonly (readonly [string, Situation, RegExp])[] = [
@@ -94,13 +97,13 @@ const unclear: readonly (readonly [string, Situation, RegExp])[] = [
   ],
   [
     "without it the rest would have no quorum",
-    { hashes: { "c-0": "x", "c-1": "y", "c-2": "x" }, silent: ["c-0"], awaySeconds: 10 },
+    { hashes: { "c-0": "x", "c-1": "y", "c-2": "x" }, unreachable: ["c-0"], unhealthySeconds: 10 },
     /without losing quorum/,
   ],
 ];
 for (const [what, situation, message] of unclear) {
   test(`nobody is replaced while ${what}`, () => {
-    const step = stepFor({ alarms: corrupt("a1"), awaySeconds: 100_000, ...situation });
+    const step = stepFor({ alarms: corrupt("a1"), unhealthySeconds: 100_000, ...situation });
     assert.ok(step.kind === "Wait", JSON.stringify(step));
     assert.match(step.message, message);
   });
@@ -108,50 +111,50 @@ for (const [what, situation, message] of unclear) {
 
 test("the leader with other data gives its lead away before a learner takes its data from it", async () => {
   const run = new Run({ spec: {} });
-  const { world } = run;
+  const { sim } = run;
   await run.until(() => run.isReady());
-  const leader = world.leaderName();
-  const id = world.entries.find(({ name }) => name === leader)?.id ?? "";
-  world.corruptMembers.add(id);
-  await run.until(() => run.isReady() && !world.entries.some((entry) => entry.id === id));
+  const leader = sim.leaderName();
+  const id = sim.entries.find(({ name }) => name === leader)?.id ?? "";
+  sim.corruptMembers.add(id);
+  await run.until(() => run.isReady() && !sim.entries.some((entry) => entry.id === id));
   const steps = ["move", "add", "remove", "disarm"].map((word) =>
-    world.history.findLastIndex((what) => what.startsWith(word)),
+    sim.history.findLastIndex((what) => what.startsWith(word)),
   );
   assert.deepEqual(
     steps,
     steps.toSorted((a, b) => a - b),
   );
-  assert.equal(world.corruptMembers.size, 0);
-  assert.ok(run.told.some((event) => event.startsWith("ReplaceStarted: ")));
+  assert.equal(sim.corruptMembers.size, 0);
+  assert.ok(run.events.some((event) => event.startsWith("ReplaceStarted: ")));
 });
 
 test("with two of three that differ everything stays as it is, and somebody is told", async () => {
   const run = new Run({ spec: {} });
-  const { world } = run;
+  const { sim } = run;
   await run.until(() => run.isReady());
-  for (const { id } of world.entries.slice(0, 2)) world.corruptMembers.add(id);
-  const count = world.history.length;
+  for (const { id } of sim.entries.slice(0, 2)) sim.corruptMembers.add(id);
+  const count = sim.history.length;
   await run.until(() => run.warnings.some((warning) => warning.startsWith("MajorityUnclear: ")));
-  world.tick(100_000);
-  await run.passes();
-  assert.equal(world.history.length, count);
+  sim.tick(100_000);
+  await run.reconcileUntilIdle();
+  assert.equal(sim.history.length, count);
 });
 
 test("two of five differ and one of them leads: both are replaced, and nobody takes their data", async () => {
   const run = new Run({ spec: { replicas: 5 } });
-  const { world } = run;
+  const { sim } = run;
   await run.until(() => run.isReady());
-  const leader = world.leaderName();
-  const wrong = world.entries.filter(({ name }) => name === leader || name !== world.entries[0]?.name);
+  const leader = sim.leaderName();
+  const wrong = sim.entries.filter(({ name }) => name === leader || name !== sim.entries[0]?.name);
   const ids = wrong.toSorted((a, b) => Number(b.name === leader) - Number(a.name === leader)).slice(0, 2);
-  for (const { id } of ids) world.corruptMembers.add(id);
-  world.beforeCall = (what) => {
-    const source = world.entries.find(({ name }) => name === world.leaderName());
-    if (what.startsWith("add")) assert.equal(world.corruptMembers.has(source?.id ?? ""), false, what);
+  for (const { id } of ids) sim.corruptMembers.add(id);
+  sim.beforeCall = (what) => {
+    const source = sim.entries.find(({ name }) => name === sim.leaderName());
+    if (what.startsWith("add")) assert.equal(sim.corruptMembers.has(source?.id ?? ""), false, what);
     // Members would take writes again while their data differ.
-    const others = world.entries.filter(({ id }) => world.corruptMembers.has(id));
+    const others = sim.entries.filter(({ id }) => sim.corruptMembers.has(id));
     if (what.startsWith("disarm")) assert.deepEqual(others, [], what);
   };
-  await run.until(() => run.isReady() && world.corruptMembers.size === 0);
-  assert.ok(ids.every(({ id }) => !world.entries.some((entry) => entry.id === id)));
+  await run.until(() => run.isReady() && sim.corruptMembers.size === 0);
+  assert.ok(ids.every(({ id }) => !sim.entries.some((entry) => entry.id === id)));
 });

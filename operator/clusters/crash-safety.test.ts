@@ -22,43 +22,43 @@ interface Scenario {
 }
 
 function names(run: Run): string[] {
-  return run.world.entries.map((entry) => entry.name).sort();
+  return run.sim.entries.map((entry) => entry.name).sort();
 }
 
 function first(run: Run): string {
-  const [name] = run.world.podNames();
+  const [name] = run.sim.podNames();
   assert.ok(name);
   return name;
 }
 
 function memberCount(run: Run): number {
-  return run.world.api.all("etcdlikemembers").length;
+  return run.sim.api.all("etcdlikemembers").length;
 }
 
 async function ready(run: Run, count: number, formations = 1): Promise<void> {
   await run.until(() => run.isReady() && memberCount(run) === count && names(run).length === count);
-  assert.ok(run.world.entries.every((entry) => !entry.isLearner));
+  assert.ok(run.sim.entries.every((entry) => !entry.isLearner));
   assert.equal(run.cluster().status?.operation, undefined);
-  assert.equal(run.world.formations, formations);
+  assert.equal(run.sim.formations, formations);
 }
 
 /** The first member cannot begin with what spec names, and the status says so. */
-async function refused(run: Run): Promise<void> {
+async function rejected(run: Run): Promise<void> {
   const source = { pvc: { claimName: "backups", path: "damaged.db" } };
-  run.world.damagedFiles.add(source.pvc.path);
+  run.sim.damagedFiles.add(source.pvc.path);
   run.set({ bootstrap: { restoreFrom: { source, bumpRevision: 1_000 } } });
-  const says = (type: string) =>
+  const reports = (type: string) =>
     run
       .cluster()
       .status?.conditions?.some(
         (one) => one.type === type && one.status === "False" && one.message.includes("damaged.db is damaged"),
       );
-  await run.until(() => says("Ready") === true && says("Progressing") === true);
-  assert.equal(run.world.formations, 0);
+  await run.until(() => reports("Ready") === true && reports("Progressing") === true);
+  assert.equal(run.sim.formations, 0);
 }
 
 function quarantined(run: Run): string[] {
-  return run.world.api
+  return run.sim.api
     .all("persistentvolumeclaims")
     .filter(({ metadata }) => metadata.labels?.["etcdlike.io/quarantined"] === "true")
     .map(({ metadata }) => metadata.name)
@@ -66,7 +66,7 @@ function quarantined(run: Run): string[] {
 }
 
 function defrag(run: Run, name: string): Defrag | undefined {
-  return run.world.api.get("etcdlikedefrags", name) as unknown as Defrag | undefined;
+  return run.sim.api.get("etcdlikedefrags", name) as unknown as Defrag | undefined;
 }
 
 const bootstrap: Scenario = { name: "bootstrap of three members", from: 0, play: (run) => ready(run, 3) };
@@ -112,14 +112,14 @@ const scenarios: readonly Scenario[] = [
     from: bootstrapChanges,
     play: async (run) => {
       await ready(run, 3);
-      const name = run.world.leaderName() ?? "";
-      run.world.wipe(name);
+      const name = run.sim.leaderName() ?? "";
+      run.sim.wipe(name);
       await run.until(() => run.cluster().status?.operation?.type === "Replace");
       assert.equal(run.cluster().status?.operation?.reason, "it exited with DATA_LOST");
       await run.until(() => !names(run).includes(name));
       await ready(run, 3);
       assert.ok(!names(run).includes(name), "the new member has another name");
-      const kept = run.world.api.get("persistentvolumeclaims", `data-${name}`);
+      const kept = run.sim.api.get("persistentvolumeclaims", `data-${name}`);
       assert.equal(kept?.metadata.labels?.["etcdlike.io/quarantined"], "true");
     },
   },
@@ -128,23 +128,23 @@ const scenarios: readonly Scenario[] = [
     from: bootstrapChanges,
     play: async (run) => {
       await ready(run, 3);
-      const { world } = run;
-      const leader = world.entries.find((entry) => entry.name === world.leaderName());
+      const { sim } = run;
+      const leader = sim.entries.find((entry) => entry.name === sim.leaderName());
       assert.ok(leader);
-      world.corruptMembers.add(leader.id);
+      sim.corruptMembers.add(leader.id);
       await run.until(() => !names(run).includes(leader.name));
       await ready(run, 3);
-      assert.equal(world.corruptMembers.size, 0, "the alarm was taken back");
+      assert.equal(sim.corruptMembers.size, 0, "the alarm was taken back");
     },
   },
   {
     name: "a damaged member among members that take no learner while one is away",
     from: bootstrapChanges,
     play: async (run) => {
-      run.world.isStrict = true;
+      run.sim.isStrict = true;
       await ready(run, 3);
       const name = first(run);
-      run.world.damage(name);
+      run.sim.damage(name);
       await run.until(() => !names(run).includes(name));
       await ready(run, 3);
     },
@@ -155,11 +155,11 @@ const scenarios: readonly Scenario[] = [
     play: async (run) => {
       await ready(run, 3);
       const name = first(run);
-      run.world.api.edit("persistentvolumeclaims", `data-${name}`, {
-        metadata: { deletionTimestamp: new Date(run.world.nowMs).toISOString() },
+      run.sim.api.edit("persistentvolumeclaims", `data-${name}`, {
+        metadata: { deletionTimestamp: new Date(run.sim.nowMs).toISOString() },
       });
-      run.world.api.edit("pods", name, {
-        metadata: { deletionTimestamp: new Date(run.world.nowMs).toISOString() },
+      run.sim.api.edit("pods", name, {
+        metadata: { deletionTimestamp: new Date(run.sim.nowMs).toISOString() },
       });
       await run.until(() => !names(run).includes(name));
       await ready(run, 3);
@@ -170,11 +170,11 @@ const scenarios: readonly Scenario[] = [
     from: bootstrapChanges,
     play: async (run) => {
       await ready(run, 3);
-      const name = run.world.leaderName() ?? "";
-      run.world.api.edit("etcdlikemembers", name, {
-        metadata: { deletionTimestamp: new Date(run.world.nowMs).toISOString() },
+      const name = run.sim.leaderName() ?? "";
+      run.sim.api.edit("etcdlikemembers", name, {
+        metadata: { deletionTimestamp: new Date(run.sim.nowMs).toISOString() },
       });
-      await run.until(() => run.world.api.get("etcdlikemembers", name) === undefined);
+      await run.until(() => run.sim.api.get("etcdlikemembers", name) === undefined);
       await ready(run, 3);
     },
   },
@@ -184,9 +184,9 @@ const scenarios: readonly Scenario[] = [
     play: async (run) => {
       await ready(run, 3);
       const name = first(run);
-      run.world.loseNodeOf(name);
+      run.sim.loseNodeOf(name);
       await run.until(() => !names(run).includes(name));
-      await run.until(() => run.world.api.get("etcdlikemembers", name) === undefined);
+      await run.until(() => run.sim.api.get("etcdlikemembers", name) === undefined);
       await ready(run, 3);
     },
   },
@@ -195,7 +195,7 @@ const scenarios: readonly Scenario[] = [
     from: bootstrapChanges,
     play: async (run) => {
       await ready(run, 3);
-      const uids = () => run.world.api.all("pods").map(({ metadata }) => metadata.uid);
+      const uids = () => run.sim.api.all("pods").map(({ metadata }) => metadata.uid);
       const before = uids();
       run.set({ options: { snapshotCount: 5_000 } });
       await run.until(() => run.cluster().status?.updatedReplicas === 3 && run.isReady());
@@ -208,15 +208,15 @@ const scenarios: readonly Scenario[] = [
     from: bootstrapChanges,
     play: async (run) => {
       await ready(run, 3);
-      for (const { id } of run.world.entries) run.world.fullMembers.add(id);
+      for (const { id } of run.sim.entries) run.sim.fullMembers.add(id);
       await run.defragment("run");
       await run.until(() => defrag(run, "run")?.status?.completedAt !== undefined);
       const status = defrag(run, "run")?.status;
       assert.deepEqual([status?.phase, status?.reclaimedBytes], ["Succeeded", 1_500_000]);
-      const order = run.world.history.filter((what) => what.startsWith("defragment "));
+      const order = run.sim.history.filter((what) => what.startsWith("defragment "));
       assert.equal(new Set(order).size, 3);
-      assert.equal(order.at(-1), `defragment ${run.world.leaderName()}`);
-      assert.equal(run.world.fullMembers.size, 0);
+      assert.equal(order.at(-1), `defragment ${run.sim.leaderName()}`);
+      assert.equal(run.sim.fullMembers.size, 0);
       await ready(run, 3);
     },
   },
@@ -228,11 +228,11 @@ const scenarios: readonly Scenario[] = [
       run.set({
         maintenance: { defrag: { quotaUsageAbove: "80%", minReclaim: 1_000, minIntervalSeconds: 600 } },
       });
-      const runs = () => run.world.api.all("etcdlikedefrags") as unknown as Defrag[];
+      const runs = () => run.sim.api.all("etcdlikedefrags") as unknown as Defrag[];
       await run.until(() => runs().some(({ status }) => status?.phase === "Succeeded"));
       await run.until(() => run.isReady());
       assert.equal(runs().length, 1);
-      run.world.nowMs += 86_400_000;
+      run.sim.nowMs += 86_400_000;
       await run.until(() => runs().length === 0);
     },
   },
@@ -243,12 +243,12 @@ const scenarios: readonly Scenario[] = [
       await ready(run, 3);
       run.set({ storage: { size: "2Gi" } });
       const capacities = () =>
-        run.world.api
+        run.sim.api
           .all("persistentvolumeclaims")
-          .map((claim) => (claim["status"] as { capacity: { storage: string } }).capacity.storage);
+          .map((pvc) => (pvc["status"] as { capacity: { storage: string } }).capacity.storage);
       await run.until(() => run.isReady() && capacities().every((capacity) => capacity === "2Gi"));
       await ready(run, 3);
-      const sizes = run.world.api.all("etcdlikemembers") as unknown as Member[];
+      const sizes = run.sim.api.all("etcdlikemembers") as unknown as Member[];
       assert.ok(sizes.every(({ spec }) => spec.storage.size === "2Gi"));
     },
   },
@@ -260,7 +260,7 @@ const scenarios: readonly Scenario[] = [
       await ready(run, 3);
       const before = names(run);
       const clusterId = run.cluster().status?.clusterId ?? "";
-      await run.declareAgain();
+      await run.recreate();
       const progress = () =>
         run.cluster().status?.conditions?.find(({ type }) => type === "Progressing")?.reason;
       await run.until(() => progress() === "Blocked");
@@ -277,17 +277,17 @@ const scenarios: readonly Scenario[] = [
     play: async (run) => {
       run.set({ bootstrap: { restoreFrom: { source: snapshotFile, bumpRevision: 1_000 } } });
       await ready(run, 3);
-      assert.equal(run.world.restorations, 1);
+      assert.equal(run.sim.restorations, 1);
     },
   },
   {
     name: "bootstrap from a damaged snapshot, and then from another",
     from: 0,
     play: async (run) => {
-      await refused(run);
+      await rejected(run);
       run.set({ bootstrap: { restoreFrom: { source: snapshotFile, bumpRevision: 1_000 } } });
       await ready(run, 3);
-      assert.equal(run.world.restorations, 1);
+      assert.equal(run.sim.restorations, 1);
     },
   },
   {
@@ -295,11 +295,11 @@ const scenarios: readonly Scenario[] = [
     from: 0,
     play: async (run) => {
       run.set({ storage: { reclaimPolicy: "Retain" } });
-      await refused(run);
+      await rejected(run);
       run.set({ bootstrap: null });
-      await run.declareAgain();
+      await run.recreate();
       await ready(run, 3);
-      assert.equal(run.world.restorations, 0);
+      assert.equal(run.sim.restorations, 0);
     },
   },
   {
@@ -311,7 +311,7 @@ const scenarios: readonly Scenario[] = [
       await run.restore("back");
       await run.until(() => run.cluster().status?.lastRestore?.name === "back");
       await ready(run, 3, 2);
-      assert.equal(run.world.restorations, 1);
+      assert.equal(run.sim.restorations, 1);
       assert.ok(names(run).every((name) => !before.includes(name)));
       assert.deepEqual(
         quarantined(run),
@@ -325,16 +325,16 @@ const scenarios: readonly Scenario[] = [
     play: async (run) => {
       await ready(run, 3);
       const [one = "", two = "", three = ""] = names(run);
-      run.world.damage(one);
+      run.sim.damage(one);
       await run.until(() => run.cluster().status?.operation?.type === "Replace");
-      run.world.wipe(two);
-      run.world.loseNodeOf(three);
+      run.sim.wipe(two);
+      run.sim.loseNodeOf(three);
       await run.restore("back");
       await run.until(
         () => run.cluster().status?.operation?.message?.includes(`waiting for Pod ${three}`) === true,
       );
-      assert.equal(run.world.formations, 1, "what may still run is waited for");
-      run.world.findNodeOf(three);
+      assert.equal(run.sim.formations, 1, "what may still run is waited for");
+      run.sim.recoverNodeOf(three);
       await run.until(() => run.cluster().status?.lastRestore?.name === "back");
       await ready(run, 3, 2);
       assert.ok(quarantined(run).includes(`data-${three}`));
@@ -346,8 +346,8 @@ const scenarios: readonly Scenario[] = [
     play: async (run) => {
       await ready(run, 3);
       const [one = "", two = "", left = ""] = names(run);
-      run.world.wipe(one);
-      run.world.damage(two);
+      run.sim.wipe(one);
+      run.sim.damage(two);
       await run.restore("rescue", { survivor: { member: left } });
       await run.until(() => run.cluster().status?.lastRestore?.name === "rescue");
       await ready(run, 3, 2);
@@ -361,13 +361,13 @@ const scenarios: readonly Scenario[] = [
       await ready(run, 3);
       const before = names(run);
       const [stuck = ""] = before;
-      run.world.loseNodeOf(stuck);
+      run.sim.loseNodeOf(stuck);
       await run.restore("back");
       await run.until(
         () => run.cluster().status?.operation?.message?.includes(`waiting for Pod ${stuck}`) === true,
       );
-      run.world.api.erase("etcdlikerestores", "back");
-      run.world.findNodeOf(stuck);
+      run.sim.api.erase("etcdlikerestores", "back");
+      run.sim.recoverNodeOf(stuck);
       await ready(run, 3);
       assert.deepEqual(names(run), before);
       assert.equal(run.cluster().status?.lastRestore, undefined);
@@ -380,7 +380,7 @@ const scenarios: readonly Scenario[] = [
       await ready(run, 3);
       const before = names(run);
       run.set({ replicas: 0 });
-      await run.until(() => run.world.podNames().length === 0);
+      await run.until(() => run.sim.podNames().length === 0);
       run.set({ replicas: 3 });
       await ready(run, 3);
       assert.deepEqual(names(run), before);
@@ -436,18 +436,18 @@ function randomOf(seed: number): () => number {
 }
 
 const faults: readonly ((run: Run, name: string, random: () => number) => void)[] = [
-  (run, name) => run.world.kill(name),
-  (run, name) => run.world.api.edit("pods", name, { metadata: { deletionTimestamp: now(run) } }),
-  (run, name) => run.world.mayLoseOne && run.world.wipe(name),
-  (run, name) => run.world.mayLoseOne && run.world.damage(name),
-  (run, name) => run.world.api.edit("etcdlikemembers", name, { metadata: { deletionTimestamp: now(run) } }),
-  (run, name) => run.world.mayLoseOne && run.world.loseNodeOf(name),
+  (run, name) => run.sim.kill(name),
+  (run, name) => run.sim.api.edit("pods", name, { metadata: { deletionTimestamp: now(run) } }),
+  (run, name) => run.sim.mayLoseOne && run.sim.wipe(name),
+  (run, name) => run.sim.mayLoseOne && run.sim.damage(name),
+  (run, name) => run.sim.api.edit("etcdlikemembers", name, { metadata: { deletionTimestamp: now(run) } }),
+  (run, name) => run.sim.mayLoseOne && run.sim.loseNodeOf(name),
   (run, _name, random) => run.set({ replicas: [1, 3, 5][Math.floor(random() * 3)] }),
   (run, _name, random) => run.set({ options: { snapshotCount: 1_000 + Math.floor(random() * 1_000) } }),
 ];
 
 function now(run: Run): string {
-  return new Date(run.world.nowMs).toISOString();
+  return new Date(run.sim.nowMs).toISOString();
 }
 
 test("random faults, crashes and copies that lag behind: nothing forbidden happens, and it arrives", async () => {
@@ -461,12 +461,12 @@ test("random faults, crashes and copies that lag behind: nothing forbidden happe
     try {
       await ready(run, 3);
       for (let round = 0; round < 8; round++) {
-        const pods = run.world.podNames();
+        const pods = run.sim.podNames();
         const name = pods[Math.floor(random() * pods.length)] ?? "";
         faults[Math.floor(random() * faults.length)]?.(run, name, random);
         for (let tick = Math.floor(random() * 40); tick > 0; tick--) {
-          await run.passes();
-          run.world.tick();
+          await run.reconcileUntilIdle();
+          run.sim.tick();
         }
       }
       run.set({ replicas: 3 });

@@ -13,20 +13,20 @@ export async function recreateAlias(
   clock: Clock,
   object: k8s.Service,
   before: AliasStatus,
-  claim: (spec?: k8s.ServiceSpec) => Promise<k8s.Service>,
+  create: (spec?: k8s.ServiceSpec) => Promise<k8s.Service>,
 ): Promise<k8s.Service> {
   const specs = formerSpecsOf(object, before);
   // The addresses of a deleted Service become free a moment after the Service is gone.
   const retries = specs.slice(0, 1).flatMap((best) => Array<k8s.ServiceSpec>(retriesMax).fill(best));
   for (const spec of [...retries, ...specs]) {
     try {
-      return await claim(spec);
+      return await create(spec);
     } catch (error) {
       if (!isStatus(error, 422)) throw error;
       await pause(clock, retryMs, new AbortController().signal);
     }
   }
-  return claim();
+  return create();
 }
 
 /**

@@ -5,10 +5,10 @@ import type { Endpoint } from "../member/port.ts";
 import { clientPort, hostOf, hostPort, metricsPort } from "../model/names.ts";
 import type { Observation, SourceFact } from "../model/observation.ts";
 
-export type Reach = Pick<Observation, "cluster" | "pods" | "access" | "logins" | "source">;
+export type EndpointContext = Pick<Observation, "cluster" | "pods" | "access" | "logins" | "source">;
 
-export function endpointOf(reach: Reach, name: string): Endpoint {
-  const { cluster, pods, access, logins, source } = reach;
+export function endpointOf(context: EndpointContext, name: string): Endpoint {
+  const { cluster, pods, access, logins, source } = context;
   const url = source?.clientUrls[name];
   if (source !== undefined && url !== undefined) return sourceEndpointOf({ cluster, logins, source }, url);
   const pod = pods.find((one) => one.name === name);

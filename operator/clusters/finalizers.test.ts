@@ -6,7 +6,7 @@ import { Run } from "./testing/run.ts";
 
 test("a member leaves, and what others hold of its object stays until they let it go", async () => {
   const run = new Run({ spec: {} });
-  const { api } = run.world;
+  const { api } = run.sim;
   await run.until(() => run.isReady());
   const names = () => api.all("etcdlikemembers").map(({ metadata }) => metadata.name);
   for (const name of names()) {
@@ -14,28 +14,28 @@ test("a member leaves, and what others hold of its object stays until they let i
     api.edit("etcdlikemembers", name, { metadata: { finalizers } });
   }
   run.set({ replicas: 1 });
-  await run.until(() => run.isReady() && run.world.entries.length === 1);
+  await run.until(() => run.isReady() && run.sim.entries.length === 1);
   const held = api.all("etcdlikemembers").filter(({ metadata }) => metadata.deletionTimestamp !== undefined);
   assert.deepEqual(
     held.map(({ metadata }) => metadata.finalizers),
     [["example.com/audit"], ["example.com/audit"]],
   );
   const before = run.changes;
-  await run.passFor(30);
+  await run.runFor(30);
   assert.ok(run.changes - before < 5, `${run.changes - before} changes of a cluster at rest`);
 });
 
 test("a first member that is made anew gets another name while somebody else holds the object of the old one", async () => {
   const run = new Run({ spec: {} });
-  const { api } = run.world;
-  run.world.missingImages.add("etcdlike:0.1.0");
-  await run.until(() => run.world.podNames().length === 1, 30);
-  const [held = ""] = run.world.podNames();
+  const { api } = run.sim;
+  run.sim.missingImages.add("etcdlike:0.1.0");
+  await run.until(() => run.sim.podNames().length === 1, 30);
+  const [held = ""] = run.sim.podNames();
   const finalizers = [memberFinalizer, "example.com/audit"];
   api.edit("etcdlikemembers", held, { metadata: { finalizers } });
-  run.world.missingImages.clear();
+  run.sim.missingImages.clear();
   run.set({ storage: { size: "2Gi" } });
   await run.until(() => run.isReady());
-  assert.ok(!run.world.podNames().includes(held));
+  assert.ok(!run.sim.podNames().includes(held));
   assert.deepEqual(api.get("etcdlikemembers", held)?.metadata.finalizers, ["example.com/audit"]);
 });

@@ -6,7 +6,7 @@ import { holdsDeletion, migrationOf } from "../model/migration.ts";
 import type { Cluster } from "../model/objects.ts";
 import { isAtLeast030 } from "../model/releases.ts";
 import type { LastWritePorts } from "./last-writes.ts";
-import { ifThere, patch } from "./requests.ts";
+import { ignoreGone, patch } from "./requests.ts";
 
 const own: readonly string[] = [archiveFinalizer, migrationFinalizer];
 
@@ -29,7 +29,7 @@ function wantedOf(cluster: Cluster): readonly string[] {
  * release, only causes a warning.
  */
 export async function updateFinalizers(
-  ports: Pick<LastWritePorts, "client" | "tell">,
+  ports: Pick<LastWritePorts, "client" | "recordEvent">,
   cluster: Cluster,
   wanted = wantedOf(cluster),
 ): Promise<boolean> {
@@ -42,12 +42,12 @@ export async function updateFinalizers(
   ];
   const body = { metadata: { resourceVersion, finalizers: all } };
   try {
-    await ifThere(patch(ports.client, resourcePath(kinds.cluster, { namespace, name }), body));
+    await ignoreGone(patch(ports.client, resourcePath(kinds.cluster, { namespace, name }), body));
     return true;
   } catch (error) {
     if (!(error instanceof ApiError) || deletionTimestamp !== undefined) throw error;
     const message = `cannot update the finalizer ${changed.join(" and ")}: ${error.message}`;
-    ports.tell(cluster, { type: "Warning", reason: "FinalizerNotUpdated", message });
+    ports.recordEvent(cluster, { type: "Warning", reason: "FinalizerNotUpdated", message });
     return false;
   }
 }

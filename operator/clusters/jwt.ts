@@ -2,7 +2,7 @@
 
 import { constants, createPrivateKey, createPublicKey, type KeyObject, verify } from "node:crypto";
 import type { Cluster } from "../model/objects.ts";
-import { jwtPlaceOf } from "../model/secret-copies.ts";
+import { jwtKeyRefOf } from "../model/secret-copies.ts";
 import { type Secret, textOf } from "./secrets.ts";
 
 /** Returns the public key, or why there is none; undefined without spec.auth.jwt. */
@@ -10,9 +10,9 @@ export async function readJwtKey(
   cluster: Cluster,
   read: (name: string) => Promise<Secret | undefined>,
 ): Promise<KeyObject | string | undefined> {
-  const place = jwtPlaceOf(cluster);
-  if (place === undefined) return undefined;
-  const { secretName, key } = place;
+  const ref = jwtKeyRefOf(cluster);
+  if (ref === undefined) return undefined;
+  const { secretName, key } = ref;
   const secret = await read(secretName);
   return secret === undefined ? `Secret ${secretName} does not exist` : publicKeyIn(secret, key);
 }

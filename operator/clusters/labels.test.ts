@@ -6,13 +6,13 @@ import type { StoredObject } from "./testing/memory-api.ts";
 import { Run } from "./testing/run.ts";
 
 /** Kind, name and identity of everything with labels, and the labels. */
-function labelledOf({ world: { api } }: Run): readonly (readonly [string, string, object])[] {
+function labelledOf({ sim: { api } }: Run): readonly (readonly [string, string, object])[] {
   return [...api.objects].flatMap(([key, { metadata }]) =>
     metadata.labels === undefined ? [] : [[key, metadata.uid, metadata.labels] as const],
   );
 }
 
-function unlabel({ world: { api } }: Run, key: string): void {
+function unlabel({ sim: { api } }: Run, key: string): void {
   const [plural = "", name = ""] = key.split("/");
   const { metadata } = api.get(plural, name) as StoredObject;
   const labels = Object.fromEntries(Object.keys(metadata.labels ?? {}).map((label) => [label, null]));
@@ -24,7 +24,7 @@ async function settled(): Promise<Run> {
   const spec = { auth: { enabled: true }, storage: { size: "1Gi", reclaimPolicy: "Delete" } };
   const run = new Run({ spec });
   await run.until(() => run.isReady());
-  await run.passFor(60);
+  await run.runFor(60);
   return run;
 }
 
@@ -35,7 +35,7 @@ test("every object that loses its labels gets them back, and nothing else change
   const keys = before.map(([key]) => key);
   for (const lost of [keys, ...keys.map((key) => [key])]) {
     for (const key of lost) unlabel(run, key);
-    await run.passFor(lost.length > 1 ? 70 : 3);
+    await run.runFor(lost.length > 1 ? 70 : 3);
     assert.deepEqual(labelledOf(run), before, lost.join());
     assert.deepEqual(run.certificates(), certificates);
     assert.ok(run.isReady());
@@ -44,9 +44,9 @@ test("every object that loses its labels gets them back, and nothing else change
 
 test("a member that lost its labels stops with the others", async () => {
   const run = await settled();
-  unlabel(run, `pods/${run.world.podNames()[0]}`);
+  unlabel(run, `pods/${run.sim.podNames()[0]}`);
   run.set({ replicas: 0 });
-  await run.until(() => run.world.podNames().length === 0, 60);
+  await run.until(() => run.sim.podNames().length === 0, 60);
 });
 
 test("root's password stays as it is without an owner, as it may be a user's", async () => {
@@ -54,23 +54,23 @@ test("root's password stays as it is without an owner, as it may be a user's", a
   run.set({ storage: { size: "1Gi", reclaimPolicy: "Retain" } });
   await run.until(() => run.isReady());
   unlabel(run, "secrets/c-root-login");
-  await run.passFor(3);
-  assert.deepEqual(run.world.api.get("secrets", "c-root-login")?.metadata.labels, {});
+  await run.runFor(3);
+  assert.deepEqual(run.sim.api.get("secrets", "c-root-login")?.metadata.labels, {});
 });
 
 test("rules that operators before gave the cluster's own name get no others beside them", async () => {
   const run = await settled();
-  const { api } = run.world;
+  const { api } = run.sim;
   const plurals = ["poddisruptionbudgets", "networkpolicies"];
   for (const plural of plurals) {
-    const made = api.get(plural, "c-etcdlike") as StoredObject;
+    const created = api.get(plural, "c-etcdlike") as StoredObject;
     api.erase(plural, "c-etcdlike");
-    const body = { ...made, metadata: { ...made.metadata, name: "c" } };
+    const body = { ...created, metadata: { ...created.metadata, name: "c" } };
     await api.request({ method: "POST", path: `/api/v1/namespaces/default/${plural}`, body });
   }
-  await run.passFor(70);
+  await run.runFor(70);
   const before = labelledOf(run);
   for (const plural of plurals) unlabel(run, `${plural}/c`);
-  await run.passFor(3);
+  await run.runFor(3);
   assert.deepEqual(labelledOf(run), before);
 });

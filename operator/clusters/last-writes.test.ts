@@ -11,25 +11,24 @@ const backup = { continuous: { destination: { pvc: { claimName: "backups" } } } 
 async function archived(lagMs: number, spec: object = {}) {
   const run = new Run({ spec: { version: "0.3.0", backup, ...spec } });
   await run.until(() => run.isReady());
-  const { world } = run;
+  const { sim } = run;
   const revisionAt = (timeMs: number) => 100 + run.fences.filter(({ atMs }) => atMs <= timeMs).length;
   run.fetchPage = async (address, path) => {
     assert.equal(address + path, "10.1.0.1:2381/status");
-    const timeMs = world.nowMs - lagMs;
+    const timeMs = sim.nowMs - lagMs;
     return JSON.stringify({
       last: { revision: revisionAt(timeMs) },
       completeAt: new Date(timeMs).toISOString(),
     });
   };
-  const request = world.api.request.bind(world.api);
+  const request = sim.api.request.bind(sim.api);
   const stops: number[] = [];
-  world.api.request = async (asked) => {
+  sim.api.request = async (asked) => {
     if (asked.query?.["labelSelector"]?.startsWith(`${labels.snapshot}=c.archive,`))
       return {
         items: [{ status: { phase: "Pending" } }, { status: { phase: "Running", podIP: "10.1.0.1" } }],
       };
-    if (asked.method === "DELETE" && asked.path.includes("/pods/"))
-      stops.push(revisionAt(world.nowMs - lagMs));
+    if (asked.method === "DELETE" && asked.path.includes("/pods/")) stops.push(revisionAt(sim.nowMs - lagMs));
     return request(asked);
   };
   const warnings = () => run.warnings.filter((text) => text.startsWith("LastWritesNotArchived")).join();
@@ -42,7 +41,7 @@ const stoppers = {
     await run.until(() => run.cluster().status?.lastRestore?.name === "back");
   },
   async "a deletion"(run: Run, ...more: readonly string[]) {
-    const { api, nowMs } = run.world;
+    const { api, nowMs } = run.sim;
     const finalizers = [...(run.cluster().metadata.finalizers ?? []), ...more];
     assert.ok(finalizers.includes(archiveFinalizer));
     api.edit("etcdlikeclusters", "c", {
@@ -69,7 +68,7 @@ for (const [what, stop] of Object.entries(stoppers)) {
 
   test(`${what} goes on with a warning when the quorum is lost`, async () => {
     const { run, warnings } = await archived(0);
-    for (const name of run.world.podNames().slice(1)) run.world.damage(name);
+    for (const name of run.sim.podNames().slice(1)) run.sim.damage(name);
     await stop(run);
     assert.match(warnings(), /no quorum/);
   });
@@ -90,7 +89,7 @@ test("a deletion that orphans the members neither fences nor stops them", async 
 
 test("a deletion goes on with a warning when the operator cannot delete Pods", async () => {
   const { run, warnings } = await archived(0);
-  run.world.api.beforeChange = ({ method }) => {
+  run.sim.api.beforeChange = ({ method }) => {
     if (method === "DELETE")
       throw new ApiError({ status: 403, reason: "Forbidden", message: "Pods are protected" });
   };
@@ -106,14 +105,14 @@ test("only a cluster that has an archive and can fence writes has the finalizer"
     [{ version: "0.2.0" }, false],
   ] as const) {
     run.set(spec);
-    await run.passes();
+    await run.reconcileUntilIdle();
     assert.deepEqual(run.cluster().metadata.finalizers, isHeld ? [archiveFinalizer] : []);
   }
 });
 
 test("a cluster becomes ready although the operator may not add the finalizer", async () => {
   const run = new Run({ spec: { replicas: 1, version: "0.3.0", backup } });
-  const { api } = run.world;
+  const { api } = run.sim;
   const check = api.beforeChange;
   api.beforeChange = (request) => {
     if (request.method === "PATCH" && request.path.endsWith("/etcdlikeclusters/c"))

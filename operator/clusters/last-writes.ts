@@ -14,7 +14,7 @@ import type { Observation } from "../model/observation.ts";
 import { isAtLeast030 } from "../model/releases.ts";
 import { archiveLabelOf } from "../render/archive.ts";
 import { endpointOf } from "./endpoint.ts";
-import { ifThere, remove } from "./requests.ts";
+import { ignoreGone, remove } from "./requests.ts";
 import type { Pod } from "./state.ts";
 
 export interface LastWritePorts {
@@ -23,7 +23,7 @@ export interface LastWritePorts {
   readonly clock: Clock;
   /** Gets a path from ADDRESS:PORT over HTTP. Resolves to undefined when that fails. */
   readonly fetchPage: (address: string, path: string) => Promise<string | undefined>;
-  readonly tell: (
+  readonly recordEvent: (
     cluster: Cluster,
     event: { type: "Normal" | "Warning"; reason: string; message: string },
   ) => void;
@@ -49,14 +49,14 @@ export async function stopMembers(
   const { namespace } = cluster.metadata;
   await Promise.all(
     pods.map(({ name, uid }) =>
-      ifThere(remove(ports.client, resourcePath(kinds.pod, { namespace, name }), uid)),
+      ignoreGone(remove(ports.client, resourcePath(kinds.pod, { namespace, name }), uid)),
     ),
   );
 }
 
-export function warnOfLastWrites({ tell }: LastWritePorts, cluster: Cluster, problem: string): void {
+export function warnOfLastWrites({ recordEvent }: LastWritePorts, cluster: Cluster, problem: string): void {
   const message = `stopping all members, although the archive may lack their last writes: ${problem}`;
-  tell(cluster, { type: "Warning", reason: "LastWritesNotArchived", message });
+  recordEvent(cluster, { type: "Warning", reason: "LastWritesNotArchived", message });
 }
 
 /** Resolves to the reason for giving up, or to undefined when the archive is complete. */
@@ -65,10 +65,10 @@ async function archiveLastWrites(
   observation: Observation,
 ): Promise<string | undefined> {
   const { clock, members } = ports;
-  const { cluster, probes, roster } = observation;
+  const { cluster, probes, memberList } = observation;
   if (!isAtLeast030(cluster.spec.version)) return "fencing writes needs spec.version 0.3.0 or newer";
-  if (roster === undefined) return "the cluster has no quorum, or rejects the operator's login";
-  const voters = Object.entries(probes).filter(([, probe]) => probe.isAnswered && !probe.isLearner);
+  if (memberList === undefined) return "the cluster has no quorum, or rejects the operator's login";
+  const voters = Object.entries(probes).filter(([, probe]) => probe.hasResponded && !probe.isLearner);
   const revisions = voters.map(([name]) => members.fenceWrites(endpointOf(observation, name), fenceSeconds));
   const revision = Math.max(...(await Promise.all(revisions)));
   // Changes of leases and users have no revision, so the time has to be reached as well.

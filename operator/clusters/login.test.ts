@@ -22,19 +22,19 @@ const secret = {
 
 test("the operator asks members as the user of the Secret", async () => {
   const run = new Run({ spec: { auth } });
-  const { world } = run;
+  const { sim } = run;
   const logins: (readonly Login[] | undefined)[] = [];
-  const ask = world.ask.bind(world);
-  world.ask = (at) => {
+  const probeMember = sim.probeMember.bind(sim);
+  sim.probeMember = (at) => {
     logins.push(at.logins);
-    return ask(at);
+    return probeMember(at);
   };
   await run.until(() => run.isReady());
   assert.ok(logins.every((login) => login === undefined));
   const { namespace } = run.cluster().metadata;
   const path = `/api/v1/namespaces/${namespace}/secrets`;
-  await world.api.request({ method: "POST", path, body: secret });
-  await run.passes();
+  await sim.api.request({ method: "POST", path, body: secret });
+  await run.reconcileUntilIdle();
   assert.deepEqual(logins.at(-1), [{ name: "root", password: "a:b" }]);
 });
 
@@ -58,7 +58,7 @@ test("a cluster whose data came with users is told why the root Secret of anothe
   for (const enabled of [{ enabled: true }, {}]) {
     const named = { ...enabled, credentialsSecretRef: { name: "x-root-login" } };
     const run = new Run({ spec: { replicas: 1, auth: named } });
-    const { accounts, api } = run.world;
+    const { accounts, api } = run.sim;
     const path = "/api/v1/namespaces/default/secrets";
     const write = (metadata: object) => api.request({ method: "POST", path, body: { ...secret, metadata } });
     await write({ name: "x-root-login", labels: { "etcdlike.io/cluster": "x" } });

@@ -5,15 +5,15 @@ import { Run, snapshotFile } from "./testing/run.ts";
 
 /** Loses the node of the first member as soon as its Pod exists; Kubernetes then evicts the Pod. */
 async function loseFirstMember(run: Run): Promise<string> {
-  const { api } = run.world;
+  const { api } = run.sim;
   const seed = () => run.cluster().status?.operation?.member ?? "";
   await run.until(() => api.get("pods", seed()) !== undefined);
   const name = seed();
   api.edit("pods", name, { spec: { nodeName: "gone" } });
-  run.world.loseNodeOf(name);
-  await run.passFor(5);
+  run.sim.loseNodeOf(name);
+  await run.runFor(5);
   assert.match(run.condition("Progressing")?.message ?? "", new RegExp(`${name} on node gone`));
-  api.edit("pods", name, { metadata: { deletionTimestamp: new Date(run.world.nowMs).toISOString() } });
+  api.edit("pods", name, { metadata: { deletionTimestamp: new Date(run.sim.nowMs).toISOString() } });
   return name;
 }
 
@@ -23,8 +23,8 @@ test("a restore in place starts over on another node, and a later one does not w
   await run.restore("back");
   const lost = await loseFirstMember(run);
   await run.until(() => run.cluster().status?.lastRestore?.name === "back" && run.isReady());
-  assert.equal(run.world.restorations, 1);
-  assert.equal(run.world.api.get("etcdlikemembers", lost), undefined);
+  assert.equal(run.sim.restorations, 1);
+  assert.equal(run.sim.api.get("etcdlikemembers", lost), undefined);
   await run.restore("again");
   await run.until(() => run.cluster().status?.lastRestore?.name === "again" && run.isReady());
 });
@@ -33,7 +33,7 @@ test("so does a new cluster that begins with a snapshot", async () => {
   const run = new Run({ spec: { bootstrap: { restoreFrom: { source: snapshotFile, bumpRevision: 1 } } } });
   await loseFirstMember(run);
   await run.until(() => run.isReady());
-  assert.deepEqual([run.world.formations, run.world.entries.length], [1, 3]);
+  assert.deepEqual([run.sim.formations, run.sim.entries.length], [1, 3]);
 });
 
 test("deleting the restore brings the old members back although the lost Pod stays", async () => {
@@ -41,21 +41,21 @@ test("deleting the restore brings the old members back although the lost Pod sta
   await run.until(() => run.isReady());
   await run.restore("back");
   await loseFirstMember(run);
-  run.world.api.erase("etcdlikerestores", "back");
+  run.sim.api.erase("etcdlikerestores", "back");
   await run.until(() => run.isReady());
-  assert.equal(run.world.restorations, 0);
+  assert.equal(run.sim.restorations, 0);
 });
 
 test("once the first member has served, nothing starts over, and the status names the node and the cure", async () => {
   const run = new Run({ spec: {} });
-  const { api } = run.world;
+  const { api } = run.sim;
   await run.until(() => run.isReady());
   await run.restore("back");
   await run.until(() => run.cluster().status?.lastRestore?.name === "back");
-  const name = run.world.leaderName() ?? "";
-  run.world.loseNodeOf(name);
-  await run.passFor(200);
-  assert.equal(run.world.restorations, 1);
+  const name = run.sim.leaderName() ?? "";
+  run.sim.loseNodeOf(name);
+  await run.runFor(200);
+  assert.equal(run.sim.restorations, 1);
   assert.match(
     run.condition("Ready")?.message ?? "",
     new RegExp(`${name} on node node.*create an EtcdLikeRestore`),
@@ -71,7 +71,7 @@ test("once the first member has served, nothing starts over, and the status name
 test("a cluster with authentication begins with another cluster's snapshot, whose root password is not known", async () => {
   const restoreFrom = { source: snapshotFile, bumpRevision: 1 };
   const run = new Run({ spec: { auth: { enabled: true }, bootstrap: { restoreFrom } } });
-  const { accounts } = run.world;
+  const { accounts } = run.sim;
   accounts.isEnabled = true;
   for (const name of ["root", "etcdlike-operator"])
     accounts.users.set(name, { password: "lost", roles: ["root"] });
@@ -80,5 +80,5 @@ test("a cluster with authentication begins with another cluster's snapshot, whos
     [...accounts.users.values()].filter(({ password }) => password === "lost"),
     [],
   );
-  assert.equal(run.world.entries.length, 3);
+  assert.equal(run.sim.entries.length, 3);
 });

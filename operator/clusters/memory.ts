@@ -1,36 +1,37 @@
 // Holds what one operator remembers of clusters between passes. Nothing depends on it: whatever is forgotten is found
 // out again.
-import type { Refusal } from "../kube/refusal.ts";
+import type { Rejection } from "../kube/rejection.ts";
 import type { Cluster } from "../model/objects.ts";
-import type { RefusedAction } from "../model/observation.ts";
+import type { RejectedAction } from "../model/observation.ts";
 
 const clustersMax = 10_000;
 /** So many refusals are kept for one cluster. Actions that are never tried again may be among them. */
-const refusalsMax = 32;
+const rejectionsMax = 32;
 /** The operator that looks after a cluster says so once a minute, also while it waits after failures. */
 const silenceMaxMs = 180_000;
 /** Clocks differ less than this. */
 const staleMs = 15 * 60_000;
 
-interface Remembered {
+interface ClusterMemory {
   /** The last one comes last. */
-  readonly refusals?: readonly RefusedAction[];
+  readonly rejections?: readonly RejectedAction[];
   /** The last mark of another operator, and since when it stands there by our own clock. */
-  readonly sign?: { readonly text: string; readonly sinceMs: number };
+  readonly heartbeat?: { readonly text: string; readonly sinceMs: number };
 }
 
-export class Memory {
-  readonly #clusters = new Map<string, Remembered>();
+export class ReconcileMemory {
+  readonly #clusters = new Map<string, ClusterMemory>();
 
   /** Undefined once the action was done. */
-  refuse({ metadata }: Cluster, action: string, refusal: Refusal | undefined): void {
-    const others = this.refusalsOf({ metadata }).filter((one) => one.action !== action);
-    const refusals = refusal === undefined ? others : [...others, { action, ...refusal }].slice(-refusalsMax);
-    this.#remember(metadata.uid, refusals.length === 0 ? {} : { refusals });
+  recordRejection({ metadata }: Cluster, action: string, rejection: Rejection | undefined): void {
+    const others = this.rejectionsOf({ metadata }).filter((one) => one.action !== action);
+    const rejections =
+      rejection === undefined ? others : [...others, { action, ...rejection }].slice(-rejectionsMax);
+    this.#remember(metadata.uid, rejections.length === 0 ? {} : { rejections });
   }
 
-  refusalsOf({ metadata }: Pick<Cluster, "metadata">): readonly RefusedAction[] {
-    return this.#clusters.get(metadata.uid)?.refusals ?? [];
+  rejectionsOf({ metadata }: Pick<Cluster, "metadata">): readonly RejectedAction[] {
+    return this.#clusters.get(metadata.uid)?.rejections ?? [];
   }
 
   /** The other operator that looks after the cluster and shows that it lives; undefined when it is free, or ours. */
@@ -43,13 +44,13 @@ export class Memory {
     if (operator === undefined || operator === own) return undefined;
     if (now.wallMs - Date.parse(lastProbeTime) > staleMs) return undefined;
     const text = `${operator} ${lastProbeTime}`;
-    const known = this.#clusters.get(metadata.uid)?.sign;
-    const sign = known?.text === text ? known : { text, sinceMs: now.nowMs };
-    this.#remember(metadata.uid, { sign });
-    return now.nowMs - sign.sinceMs > silenceMaxMs ? undefined : operator;
+    const known = this.#clusters.get(metadata.uid)?.heartbeat;
+    const heartbeat = known?.text === text ? known : { text, sinceMs: now.nowMs };
+    this.#remember(metadata.uid, { heartbeat });
+    return now.nowMs - heartbeat.sinceMs > silenceMaxMs ? undefined : operator;
   }
 
-  #remember(uid: string, what: Remembered): void {
+  #remember(uid: string, what: ClusterMemory): void {
     this.#clusters.delete(uid);
     if (Object.keys(what).length > 0) this.#clusters.set(uid, what);
     for (const oldest of this.#clusters.keys()) {

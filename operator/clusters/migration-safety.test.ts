@@ -13,9 +13,9 @@ function begin(spec: object = {}): readonly [Run, OldCluster] {
 }
 
 const checkOf = (old: OldCluster, name: string) => old.migration?.checks?.find((one) => one.name === name);
-const isGone = (run: Run) => run.world.api.get("etcdlikeclusters", "c") === undefined;
+const isGone = (run: Run) => run.sim.api.get("etcdlikeclusters", "c") === undefined;
 const protectedCount = (run: Run) =>
-  JSON.stringify(run.world.api.all("pods")).split("ETCD_MEMBERSHIP_MANAGER").length - 1;
+  JSON.stringify(run.sim.api.all("pods")).split("ETCD_MEMBERSHIP_MANAGER").length - 1;
 
 const hook = { name: "old-pre-upgrade", kind: "Job", manifest: "", events: ["pre-upgrade"] };
 const releaseOf = (hooks: unknown) => gzipSync(JSON.stringify({ hooks })).toString("base64");
@@ -39,9 +39,11 @@ for (const [title, chart, release, annotations, passed, text] of [
 ] as const) {
   test(`the check UpgradeHook ${passed ? "passes" : "fails"} for ${title}, also during an upgrade without takeOver.statefulSet`, async () => {
     const [run, old] = begin();
-    const { api } = run.world;
-    const notes = { "meta.helm.sh/release-name": "shop", ...annotations };
-    api.edit("statefulsets", "old", { metadata: { labels: { "helm.sh/chart": chart }, annotations: notes } });
+    const { api } = run.sim;
+    const annotationSet = { "meta.helm.sh/release-name": "shop", ...annotations };
+    api.edit("statefulsets", "old", {
+      metadata: { labels: { "helm.sh/chart": chart }, annotations: annotationSet },
+    });
     const body = {
       metadata: { name: "release", labels: { name: "shop", owner: "helm", status: "deployed" } },
       data: { release: btoa(release ?? "") },
@@ -52,7 +54,7 @@ for (const [title, chart, release, annotations, passed, text] of [
       if (statefulSet === null)
         api.edit("secrets", "release", { metadata: { labels: { status: "pending-upgrade" } } });
       run.set({ bootstrap: { migrateFrom: { goal: passed ? "Check" : "Join", takeOver: { statefulSet } } } });
-      await run.passFor(5);
+      await run.runFor(5);
       assert.deepEqual(
         [checkOf(old, "UpgradeHook")?.passed, old.migration?.phase],
         [passed, passed ? "Checked" : "Checking"],
@@ -67,36 +69,36 @@ test("a member that somebody else removes is named in a warning, replaced, and n
     healing: { replaceAfterSeconds: 60, maintenanceSeconds: 60, maxReplacementsPerHour: 0 },
   });
   await old.reach("Paused");
-  const names = run.world.podNames();
+  const names = run.sim.podNames();
   for (const name of names) await old.remove(name);
-  await run.until(() => run.world.entries.length === 6 && old.migration?.phase === "Paused");
+  await run.until(() => run.sim.entries.length === 6 && old.migration?.phase === "Paused");
   const warned = run.warnings.flatMap((one) => /^MemberRemovedExternally: (\S+)/.exec(one)?.[1] ?? []);
   assert.deepEqual([warned.sort(), run.cluster().status?.replacedAt], [names, undefined]);
 });
 
 test("a learner that somebody else removes while it joins is replaced before the deadline", async () => {
   const [run, old] = begin();
-  await run.until(() => run.world.entries.some(({ name, isLearner }) => isLearner && name !== ""));
-  const [name = ""] = run.world.podNames();
+  await run.until(() => run.sim.entries.some(({ name, isLearner }) => isLearner && name !== ""));
+  const [name = ""] = run.sim.podNames();
   await old.remove(name);
-  await run.until(() => !run.world.podNames().includes(name), 10);
+  await run.until(() => !run.sim.podNames().includes(name), 10);
   assert.match(run.warnings.join(), new RegExp(`MemberRemovedExternally: ${name}`));
   await old.reach("Paused");
 });
 
 test("so is the learner of a replacement, also after the member that it replaces has left", async () => {
   const run = new Run({ spec: {} });
-  const { world } = run;
+  const { sim } = run;
   await run.until(() => run.isReady());
-  const [lost = "", healthy = ""] = world.podNames();
-  world.isStrict = true;
-  world.wipe(lost);
-  const started = () => world.entries.find(({ name, isLearner }) => isLearner && name !== "");
+  const [lost = "", healthy = ""] = sim.podNames();
+  sim.isStrict = true;
+  sim.wipe(lost);
+  const started = () => sim.entries.find(({ name, isLearner }) => isLearner && name !== "");
   await run.until(() => started() !== undefined);
   const { id = "", name = "" } = started() ?? {};
-  assert.ok(!world.entries.some((one) => one.name === lost));
-  const status = world.api.get("pods", healthy)?.["status"] as { podIP: string };
-  await world.remove({ address: status.podIP }, id);
+  assert.ok(!sim.entries.some((one) => one.name === lost));
+  const status = sim.api.get("pods", healthy)?.["status"] as { podIP: string };
+  await sim.remove({ address: status.podIP }, id);
   await run.until(() => run.isReady(), 100);
   assert.match(run.warnings.join(), new RegExp(`MemberRemovedExternally: ${name}`));
 });
@@ -105,7 +107,7 @@ test("the removal of an old member before the confirmation is a warning, and the
   const [run, old] = begin();
   await old.reach("Paused");
   await old.remove("old-2");
-  await run.passFor(5);
+  await run.runFor(5);
   old.setGoal("Complete");
   await completed(run, old);
   assert.deepEqual(
@@ -119,9 +121,9 @@ test("new clusters and takeovers protect their membership, also after the loss o
     const run = new Run({ spec: { version: "0.3.0" } });
     if (isTakeover) new OldCluster(run).setGoal("Complete");
     await run.until(() => run.isReady());
-    const uids = () => run.world.api.all("pods").map(({ metadata }) => metadata.uid);
+    const uids = () => run.sim.api.all("pods").map(({ metadata }) => metadata.uid);
     const before = uids();
-    await run.replaceAlone();
+    await run.recreateWithOrphans();
     await run.until(() => run.isReady());
     assert.deepEqual([protectedCount(run), uids()], [3, before]);
     run.set({ membershipProtection: false });
@@ -133,7 +135,7 @@ test("new clusters and takeovers protect their membership, also after the loss o
 test("an existing cluster is only protected when its spec asks for it", async () => {
   const run = new Run({ spec: {} });
   await run.until(() => run.isReady());
-  run.world.api.edit("etcdlikeclusters", "c", { status: { membershipProtection: null } });
+  run.sim.api.edit("etcdlikeclusters", "c", { status: { membershipProtection: null } });
   run.set({ version: "0.3.0" });
   await run.until(() => run.isReady());
   assert.equal(protectedCount(run), 0);
@@ -147,13 +149,13 @@ test("members with different KV hashes keep a migration from pausing, and it can
   const before = old.state;
   run.hashOf = (name) => ({ hash: name.startsWith("c-2") ? "other" : "right" });
   await run.until(() => checkOf(old, "Hashes") !== undefined);
-  await run.passFor(30);
+  await run.runFor(30);
   assert.equal(old.migration?.phase, "Joining");
   assert.match(
     run.condition("Ready")?.message ?? "",
     /differ between \[old-0, old-1, old-2, c-0-\w+, c-1-\w+\] and \[c-2-\w+\]/,
   );
-  assert.ok(await run.isAtRest());
+  assert.ok(await run.isStable());
   await aborted(run, old, before);
 });
 
@@ -164,7 +166,7 @@ test("the hashes are compared again before the first removal, and one that canno
   const { hashOf } = run;
   run.hashOf = () => ({ error: "permission denied" });
   old.setGoal("Complete");
-  await run.passFor(60);
+  await run.runFor(60);
   assert.deepEqual(
     [old.migration?.phase, old.names.length, checkOf(old, "Hashes")?.passed],
     ["Joining", 3, false],
@@ -177,14 +179,14 @@ test("a Service whose selector an upgrade of the source's release has reset lead
   const [run, old] = begin();
   old.setGoal("Complete");
   await completed(run, old);
-  const specOf = () => JSON.stringify(run.world.api.get("services", "old")?.["spec"]);
+  const specOf = () => JSON.stringify(run.sim.api.get("services", "old")?.["spec"]);
   const before = specOf();
   for (let upgrade = 0; upgrade < 2; upgrade++) {
-    await run.passFor(2);
-    run.world.api.edit("services", "old", {
+    await run.runFor(2);
+    run.sim.api.edit("services", "old", {
       spec: { selector: { app: "old" }, ports: [{ port: 2379 }, { port: 2380 }] },
     });
-    await run.passes();
+    await run.reconcileUntilIdle();
     assert.equal(specOf(), before);
   }
 });
@@ -214,10 +216,10 @@ test("a deletion after the confirmation is held with its choices, and removes no
   old.setGoal("Complete");
   await run.until(() => old.names.length === 2);
   await deleteCluster(run);
-  const [name = ""] = run.world.podNames();
-  run.world.api.erase("pods", name);
-  await run.passFor(300);
-  assert.deepEqual([old.names.length, run.world.podNames().length], [2, 3]);
+  const [name = ""] = run.sim.podNames();
+  run.sim.api.erase("pods", name);
+  await run.runFor(300);
+  assert.deepEqual([old.names.length, run.sim.podNames().length], [2, 3]);
   assert.match(run.condition("Ready")?.message ?? "", /--cascade=orphan.*etcdlike.io\/force-delete=true/);
   run.annotate({ "etcdlike.io/force-delete": "true" });
   await run.until(() => isGone(run), 1);
@@ -226,21 +228,21 @@ test("a deletion after the confirmation is held with its choices, and removes no
 test("a deletion that has orphaned the members leaves them in the member list", async () => {
   const [run, old] = begin();
   await old.reach("Paused");
-  const { api } = run.world;
+  const { api } = run.sim;
   for (const { metadata } of api.all("etcdlikemembers"))
     api.edit("etcdlikemembers", metadata.name, { metadata: { ownerReferences: [] } });
   await deleteCluster(run);
   await run.until(() => isGone(run), 1);
-  assert.deepEqual([run.world.entries.length, run.world.podNames().length], [6, 3]);
+  assert.deepEqual([run.sim.entries.length, run.sim.podNames().length], [6, 3]);
 });
 
 test("a deletion ends with a warning when the source and the new members are gone, as with their namespace", async () => {
   const [run, old] = begin();
   await old.reach("Paused");
-  const { api } = run.world;
+  const { api } = run.sim;
   await deleteCluster(run);
-  for (const i of [0, 1, 2]) run.world.kill(addressOfOld(i));
-  for (const name of run.world.podNames()) {
+  for (const i of [0, 1, 2]) run.sim.kill(addressOfOld(i));
+  for (const name of run.sim.podNames()) {
     await api.request({
       method: "DELETE",
       path: `/apis/etcdlike.io/v1alpha1/namespaces/default/etcdlikemembers/${name}`,
@@ -254,9 +256,9 @@ test("a deletion ends with a warning when the source and the new members are gon
 test("after a forced deletion, a new attempt says which members to remove instead of offering their PVCs", async () => {
   const [run, old] = begin({ storage: { size: "1Gi", reclaimPolicy: "Retain" } });
   await old.reach("Paused");
-  const ids = run.world.entries.slice(3).map(({ id }) => `etcdctl member remove ${id}`);
-  await run.declareAgain();
-  await run.passFor(5);
+  const ids = run.sim.entries.slice(3).map(({ id }) => `etcdctl member remove ${id}`);
+  await run.recreate();
+  await run.runFor(5);
   const { message = "" } = run.condition("Progressing") ?? {};
   assert.ok(message.includes(ids.join(" and ")), message);
   assert.doesNotMatch(message, /adopt/i);

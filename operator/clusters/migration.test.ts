@@ -21,24 +21,24 @@ test("a dry run reports every check and changes nothing", async () => {
   const before = old.state;
   old.setGoal("Check");
   await old.reach("Checked");
-  await run.passFor(120);
+  await run.runFor(120);
   assert.equal(old.migration?.checks?.filter(({ passed }) => passed).length, 10);
   assert.match(run.condition("Ready")?.message ?? "", /all checks passed/);
-  assert.deepEqual([old.state, run.world.history, run.world.api.all("etcdlikesnapshots")], [before, [], []]);
-  assert.ok(await run.isAtRest());
+  assert.deepEqual([old.state, run.sim.history, run.sim.api.all("etcdlikesnapshots")], [before, [], []]);
+  assert.ok(await run.isStable());
 });
 
 const problems: readonly (readonly [string, RegExp, (run: Run, old: OldCluster) => unknown])[] = [
   [
     "Connection",
     /wrong password/,
-    (run) => run.world.accounts.users.set("root", { password: "other", roles: ["root"] }),
+    (run) => run.sim.accounts.users.set("root", { password: "other", roles: ["root"] }),
   ],
-  ["Connection", /Secret old does not exist/, (run) => run.world.api.erase("secrets", "old")],
+  ["Connection", /Secret old does not exist/, (run) => run.sim.api.erase("secrets", "old")],
   ["Connection", /must be set for https/, (run) => run.set(migrateFrom({ endpoints: ["https://old:2379"] }))],
   ["Versions", /3.4.37, but only/, (_, old) => Object.assign(old, { version: "3.4.37" })],
-  ["Health", /old-2 does not respond/, (run) => run.world.kill(addressOfOld(2))],
-  ["Alarms", /NOSPACE/, (run) => run.world.fullMembers.add("a001")],
+  ["Health", /old-2 does not respond/, (run) => run.sim.kill(addressOfOld(2))],
+  ["Alarms", /NOSPACE/, (run) => run.sim.fullMembers.add("a001")],
   ["Size", /raise spec.storage.size/, (run) => run.set({ options: { quotaBackendBytes: 900_000 } })],
   ["FaultTolerance", /at least 3/, (run) => run.set({ replicas: 1 })],
   ["Authentication", /Secret key does not exist/, (run) => run.set({ auth: { jwt: { secretName: "key" } } })],
@@ -48,12 +48,12 @@ const problems: readonly (readonly [string, RegExp, (run: Run, old: OldCluster) 
     (run) => run.set(migrateFrom({ takeOver: { services: ["old-headless"] } })),
   ],
   ["HandOver", /does not list/, (run) => run.set({ services: { aliases: [] } })],
-  ["HandOver", /StatefulSet old does not exist/, (run) => run.world.api.erase("statefulsets", "old")],
+  ["HandOver", /StatefulSet old does not exist/, (run) => run.sim.api.erase("statefulsets", "old")],
   [
     "HandOver",
     /would delete its PVCs/,
     (run) =>
-      run.world.api.edit("statefulsets", "old", {
+      run.sim.api.edit("statefulsets", "old", {
         spec: { persistentVolumeClaimRetentionPolicy: { whenScaled: "Delete" } },
       }),
   ],
@@ -66,27 +66,27 @@ const problems: readonly (readonly [string, RegExp, (run: Run, old: OldCluster) 
   ["Peers", /did not connect/, (_, old) => Object.assign(old, { peerProblem: "the member did not connect" })],
 ];
 
-for (const [name, text, spoil] of problems) {
+for (const [name, text, breakCheck] of problems) {
   test(`the check ${name} holds a migration back: ${text.source}`, async () => {
     const [run, old] = begin();
-    spoil(run, old);
-    await run.passFor(10);
+    breakCheck(run, old);
+    await run.runFor(10);
     const failed = old.migration?.checks?.find(({ passed }) => !passed);
-    assert.deepEqual([old.migration?.phase, failed?.name, run.world.history], ["Checking", name, []]);
+    assert.deepEqual([old.migration?.phase, failed?.name, run.sim.history], ["Checking", name, []]);
     assert.match(failed?.message ?? "", text);
     assert.match(run.condition("Ready")?.message ?? "", text);
-    assert.ok(await run.isAtRest());
+    assert.ok(await run.isStable());
   });
 }
 
 test("a failed check of the peers is repeated, and a snapshot that is not sound has to be taken again", async () => {
   const [run, old] = begin();
   Object.assign(old, { peerProblem: "no route", isSnapshotSound: false });
-  await run.passFor(10);
+  await run.runFor(10);
   old.peerProblem = undefined;
   await run.until(() => /not a verified snapshot/.test(run.condition("Ready")?.message ?? ""));
   old.isSnapshotSound = true;
-  run.world.api.erase("etcdlikesnapshots", old.migration?.snapshot ?? "");
+  run.sim.api.erase("etcdlikesnapshots", old.migration?.snapshot ?? "");
   await old.reach("Paused");
 });
 
@@ -106,16 +106,16 @@ for (const [count, replicas, votersAtPause] of [
   test(`from ${count} members to ${replicas}: ${votersAtPause} new members vote until the user confirms`, async () => {
     const [run, old] = begin(count, { replicas });
     await old.reach("Paused");
-    await run.passFor(30);
-    assert.equal(run.world.entries.filter(({ isLearner }) => !isLearner).length, count + votersAtPause);
-    assert.equal(run.world.leaderName()?.startsWith("c-"), votersAtPause > 0);
+    await run.runFor(30);
+    assert.equal(run.sim.entries.filter(({ isLearner }) => !isLearner).length, count + votersAtPause);
+    assert.equal(run.sim.leaderName()?.startsWith("c-"), votersAtPause > 0);
     assert.deepEqual(
       [run.condition("Ready")?.reason, run.condition("Available")?.reason],
       ["MigrationPaused", "QuorumHealthy"],
     );
     assert.equal(run.condition("Degraded")?.status, "False");
     assert.deepEqual([old.replicas, old.hostNames, run.warnings], [count, [], []]);
-    assert.ok(await run.isAtRest());
+    assert.ok(await run.isStable());
     old.setGoal("Complete");
     await completed(run, old);
   });
@@ -149,23 +149,23 @@ test("an aborted migration starts again with a new snapshot", async () => {
   assert.doesNotMatch(run.warnings.join(), /Bootstrapping/);
   old.setGoal("Complete");
   await completed(run, old);
-  assert.equal(run.world.api.all("etcdlikesnapshots").length, 2);
+  assert.equal(run.sim.api.all("etcdlikesnapshots").length, 2);
 });
 
 test("a new member that loses its data during the pause is replaced, and neither scaling to 0 nor a restore stops the others", async () => {
   const [run, old] = begin();
   await old.reach("Paused");
-  const lost = run.world.leaderName() ?? "";
-  run.world.wipe(lost);
-  await run.until(() => !run.world.podNames().includes(lost));
-  await run.until(() => old.migration?.phase === "Paused" && run.world.entries.length === 6);
-  const pods = run.world.podNames();
+  const lost = run.sim.leaderName() ?? "";
+  run.sim.wipe(lost);
+  await run.until(() => !run.sim.podNames().includes(lost));
+  await run.until(() => old.migration?.phase === "Paused" && run.sim.entries.length === 6);
+  const pods = run.sim.podNames();
   await run.restore("back");
   run.set({ replicas: 0 });
-  await run.passFor(30);
-  assert.deepEqual(run.world.podNames(), pods);
+  await run.runFor(30);
+  assert.deepEqual(run.sim.podNames(), pods);
   old.setGoal("Complete");
-  await run.passFor(30);
+  await run.runFor(30);
   assert.match(
     run.condition("Ready")?.message ?? "",
     /not removing the source's members: spec.replicas is 0/,
@@ -177,28 +177,25 @@ test("a member of the source that is down, or that adds itself again, leaves fir
   await old.reach("Paused");
   old.setGoal("Complete");
   await old.reach("Removing");
-  run.world.kill(addressOfOld(0));
+  run.sim.kill(addressOfOld(0));
   await run.until(() => !old.names.includes("old-0"));
   assert.deepEqual([old.names, old.replicas], [["old-1", "old-2"], 3]);
-  run.world.addForeign({ name: "", peerUrl: peerUrlOfOld(0) });
+  run.sim.addForeign({ name: "", peerUrl: peerUrlOfOld(0) });
   await completed(run, old);
-  assert.match(
-    JSON.stringify(run.world.api.all("pods")),
-    /"ETCD_BLOCKED_PEER_URLS","value":"http:\/\/old-0\./,
-  );
+  assert.match(JSON.stringify(run.sim.api.all("pods")), /"ETCD_BLOCKED_PEER_URLS","value":"http:\/\/old-0\./);
 });
 
 test("a cluster whose status is lost during the pause stays paused, and a completed one stays completed", async () => {
   const [run, old] = begin();
   await old.reach("Paused");
-  await run.replaceAlone();
+  await run.recreateWithOrphans();
   await old.reach("Paused");
   assert.equal(old.names.length, 3);
   old.setGoal("Complete");
   await completed(run, old);
-  const uids = () => run.world.api.all("pods").map(({ metadata }) => metadata.uid);
+  const uids = () => run.sim.api.all("pods").map(({ metadata }) => metadata.uid);
   const before = uids();
-  await run.replaceAlone();
+  await run.recreateWithOrphans();
   await completed(run, old);
   assert.deepEqual(uids(), before);
 });
@@ -206,17 +203,17 @@ test("a cluster whose status is lost during the pause stays paused, and a comple
 test("users stay as they are until the migration is completed, and root keeps its password", async () => {
   const [run, old] = begin(3, { auth: { enabled: true } });
   await old.reach("Paused");
-  assert.deepEqual([...run.world.accounts.users.keys()], ["root"]);
+  assert.deepEqual([...run.sim.accounts.users.keys()], ["root"]);
   old.setGoal("Complete");
   await completed(run, old);
-  assert.deepEqual([...run.world.accounts.users.keys()], ["root", "etcdlike-operator"]);
-  assert.equal(run.world.accounts.users.get("root")?.password, "secret");
+  assert.deepEqual([...run.sim.accounts.users.keys()], ["root", "etcdlike-operator"]);
+  assert.equal(run.sim.accounts.users.get("root")?.password, "secret");
 });
 
 test("ordinal names follow a replacement, and an alias that is removed from the spec is deleted", async () => {
   const run = new Run({ spec: {} });
   run.set({ services: { aliases: [{ name: "all", port: 2379, ordinals: { prefix: "p", count: 4 } }] } });
-  const { api } = run.world;
+  const { api } = run.sim;
   const published = () =>
     (api.get("endpointslices", "all-etcdlike")?.["endpoints"] ?? []) as { addresses: string[] }[];
   const leadsToAllPods = () => {
@@ -226,9 +223,9 @@ test("ordinal names follow a replacement, and an alias that is removed from the 
   };
   await run.until(() => run.isReady());
   leadsToAllPods();
-  const [lost = ""] = run.world.podNames();
-  run.world.wipe(lost);
-  await run.until(() => !run.world.podNames().includes(lost) && run.isReady());
+  const [lost = ""] = run.sim.podNames();
+  run.sim.wipe(lost);
+  await run.until(() => !run.sim.podNames().includes(lost) && run.isReady());
   leadsToAllPods();
   run.set({ services: { aliases: null } });
   await run.until(() => run.isReady());

@@ -10,7 +10,7 @@ function progressing(run: Run) {
 
 test("a first cluster with a wrong version forms once the version is right", async () => {
   const run = new Run({ spec: { version: "0.1.9" } });
-  run.world.missingImages.add("etcdlike:0.1.9");
+  run.sim.missingImages.add("etcdlike:0.1.9");
   await run.until(() => progressing(run)?.reason === "ImagePullBackOff", 30);
   assert.match(progressing(run)?.message ?? "", /its image etcdlike:0\.1\.9 cannot be pulled/);
   run.set({ version: "0.1.0" });
@@ -21,13 +21,13 @@ test("a size and a class that no volume comes of can be changed until the cluste
   const run = new Run({
     spec: { storage: { size: "100Ti", storageClassName: "fast", reclaimPolicy: "Delete" } },
   });
-  run.world.missingImages.add("etcdlike:0.2.0");
+  run.sim.missingImages.add("etcdlike:0.2.0");
   await run.until(() => progressing(run)?.reason === "ImagePullBackOff", 30);
   run.set({ storage: { size: "1Gi", storageClassName: null } });
-  run.world.missingImages.clear();
+  run.sim.missingImages.clear();
   await run.until(() => run.isReady(), 120);
-  for (const claim of run.world.api.all("persistentvolumeclaims")) {
-    const spec = claim["spec"] as { storageClassName?: string; resources: { requests: { storage: string } } };
+  for (const pvc of run.sim.api.all("persistentvolumeclaims")) {
+    const spec = pvc["spec"] as { storageClassName?: string; resources: { requests: { storage: string } } };
     assert.deepEqual([spec.storageClassName, spec.resources.requests.storage], [undefined, "1Gi"]);
   }
 });
@@ -35,12 +35,12 @@ test("a size and a class that no volume comes of can be changed until the cluste
 test("a member that joins with a claim that is too large gets another one once the size is right", async () => {
   const run = new Run({ spec: { replicas: 1 } });
   await run.until(() => run.isReady());
-  run.world.volumeBytesMax = 2 ** 40;
+  run.sim.volumeBytesMax = 2 ** 40;
   run.set({ replicas: 3, storage: { size: "100Ti" } });
-  const claims = () => run.world.api.all("persistentvolumeclaims");
-  await run.until(() => claims().length === 3, 30);
+  const pvcs = () => run.sim.api.all("persistentvolumeclaims");
+  await run.until(() => pvcs().length === 3, 30);
   const namesOf = () =>
-    claims()
+    pvcs()
       .map(({ metadata }) => metadata.name)
       .sort();
   const before = namesOf();
@@ -52,12 +52,12 @@ test("a member that joins with a claim that is too large gets another one once t
 test("a member that joins with a wrong image gets the right one, and members that run are not touched for it", async () => {
   const run = new Run({ spec: { version: "0.1.0" } });
   await run.until(() => run.isReady());
-  run.world.missingImages.add("etcdlike:0.2.0");
+  run.sim.missingImages.add("etcdlike:0.2.0");
   run.set({ version: "0.2.0" });
   await run.until(() => progressing(run)?.reason === "ImagePullBackOff", 60);
   // By this the API server lets the minor version go down again.
   assert.equal(run.cluster().status?.settledVersion, "0.1.0");
-  const uids = () => new Map(run.world.api.all("pods").map(({ metadata }) => [metadata.name, metadata.uid]));
+  const uids = () => new Map(run.sim.api.all("pods").map(({ metadata }) => [metadata.name, metadata.uid]));
   const before = uids();
   run.set({ version: "0.1.0" });
   await run.until(() => run.isReady(), 60);
@@ -68,12 +68,12 @@ test("forming a cluster and making members warns of nothing, and a refusal once"
   const run = new Run({ spec: {} });
   await run.until(() => run.isReady());
   run.set({ replicas: 5 });
-  await run.until(() => run.isReady() && run.world.entries.length === 5);
+  await run.until(() => run.isReady() && run.sim.entries.length === 5);
   assert.deepEqual(run.warnings, []);
-  run.world.missingImages.add("etcdlike:0.2.1");
+  run.sim.missingImages.add("etcdlike:0.2.1");
   run.set({ version: "0.2.1" });
   await run.until(() => progressing(run)?.reason === "ImagePullBackOff", 60);
-  await run.passFor(30);
+  await run.runFor(30);
   assert.equal(new Set(run.warnings).size, run.warnings.length);
 });
 
@@ -103,7 +103,7 @@ test("what outlives its cluster has no label by which Argo CD would delete it, t
     spec: { auth: { enabled: true }, storage: { size: "1Gi", reclaimPolicy: "Retain" }, objectLabels },
   });
   await run.until(() => run.isReady());
-  const { api } = run.world;
+  const { api } = run.sim;
   const kept = ["persistentvolumeclaims", "secrets"]
     .flatMap((plural) => api.all(plural))
     .filter(({ metadata }) => (metadata.ownerReferences ?? []).length === 0);
@@ -112,12 +112,12 @@ test("what outlives its cluster has no label by which Argo CD would delete it, t
     const { team, "app.kubernetes.io/instance": instance } = metadata.labels ?? {};
     assert.deepEqual([team, instance], ["shop", undefined], metadata.name);
   }
-  assert.ok(!run.told.join().includes("Argo CD"), "no label was taken off afterwards");
+  assert.ok(!run.events.join().includes("Argo CD"), "no label was taken off afterwards");
 });
 
 /** A webhook that gives every claim another size than it asks for. Returns how many requests it has changed. */
 function changeSizes(run: Run, storage: string): () => number {
-  const { api } = run.world;
+  const { api } = run.sim;
   const request = api.request.bind(api);
   let count = 0;
   api.request = (asked) => {
@@ -147,8 +147,8 @@ test("volumes that a webhook keeps small are told, and not asked to grow at ever
   await run.until(() => run.isReady());
   const changed = changeSizes(run, "1Gi");
   run.set({ storage: { size: "2Gi" } });
-  await run.passFor(60);
+  await run.runFor(60);
   assert.equal(changed(), 1);
-  const told = run.cluster().status?.conditions?.find(({ type }) => type === "StorageReady");
-  assert.deepEqual([told?.reason, /1Gi/.test(told?.message ?? "")], ["ResizeRefused", true]);
+  const events = run.cluster().status?.conditions?.find(({ type }) => type === "StorageReady");
+  assert.deepEqual([events?.reason, /1Gi/.test(events?.message ?? "")], ["ResizeRefused", true]);
 });

@@ -6,14 +6,14 @@ import type { MigrationSpec } from "../api/migration-spec.ts";
 import { sourceMembersMax } from "../api/migration-status.ts";
 import { isStatus, type KubeClient } from "../kube/client.ts";
 import { type KubeObject, kinds, resourcePath } from "../kube/objects.ts";
-import { type Answer, MemberError, type Members } from "../member/port.ts";
+import { MemberError, type Members, type ProbeResult } from "../member/port.ts";
 import { checkPodNameOf, isEndpointUrl, sourceEntriesOf } from "../model/migration.ts";
-import { unnamedOf } from "../model/names.ts";
+import { externalMemberNameOf } from "../model/names.ts";
 import type { Cluster } from "../model/objects.ts";
 import type {
   CheckPodFact,
   Login,
-  Roster,
+  MemberList,
   SourceAuth,
   SourceFact,
   StatefulSetFact,
@@ -44,7 +44,7 @@ interface Given {
 export interface ObservedSource {
   readonly source: SourceFact;
   /** The answers of the source's members, by the names that the operator knows them by. */
-  readonly answers: readonly (readonly [string, Answer])[];
+  readonly results: readonly (readonly [string, ProbeResult])[];
 }
 
 export async function observeSource(ports: Ports, given: Given): Promise<ObservedSource> {
@@ -60,69 +60,72 @@ export async function observeSource(ports: Ports, given: Given): Promise<Observe
   };
   const access = await accessOf(ports, given);
   if (typeof access === "string") {
-    return { source: { ...objects, roster: undefined, problem: access, clientUrls: {} }, answers: [] };
+    return { source: { ...objects, memberList: undefined, problem: access, clientUrls: {} }, results: [] };
   }
-  const reach = { cluster, logins, source: access === undefined ? {} : { access } };
-  const { roster, problem, found } = await askSource(given, (url) =>
-    ports.members.ask(sourceEndpointOf(reach, url)),
+  const context = { cluster, logins, source: access === undefined ? {} : { access } };
+  const { memberList, problem, found } = await probeSource(given, (url) =>
+    ports.members.probeMember(sourceEndpointOf(context, url)),
   );
-  const voter = found.find(({ answer }) => answer.roster !== undefined);
+  const voter = found.find(({ result }) => result.memberList !== undefined);
   const auth =
     voter === undefined || cluster.status?.clusterId !== undefined
       ? undefined
       : await authOf(
-          () => ports.members.readAuth(sourceEndpointOf(reach, voter.url)),
-          voter.answer.token,
+          () => ports.members.readAuth(sourceEndpointOf(context, voter.url)),
+          voter.result.token,
           given,
         );
   const isBeforeJoining = cluster.status?.clusterId === undefined;
   // Without takeOver, the name of a member tells that of its StatefulSet.
-  const guessed = /^([a-z0-9][-a-z0-9]*)-\d+$/.exec(roster?.members[0]?.name ?? "")?.[1];
+  const guessed = /^([a-z0-9][-a-z0-9]*)-\d+$/.exec(memberList?.members[0]?.name ?? "")?.[1];
   const statefulSet =
     isBeforeJoining && (named ?? (guessed && (await statefulSetOf(ports.client, cluster, guessed))));
   return {
     source: {
       ...objects,
       ...(typeof statefulSet === "object" && { hook: await upgradeHookOf(ports.client, statefulSet) }),
-      ...reach.source,
-      roster,
+      ...context.source,
+      memberList,
       ...(problem === undefined ? {} : { problem }),
       clientUrls: Object.fromEntries(found.map(({ name, url }) => [name, url])),
       ...(auth === undefined ? {} : { auth }),
     },
-    answers: found.map(({ name, answer }) => [name, answer]),
+    results: found.map(({ name, result }) => [name, result]),
   };
 }
 
-interface Asked {
-  readonly roster: Roster | undefined;
+interface ProbedSource {
+  readonly memberList: MemberList | undefined;
   readonly problem?: string;
-  readonly found: readonly { readonly name: string; readonly url: string; readonly answer: Answer }[];
+  readonly found: readonly { readonly name: string; readonly url: string; readonly result: ProbeResult }[];
 }
 
 /** Asks the endpoints, and each member at a URL of its own: an endpoint may be a Service that leads to any of them. */
-async function askSource({ cluster, spec }: Given, ask: (url: string) => Promise<Answer>): Promise<Asked> {
-  const answers = new Map<string, Answer>();
-  const askAt = async (urls: readonly string[]) => {
-    const unasked = [...new Set(urls)].filter((url) => !answers.has(url));
-    for (const [url, answer] of await Promise.all(
-      unasked.map(async (url) => [url, await ask(url)] as const),
+async function probeSource(
+  { cluster, spec }: Given,
+  probeMember: (url: string) => Promise<ProbeResult>,
+): Promise<ProbedSource> {
+  const results = new Map<string, ProbeResult>();
+  const probeAt = async (urls: readonly string[]) => {
+    const unprobed = [...new Set(urls)].filter((url) => !results.has(url));
+    for (const [url, result] of await Promise.all(
+      unprobed.map(async (url) => [url, await probeMember(url)] as const),
     )) {
-      answers.set(url, answer);
+      results.set(url, result);
     }
   };
   const { clusterId, migration } = cluster.status ?? {};
   const recorded = (migration?.members ?? []).flatMap(({ clientUrl, leftAt }) =>
     leftAt || !clientUrl ? [] : clientUrl,
   );
-  await askAt([...spec.endpoints, ...(clusterId === undefined ? [] : recorded)]);
-  const rosters = [...answers.values()]
-    .flatMap(({ roster }) => roster ?? [])
+  await probeAt([...spec.endpoints, ...(clusterId === undefined ? [] : recorded)]);
+  const memberLists = [...results.values()]
+    .flatMap(({ memberList }) => memberList ?? [])
     .filter((one) => clusterId === undefined || one.clusterId === clusterId);
-  const [first] = rosters;
-  if (first === undefined) return { roster: undefined, problem: silenceOf(answers), found: [] };
-  if (rosters.some((one) => one.clusterId !== first.clusterId)) {
-    return { roster: undefined, problem: "the endpoints belong to different clusters", found: [] };
+  const [first] = memberLists;
+  if (first === undefined) return { memberList: undefined, problem: noResponseTextOf(results), found: [] };
+  if (memberLists.some((one) => one.clusterId !== first.clusterId)) {
+    return { memberList: undefined, problem: "the endpoints belong to different clusters", found: [] };
   }
   const entries = sourceEntriesOf(cluster, first).slice(0, 2 * sourceMembersMax);
   const scheme = spec.tls === undefined ? "http://" : "https://";
@@ -130,24 +133,26 @@ async function askSource({ cluster, spec }: Given, ask: (url: string) => Promise
   const isOwn = (url: string) =>
     url.startsWith(scheme) && isEndpointUrl(url) && advertised.indexOf(url) === advertised.lastIndexOf(url);
   const ownUrls = entries.map(({ clientUrls = [] }) => clientUrls.filter(isOwn).slice(0, 2));
-  await askAt(ownUrls.flat());
+  await probeAt(ownUrls.flat());
   const found = entries.flatMap(({ id }, i) => {
-    const [one] = [...(ownUrls[i] ?? []), ...answers.keys()].flatMap((url) => {
-      const answer = answers.get(url);
-      const isThere = answer?.probe.isAnswered === true && answer.probe.memberId === id;
-      return isThere ? [{ name: unnamedOf(id), url, answer }] : [];
+    const [one] = [...(ownUrls[i] ?? []), ...results.keys()].flatMap((url) => {
+      const result = results.get(url);
+      const isMatch = result?.probe.hasResponded === true && result.probe.memberId === id;
+      return isMatch ? [{ name: externalMemberNameOf(id), url, result }] : [];
     });
     return one ?? [];
   });
   // Each member reports the alarms that it knows of.
-  const alarms = [first, ...found.flatMap(({ answer }) => answer.roster ?? [])].flatMap((one) => one.alarms);
-  return { roster: { ...first, alarms }, found };
+  const alarms = [first, ...found.flatMap(({ result }) => result.memberList ?? [])].flatMap(
+    (one) => one.alarms,
+  );
+  return { memberList: { ...first, alarms }, found };
 }
 
-function silenceOf(answers: ReadonlyMap<string, Answer>): string {
-  const reasons = [...answers].map(
+function noResponseTextOf(results: ReadonlyMap<string, ProbeResult>): string {
+  const reasons = [...results].map(
     ([url, { probe }]) =>
-      `${url}: ${probe.isAnswered ? "it is not a voter of a cluster with quorum" : probe.error}`,
+      `${url}: ${probe.hasResponded ? "it is not a voter of a cluster with quorum" : probe.error}`,
   );
   return reasons.join("; ");
 }

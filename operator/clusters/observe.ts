@@ -7,29 +7,29 @@ import { findBrokenReference } from "../kube/references.ts";
 import { lastWarningOf } from "../kube/warnings.ts";
 import { must } from "../lib/assert.ts";
 import type { Clock } from "../lib/clock.ts";
-import { type Answer, type Endpoint, MemberError, type Members } from "../member/port.ts";
+import { type Endpoint, MemberError, type Members, type ProbeResult } from "../member/port.ts";
 import { bindingType } from "../model/bindings.ts";
 import { migrationOf } from "../model/migration.ts";
 import type { Cluster, Member } from "../model/objects.ts";
-import type { Observation, PodFact, Probe, Roster, Settings, VolumeFact } from "../model/observation.ts";
+import type { MemberList, Observation, PodFact, Probe, Settings, VolumeFact } from "../model/observation.ts";
 import type { BrokenReference } from "../model/references.ts";
 import { hasTls, operatorSecretNameOf } from "../model/tls-names.ts";
 import { referencesOf } from "../render/artifact.ts";
 import { bindingsOf } from "./bindings.ts";
-import type { CrdRevision } from "./definitions.ts";
-import { endpointOf, type Reach } from "./endpoint.ts";
+import type { CrdRevision } from "./crds.ts";
+import { type EndpointContext, endpointOf } from "./endpoint.ts";
 import { readJwtKey } from "./jwt.ts";
-import type { Memory } from "./memory.ts";
+import type { ReconcileMemory } from "./memory.ts";
 import { type ObservedSource, observeSource } from "./observe-source.ts";
 import { orphansOf } from "./orphans.ts";
 import { loginType, readPasswords } from "./passwords.ts";
 import { observeCopies, originalNameOf } from "./secret-copies.ts";
 import type { SecretReader } from "./secret-reader.ts";
-import { accessOf, givenSecretFactOf, givenSecretNamesOf, type Secret, secretFactOf } from "./secrets.ts";
+import { accessOf, type Secret, secretFactOf, userSecretFactOf, userSecretNamesOf } from "./secrets.ts";
 import { type ClusterState, objectFactOf, podFactOf, volumeFactOf } from "./state.ts";
 import {
   hasLostLabel,
-  unlabelledAuthorities,
+  unlabelledCas,
   unlabelledObjects,
   unlabelledPods,
   unlabelledVolumes,
@@ -41,7 +41,7 @@ export interface ObservePorts {
   readonly clock: Clock;
   readonly holder: string;
   readonly settings: Settings;
-  readonly memory: Memory;
+  readonly memory: ReconcileMemory;
   readonly secrets: SecretReader;
   readonly crdRevision: Pick<CrdRevision, "read">;
   /** Returns the latest status of the cluster's archive, if it is known. */
@@ -64,31 +64,31 @@ export async function observe(ports: ObservePorts, state: ClusterState): Promise
   const ownedByUs = (object: { metadata: { ownerReferences?: readonly { uid: string }[] } }) =>
     object.metadata.ownerReferences?.some((owner) => owner.uid === cluster.metadata.uid) === true;
   const own = state.members.filter(ownedByUs);
-  const members = own.filter((one) => !isLetGo(one));
+  const members = own.filter((one) => !isFinalized(one));
   const names = new Set(members.map((member) => member.metadata.name));
   const pods = [
     ...state.pods.filter(isMemberPod).map(podFactOf),
     ...(await unlabelledPods(ports.client, state, members)),
   ];
   for (const { metadata } of state.secrets) ports.secrets.forget(cluster.metadata.namespace, metadata.name);
-  const authorities = await unlabelledAuthorities(ports.secrets, state, cluster);
-  const owned = [...state.secrets, ...authorities].filter(isOf([cluster, ...members, ...state.users]));
-  const made = owned.filter(
+  const cas = await unlabelledCas(ports.secrets, state, cluster);
+  const owned = [...state.secrets, ...cas].filter(isOf([cluster, ...members, ...state.users]));
+  const issued = owned.filter(
     (one) => one.type !== loginType && one.type !== bindingType && originalNameOf(one) === undefined,
   );
-  const unlabelledSecrets = authorities.map(({ metadata }) => metadata.name);
-  const given = await givenSecrets(ports, cluster);
-  const secrets = [...made, ...given];
+  const unlabelledSecrets = cas.map(({ metadata }) => metadata.name);
+  const given = await userSecrets(ports, cluster);
+  const secrets = [...issued, ...given];
   const access = accessOf(cluster, secrets);
   const { users, roles, accountsObstacle } = state;
   const { passwords, logins } = await readPasswords(
     cluster,
     users,
-    async ({ secret: name, isMade, owner }) => {
+    async ({ secret: name, isGenerated, owner }) => {
       const copy = state.secrets.find(({ metadata }) => metadata.name === name);
       if (copy !== undefined) return copy;
       const found = await ports.secrets.read(cluster.metadata.namespace, name);
-      if (isMade && found !== undefined && hasLostLabel(found, owner ?? cluster))
+      if (isGenerated && found !== undefined && hasLostLabel(found, owner ?? cluster))
         unlabelledSecrets.push(name);
       return found;
     },
@@ -100,31 +100,31 @@ export async function observe(ports: ObservePorts, state: ClusterState): Promise
   const spec = migrationOf(cluster);
   const jwtKey = typeof jwt === "object" ? jwt : undefined;
   const observed = spec && (await observeSource(ports, { cluster, spec, logins, pods: state.pods, jwtKey }));
-  const reach = { cluster, pods, access, logins, ...(observed && { source: observed.source }) };
-  const answers = await askAll(ports.members, reach, reachable, observed?.answers ?? []);
+  const context = { cluster, pods, access, logins, ...(observed && { source: observed.source }) };
+  const results = await probeAll(ports.members, context, reachable, observed?.results ?? []);
   const obstacle =
     spec === undefined
       ? accountsObstacle
       : "users and roles are left unchanged until the migration is completed";
   const probes: Record<string, Probe> = Object.fromEntries(
-    answers.map(([name, answer]) => [name, answer.probe]),
+    results.map(([name, result]) => [name, result.probe]),
   );
   const hasAccounts =
     cluster.spec.auth !== undefined ||
     cluster.status?.accounts !== undefined ||
     users.length + roles.length > 0;
-  const participating = answers.find(([, { roster }]) => roster !== undefined)?.[0];
+  const participating = results.find(([, { memberList }]) => memberList !== undefined)?.[0];
   const volumes = [
     ...(await volumesOf(ports, state, cluster.metadata.namespace)),
     ...(await unlabelledVolumes(ports.client, state, members)),
   ];
-  const facts = [...made.map(secretFactOf), ...given.map((secret) => givenSecretFactOf(secret, cluster))];
+  const facts = [...issued.map(secretFactOf), ...given.map((secret) => userSecretFactOf(secret, cluster))];
   const observation: Observation = {
     nowMs: ports.clock.wallMs(),
     holder: ports.holder,
     cluster,
     members,
-    heldNames: own.filter(isLetGo).map((one) => one.metadata.name),
+    finalizedMemberNames: own.filter(isFinalized).map((one) => one.metadata.name),
     foreignMembers: state.members.filter((one) => !ownedByUs(one)).map((one) => one.metadata.name),
     orphans: orphansOf(cluster, state, volumes),
     unlabelledSecrets,
@@ -135,8 +135,8 @@ export async function observe(ports: ObservePorts, state: ClusterState): Promise
     pods,
     volumes,
     probes,
-    roster: rosterOf(
-      answers.map(([, answer]) => answer),
+    memberList: memberListOf(
+      results.map(([, result]) => result),
       cluster.status?.clusterId,
     ),
     objects: Object.fromEntries(
@@ -157,7 +157,7 @@ export async function observe(ports: ObservePorts, state: ClusterState): Promise
     ...(obstacle !== undefined
       ? { auth: undefined, authError: obstacle }
       : hasAccounts && participating !== undefined
-        ? await authOf(ports, endpointOf(reach, participating))
+        ? await authOf(ports, endpointOf(context, participating))
         : { auth: undefined }),
     settings: ports.settings,
     crdRevision,
@@ -168,38 +168,41 @@ export async function observe(ports: ObservePorts, state: ClusterState): Promise
   return {
     ...observation,
     ...(hashes === undefined ? {} : { hashes }),
-    refusals: ports.memory.refusalsOf(cluster),
+    rejections: ports.memory.rejectionsOf(cluster),
     ...(brokenReference === undefined ? {} : { brokenReference }),
     objects: { ...observation.objects, ...(await unlabelledObjects(ports.client, observation)) },
   };
 }
 
 /** Asks all members at once. A learner needs a token and issues none, so it is asked again with one from a voter. */
-async function askAll(
+async function probeAll(
   members: Members,
-  reach: Reach,
+  context: EndpointContext,
   pods: readonly PodFact[],
-  ofSource: ObservedSource["answers"],
-): Promise<readonly (readonly [string, Answer])[]> {
-  const { cluster, access } = reach;
+  ofSource: ObservedSource["results"],
+): Promise<readonly (readonly [string, ProbeResult])[]> {
+  const { cluster, access } = context;
   const own = await Promise.all(
     pods.map(async ({ name, isPlaintext }) => {
       const isLockedOut = access === undefined && hasTls(cluster, "client") && isPlaintext !== true;
-      return [name, isLockedOut ? noAccess(cluster) : await members.ask(endpointOf(reach, name))] as const;
-    }),
-  );
-  const answers = [...own, ...ofSource];
-  const [voter] =
-    answers.find(
-      ([, { roster }]) => roster !== undefined && roster.clusterId === cluster.status?.clusterId,
-    ) ?? [];
-  if (voter === undefined) return answers;
-  return Promise.all(
-    answers.map(async ([name, answer]) => {
-      if (answer.probe.isAnswered || answer.probe.needsVoter !== true) return [name, answer] as const;
       return [
         name,
-        await members.ask({ ...endpointOf(reach, name), loginAt: endpointOf(reach, voter) }),
+        isLockedOut ? noAccess(cluster) : await members.probeMember(endpointOf(context, name)),
+      ] as const;
+    }),
+  );
+  const results = [...own, ...ofSource];
+  const [voter] =
+    results.find(
+      ([, { memberList }]) => memberList !== undefined && memberList.clusterId === cluster.status?.clusterId,
+    ) ?? [];
+  if (voter === undefined) return results;
+  return Promise.all(
+    results.map(async ([name, result]) => {
+      if (result.probe.hasResponded || result.probe.needsVoter !== true) return [name, result] as const;
+      return [
+        name,
+        await members.probeMember({ ...endpointOf(context, name), loginAt: endpointOf(context, voter) }),
       ] as const;
     }),
   );
@@ -210,14 +213,14 @@ async function volumesOf(
   state: ClusterState,
   namespace: string,
 ): Promise<readonly VolumeFact[]> {
-  const claims = state.volumes.filter((claim) => volumeFactOf(claim).member !== undefined);
+  const pvcs = state.volumes.filter((pvc) => volumeFactOf(pvc).member !== undefined);
   return Promise.all(
-    claims.map(async (claim) => {
-      const volume = volumeFactOf(claim);
+    pvcs.map(async (pvc) => {
+      const volume = volumeFactOf(pvc);
       if (volume.bound !== undefined || volume.isTerminating || volume.isLost) return volume;
       // One of the same name may have been there before, with troubles of its own.
-      const { name, uid = "" } = claim.metadata;
-      const message = await lastWarningOf(client, kinds.volumeClaim, { namespace, name, uid });
+      const { name, uid = "" } = pvc.metadata;
+      const message = await lastWarningOf(client, kinds.pvc, { namespace, name, uid });
       return message === undefined ? volume : { ...volume, problem: { reason: "VolumeNotBound", message } };
     }),
   );
@@ -238,7 +241,7 @@ async function brokenReferenceOf(
 }
 
 /** Only others hold its object back: the operator has put away everything else. */
-function isLetGo({ metadata: { deletionTimestamp, finalizers = [] } }: Member): boolean {
+function isFinalized({ metadata: { deletionTimestamp, finalizers = [] } }: Member): boolean {
   return deletionTimestamp !== undefined && finalizers.length > 0 && !finalizers.includes(memberFinalizer);
 }
 
@@ -253,18 +256,18 @@ function isOf(objects: readonly KubeObject[]): (secret: Secret) => boolean {
   return ({ metadata }) => metadata.ownerReferences?.some(({ uid }) => owners.has(uid)) === true;
 }
 
-async function givenSecrets(ports: ObservePorts, cluster: Cluster): Promise<readonly Secret[]> {
-  const names = givenSecretNamesOf(cluster);
+async function userSecrets(ports: ObservePorts, cluster: Cluster): Promise<readonly Secret[]> {
+  const names = userSecretNamesOf(cluster);
   const found = await Promise.all(names.map((name) => ports.secrets.read(cluster.metadata.namespace, name)));
   return found.filter((secret) => secret !== undefined);
 }
 
 /** They cost a reading of all stores, so they are only asked for when somebody may have to go for them. */
 async function hashesOf({ members }: ObservePorts, observation: Observation): Promise<Observation["hashes"]> {
-  const { roster, probes } = observation;
-  if (roster?.alarms.some(({ alarm }) => alarm === "CORRUPT") !== true) return undefined;
+  const { memberList, probes } = observation;
+  if (memberList?.alarms.some(({ alarm }) => alarm === "CORRUPT") !== true) return undefined;
   const names = Object.entries(probes)
-    .filter(([, probe]) => probe.isAnswered && !probe.isLearner)
+    .filter(([, probe]) => probe.hasResponded && !probe.isLearner)
     .map(([name]) => name);
   const found = await Promise.all(
     names.map(async (name) => [name, await members.hashKv(endpointOf(observation, name))] as const),
@@ -278,8 +281,8 @@ export function compareMembers(
   observation: Observation,
 ): Promise<Observation["comparison"]> {
   const { cluster, probes } = observation;
-  const names = Object.keys(probes).filter((name) => probes[name]?.isAnswered === true);
-  const voter = names.find((name) => probes[name]?.isAnswered === true && probes[name].isParticipating);
+  const names = Object.keys(probes).filter((name) => probes[name]?.hasResponded === true);
+  const voter = names.find((name) => probes[name]?.hasResponded === true && probes[name].isParticipating);
   const loginAt = endpointOf(observation, must(voter, "members are compared with a quorum in reach"));
   const key = [
     cluster.metadata.uid,
@@ -305,9 +308,9 @@ async function authOf(
   }
 }
 
-function noAccess(cluster: Cluster): Answer {
+function noAccess(cluster: Cluster): ProbeResult {
   const error = `the operator has no client certificate to connect with: see Secret ${operatorSecretNameOf(cluster)}`;
-  return { probe: { isAnswered: false, error } };
+  return { probe: { hasResponded: false, error } };
 }
 
 function isOver(phase: string): boolean {
@@ -315,14 +318,17 @@ function isOver(phase: string): boolean {
 }
 
 /** The member list of our cluster; before its id is known nobody's is believed. */
-function rosterOf(answers: readonly Answer[], clusterId: string | undefined): Roster | undefined {
+function memberListOf(
+  results: readonly ProbeResult[],
+  clusterId: string | undefined,
+): MemberList | undefined {
   // Alarms come from each member's own status; one list holds them all.
-  const own = answers.flatMap(({ roster }) =>
-    roster !== undefined && roster.clusterId === clusterId ? [roster] : [],
+  const own = results.flatMap(({ memberList }) =>
+    memberList !== undefined && memberList.clusterId === clusterId ? [memberList] : [],
   );
   const [first] = own;
   if (first === undefined) return undefined;
-  const alarms = own.flatMap((roster) => roster.alarms);
+  const alarms = own.flatMap((memberList) => memberList.alarms);
   const distinct = [...new Map(alarms.map((one) => [`${one.memberId} ${one.alarm}`, one])).values()];
   return { ...first, alarms: distinct };
 }

@@ -14,7 +14,7 @@ interface Scenario {
 }
 
 const scenarios: readonly Scenario[] = [
-  { name: "a member is replaced", begin: (run, member) => run.world.damage(member) },
+  { name: "a member is replaced", begin: (run, member) => run.sim.damage(member) },
   { name: "a snapshot is restored", begin: (run) => run.restore("back") },
 ];
 
@@ -25,20 +25,18 @@ async function play({ begin, replicas = 3 }: Scenario, at: number): Promise<numb
     spec: {},
     crash: () => {
       if (run.changes - 1 !== start + at) return "no";
-      run.world.nowMs += 1_000;
-      void run.replaceAlone();
+      run.sim.nowMs += 1_000;
+      void run.recreateWithOrphans();
       return "before";
     },
   });
   await run.until(() => run.isReady());
   start = run.changes;
-  await begin(run, run.world.podNames()[0] ?? "");
-  const { api } = run.world;
+  await begin(run, run.sim.podNames()[0] ?? "");
+  const { api } = run.sim;
   await run.until(
     () =>
-      run.isReady() &&
-      run.world.entries.length === replicas &&
-      api.all("etcdlikemembers").length === replicas,
+      run.isReady() && run.sim.entries.length === replicas && api.all("etcdlikemembers").length === replicas,
   );
   return run.changes - start;
 }

@@ -6,9 +6,9 @@ import { clusterLabels } from "../api/group.ts";
 import { type KubeObject, kinds } from "../kube/objects.ts";
 import {
   namedCredentialsOf,
-  operatorPlaceOf,
+  operatorPasswordRefOf,
   ownSecretNamesOf,
-  placeOf,
+  passwordRefOf,
   rootSecretNameOf,
 } from "../model/accounts.ts";
 import { userBindingNameOf } from "../model/bindings.ts";
@@ -16,10 +16,10 @@ import type { Cluster, User } from "../model/objects.ts";
 import type { Orphan, VolumeFact } from "../model/observation.ts";
 import { ownerIn } from "../model/owner.ts";
 import { copyNameOf } from "../model/secret-copies.ts";
-import { isMadeSecretName, userSecretNameOf } from "../model/tls-names.ts";
-import { leavesData } from "../model/volumes.ts";
+import { isOperatorSecretName, userSecretNameOf } from "../model/tls-names.ts";
+import { retainsData } from "../model/volumes.ts";
 import { objectNamesOf } from "../render/objects.ts";
-import { givenSecretNamesOf } from "./secrets.ts";
+import { userSecretNamesOf } from "./secrets.ts";
 import type { ClusterState } from "./state.ts";
 
 export function orphansOf(
@@ -29,7 +29,7 @@ export function orphansOf(
 ): readonly Orphan[] {
   const found: readonly Found[] = [
     ...state.members.map((object) => ({ kind: kinds.member.kind, object })),
-    ...rulesAndServicesOf(cluster, state).map((object) => ({ kind: object.kind ?? "", object })),
+    ...policiesAndServicesOf(cluster, state).map((object) => ({ kind: object.kind ?? "", object })),
     ...secretsOf(cluster, state, volumes).map((object) => ({ kind: kinds.secret.kind, object })),
     ...podsOf(cluster, state),
     ...userSecretsOf(cluster, state),
@@ -47,7 +47,7 @@ interface Found extends Pick<Orphan, "kind" | "owner"> {
 }
 
 function podsOf({ metadata: { uid } }: Cluster, { pods, members }: ClusterState): readonly Found[] {
-  return pods.filter(isMade).flatMap((object) => {
+  return pods.filter(isCreatedByOperator).flatMap((object) => {
     const member = members.find(({ metadata }) => metadata.name === object.metadata.name);
     const isOurs = member?.metadata.ownerReferences?.some((owner) => owner.uid === uid) === true;
     return isOurs ? [{ kind: kinds.pod.kind, object, owner: ownerIn("member", member) }] : [];
@@ -55,25 +55,27 @@ function podsOf({ metadata: { uid } }: Cluster, { pods, members }: ClusterState)
 }
 
 function userSecretsOf(cluster: Cluster, { secrets, users }: ClusterState): readonly Found[] {
-  const ownerless = secrets.filter((one) => isMade(one) && (one.metadata.ownerReferences ?? []).length === 0);
+  const ownerless = secrets.filter(
+    (one) => isCreatedByOperator(one) && (one.metadata.ownerReferences ?? []).length === 0,
+  );
   const others = ownerless.filter(({ metadata }) => !ownSecretNamesOf(cluster).includes(metadata.name));
   return others.flatMap((object) => {
-    const user = users.find((one) => madeSecretNamesOf(one).includes(object.metadata.name));
+    const user = users.find((one) => generatedSecretNamesOf(one).includes(object.metadata.name));
     return user === undefined ? [] : [{ kind: kinds.secret.kind, object, owner: ownerIn("user", user) }];
   });
 }
 
-function madeSecretNamesOf(user: User): readonly string[] {
-  const place = placeOf(user);
+function generatedSecretNamesOf(user: User): readonly string[] {
+  const ref = passwordRefOf(user);
   return [
     userBindingNameOf(user.metadata),
     userSecretNameOf(user),
-    ...(place?.isMade === true ? [place.secret] : []),
+    ...(ref?.isGenerated === true ? [ref.secret] : []),
   ];
 }
 
-function rulesAndServicesOf(cluster: Cluster, { others }: ClusterState): readonly KubeObject[] {
-  return others.filter(isMade).filter(({ kind = "", metadata }) => {
+function policiesAndServicesOf(cluster: Cluster, { others }: ClusterState): readonly KubeObject[] {
+  return others.filter(isCreatedByOperator).filter(({ kind = "", metadata }) => {
     const found = others.filter((one) => one.kind === kind).map((one) => one.metadata.name);
     return objectNamesOf(cluster, kind, found).includes(metadata.name);
   });
@@ -84,20 +86,20 @@ function secretsOf(
   { secrets }: ClusterState,
   volumes: readonly VolumeFact[],
 ): readonly KubeObject[] {
-  const given = [...givenSecretNamesOf(cluster), namedCredentialsOf(cluster)?.name];
+  const given = [...userSecretNamesOf(cluster), namedCredentialsOf(cluster)?.name];
   const logins = [
-    operatorPlaceOf(cluster).secret,
+    operatorPasswordRefOf(cluster).secret,
     copyNameOf(cluster, "jwt"),
     // Root's password has no owner as long as it may outlive the cluster.
-    ...(leavesData(cluster, volumes) ? [] : [rootSecretNameOf(cluster), copyNameOf(cluster, "root")]),
+    ...(retainsData(cluster, volumes) ? [] : [rootSecretNameOf(cluster), copyNameOf(cluster, "root")]),
   ];
-  return secrets.filter(isMade).filter(({ metadata: { name } }) => {
-    return !given.includes(name) && (logins.includes(name) || isMadeSecretName(cluster, name));
+  return secrets.filter(isCreatedByOperator).filter(({ metadata: { name } }) => {
+    return !given.includes(name) && (logins.includes(name) || isOperatorSecretName(cluster, name));
   });
 }
 
 /** Somebody else's may well carry the label of the cluster, and copies carry all labels: these have other names. */
-function isMade({ metadata: { labels = {} } }: KubeObject): boolean {
+function isCreatedByOperator({ metadata: { labels = {} } }: KubeObject): boolean {
   const name = "app.kubernetes.io/managed-by";
   return labels[name] === clusterLabels("")[name];
 }

@@ -7,7 +7,7 @@ import type { StoredObject } from "./testing/memory-api.ts";
 import { Run } from "./testing/run.ts";
 import { Violation } from "./testing/violation.ts";
 
-const clusterIdNote = "etcdlike.io/cluster-id";
+const clusterIdAnnotation = "etcdlike.io/cluster-id";
 const policy = (reclaimPolicy: "Retain" | "Delete") => ({ storage: { size: "1Gi", reclaimPolicy } });
 
 function isOwned({ metadata }: StoredObject): boolean {
@@ -16,10 +16,10 @@ function isOwned({ metadata }: StoredObject): boolean {
 
 /** What is left of the cluster once it was deleted. */
 async function leftOf(run: Run): Promise<{ readonly volumes: number; readonly secrets: readonly string[] }> {
-  const { api } = run.world;
+  const { api } = run.sim;
   api.erase("etcdlikeclusters", "c");
   await run.until(() => api.all("pods").length === 0);
-  await run.passFor(3);
+  await run.runFor(3);
   return {
     volumes: api.all("persistentvolumeclaims").length,
     secrets: api.all("secrets").map(({ metadata }) => metadata.name),
@@ -27,14 +27,14 @@ async function leftOf(run: Run): Promise<{ readonly volumes: number; readonly se
 }
 
 /** Fails at any change while root's password would go with the cluster, and a volume would stay. */
-function watchPassword({ world: { api } }: Run): void {
+function watchPassword({ sim: { api } }: Run): void {
   const { beforeChange } = api;
   api.beforeChange = (request) => {
     beforeChange(request);
     const root = api.get("secrets", "c-root-login");
     const isLeft = api
       .all("persistentvolumeclaims")
-      .some((claim) => claim.metadata.annotations?.[clusterIdNote] !== undefined && !isOwned(claim));
+      .some((pvc) => pvc.metadata.annotations?.[clusterIdAnnotation] !== undefined && !isOwned(pvc));
     const isLost = isLeft && root !== undefined && isOwned(root);
     if (isLost) throw new Violation(`the password goes and volumes stay before ${request.path}`);
   };
@@ -46,10 +46,10 @@ test("volumes stay or go as spec says when the cluster is deleted, whatever it s
   watchPassword(run);
   run.set(policy("Retain"));
   await run.until(() => run.isReady());
-  assert.ok(run.world.api.all("persistentvolumeclaims").every((claim) => !isOwned(claim)));
+  assert.ok(run.sim.api.all("persistentvolumeclaims").every((pvc) => !isOwned(pvc)));
   run.set(policy("Delete"));
   await run.until(() => run.isReady());
-  assert.ok(run.world.api.all("persistentvolumeclaims").every(isOwned));
+  assert.ok(run.sim.api.all("persistentvolumeclaims").every(isOwned));
   run.set(policy("Retain"));
   await run.until(() => run.isReady());
   assert.deepEqual(await leftOf(run), { volumes: 3, secrets: ["c-root-login"] });
@@ -80,18 +80,18 @@ test("root's password goes only with the last volume that it opens", async () =>
 test("a new cluster that waits beside volumes of one before takes no password with it", async () => {
   const run = new Run({ spec: { ...policy("Retain"), auth: { enabled: true } } });
   await run.until(() => run.isReady());
-  await run.declareAgain();
+  await run.recreate();
   run.set(policy("Delete"));
-  await run.passFor(5);
+  await run.runFor(5);
   assert.deepEqual(await leftOf(run), { volumes: 3, secrets: ["c-root-login"] });
 });
 
 test("a volume that was put aside stays under Delete too, and so does the password that opens it", async () => {
   const run = new Run({ spec: { ...policy("Delete"), auth: { enabled: true } } });
   await run.until(() => run.isReady());
-  const [damaged = ""] = run.world.podNames();
-  run.world.damage(damaged);
-  await run.until(() => run.isReady() && !run.world.podNames().includes(damaged));
+  const [damaged = ""] = run.sim.podNames();
+  run.sim.damage(damaged);
+  await run.until(() => run.isReady() && !run.sim.podNames().includes(damaged));
   run.set(policy("Retain"));
   await run.until(() => run.isReady());
   run.set(policy("Delete"));
@@ -119,10 +119,10 @@ test("an operator that crashes while it brings in another policy parts no volume
 
 test("copies that users made of the cluster's objects stay theirs", async () => {
   const run = new Run({ spec: { ...policy("Delete"), auth: { enabled: true } } });
-  const { api } = run.world;
+  const { api } = run.sim;
   await run.until(() => run.isReady());
-  const made = [...api.objects].filter(([key]) => /^(services|poddis|networkp|secrets)/.test(key));
-  const copies = made.map(
+  const created = [...api.objects].filter(([key]) => /^(services|poddis|networkp|secrets)/.test(key));
+  const copies = created.map(
     ([
       key,
       {
@@ -151,7 +151,7 @@ test("copies that users made of the cluster's objects stay theirs", async () => 
   assert.ok(before.length > 10);
   run.set({ auth: { enabled: true, credentialsSecretRef: { name: "c-root-login-mine" } } });
   await run.until(() => run.isReady());
-  await run.replaceAlone();
+  await run.recreateWithOrphans();
   await run.until(() => run.isReady());
   assert.deepEqual(stored(), before);
   await leftOf(run);

@@ -7,12 +7,12 @@ import type * as k8s from "../lib/manifests.ts";
 import {
   credentialsRefOf,
   hasOperatorUser,
-  operatorPlaceOf,
+  operatorPasswordRefOf,
   type PasswordFact,
-  type PasswordPlace,
+  type PasswordRef,
   passwordKeyOf,
-  placeOf,
-  rootPlaceOf,
+  passwordRefOf,
+  rootPasswordRefOf,
   rootUser,
 } from "../model/accounts.ts";
 import { loginKeys } from "../model/names.ts";
@@ -26,13 +26,13 @@ import { encodeData, type Secret, textOf } from "./secrets.ts";
 const passwordBytesMax = 72;
 
 /** Returns the passwords of the users that the operator can sign in as: its own first, once it is known to have its role. */
-function loginPlacesOf(cluster: Cluster): readonly PasswordPlace[] {
+function loginRefsOf(cluster: Cluster): readonly PasswordRef[] {
   const { enabled } = cluster.spec.auth ?? {};
   // Members go on asking for passwords when spec.auth is taken away.
   const hasOwn = hasOperatorUser(cluster);
   const isRootNamed = hasOwn || enabled !== undefined || credentialsRefOf(cluster) !== undefined;
-  const own = hasOwn ? [operatorPlaceOf(cluster)] : [];
-  const root = isRootNamed ? [rootPlaceOf(cluster)] : [];
+  const own = hasOwn ? [operatorPasswordRefOf(cluster)] : [];
+  const root = isRootNamed ? [rootPasswordRefOf(cluster)] : [];
   const recorded = cluster.status?.accounts?.users.find(({ name }) => name === operatorUser);
   return recorded?.password === undefined ? [...root, ...own] : [...own, ...root];
 }
@@ -40,16 +40,16 @@ function loginPlacesOf(cluster: Cluster): readonly PasswordPlace[] {
 export async function readPasswords(
   cluster: Cluster,
   users: readonly User[],
-  read: (place: PasswordPlace) => Promise<Secret | undefined>,
+  read: (ref: PasswordRef) => Promise<Secret | undefined>,
 ): Promise<{ readonly passwords: ReadonlyMap<string, PasswordFact>; readonly logins: readonly Login[] }> {
   const passwords = new Map<string, PasswordFact>();
   const logins: Login[] = [];
-  const own = loginPlacesOf(cluster);
-  for (const place of [...own, ...users.map(placeOf).filter((one) => one !== undefined)]) {
-    const secret = await read(place);
+  const own = loginRefsOf(cluster);
+  for (const ref of [...own, ...users.map(passwordRefOf).filter((one) => one !== undefined)]) {
+    const secret = await read(ref);
     if (secret === undefined) continue;
-    passwords.set(passwordKeyOf(place), passwordFactOf(secret, place, cluster));
-    const login = own.includes(place) ? loginOf(secret, place, cluster) : undefined;
+    passwords.set(passwordKeyOf(ref), passwordFactOf(secret, ref, cluster));
+    const login = own.includes(ref) ? loginOf(secret, ref, cluster) : undefined;
     if (login !== undefined) logins.push(login);
   }
   return { passwords, logins };
@@ -59,31 +59,31 @@ export async function readPasswords(
  * In the place of root's password there may be any user with the role root: somebody enabled authentication by hand, and
  * this may be the operator's only login. Root gets its password only from a Secret that names root.
  */
-export function loginOf(secret: Secret, place: PasswordPlace, cluster: Cluster): Login | undefined {
-  const isNamed = place.user === rootUser && place.passwordKey === undefined;
-  const name = isNamed ? (textOf(secret, loginKeys.name) ?? "") : place.user;
-  const { problem, password } = passwordFactOf(secret, { ...place, user: name }, cluster);
+export function loginOf(secret: Secret, ref: PasswordRef, cluster: Cluster): Login | undefined {
+  const isNamed = ref.user === rootUser && ref.passwordKey === undefined;
+  const name = isNamed ? (textOf(secret, loginKeys.name) ?? "") : ref.user;
+  const { problem, password } = passwordFactOf(secret, { ...ref, user: name }, cluster);
   return problem === undefined ? { name, password } : undefined;
 }
 
 export function passwordFactOf(
   secret: Secret,
-  { user, owner, passwordKey }: Pick<PasswordPlace, "user" | "owner" | "passwordKey">,
+  { user, owner, passwordKey }: Pick<PasswordRef, "user" | "owner" | "passwordKey">,
   cluster: Cluster,
 ): PasswordFact {
   const { uid = "", resourceVersion = "", ownerReferences: owners = [] } = secret.metadata;
   const version = `${uid}/${resourceVersion}`;
   const isOwned = owners.some((one) => one.uid === cluster.metadata.uid);
   const owned = isOwned ? { ownedAt: resourceVersion } : {};
-  const refused = (problem: string): PasswordFact => ({ version, password: "", problem, ...owned });
+  const unusable = (problem: string): PasswordFact => ({ version, password: "", problem, ...owned });
   const mine = [cluster.metadata.uid, owner?.metadata.uid];
   const other = owners.find((one) => one.apiVersion.startsWith(`${group}/`) && !mine.includes(one.uid));
-  if (other !== undefined) return refused(`it belongs to ${other.kind} ${other.name} and cannot be shared`);
+  if (other !== undefined) return unusable(`it belongs to ${other.kind} ${other.name} and cannot be shared`);
   // Root's password outlives its cluster, and has no owner then.
   const { [labels.cluster]: of = cluster.metadata.name } = secret.metadata.labels ?? {};
   if (of !== cluster.metadata.name) {
-    const cure = `use a copy of it without the label ${labels.cluster}`;
-    return refused(`it belongs to ${resources.cluster.kind} ${of} and cannot be shared: ${cure}`);
+    const remedy = `use a copy of it without the label ${labels.cluster}`;
+    return unusable(`it belongs to ${resources.cluster.kind} ${of} and cannot be shared: ${remedy}`);
   }
   const key = passwordKey ?? loginKeys.password;
   const [name, password] = [
@@ -91,22 +91,22 @@ export function passwordFactOf(
     textOf(secret, key),
   ];
   // A Secret without the right name is for something else, and its content is not told.
-  if (name === undefined || name === "") return refused(`it has no ${loginKeys.name}`);
-  if (password === undefined || password === "") return refused(`it has no ${key}`);
+  if (name === undefined || name === "") return unusable(`it has no ${loginKeys.name}`);
+  if (password === undefined || password === "") return unusable(`it has no ${key}`);
   // Where authentication is enabled by hand, the operator may sign in as any user with the role root.
-  const isAnybodys = user === rootUser && cluster.spec.auth?.enabled !== true;
-  if (name !== user && !isAnybodys) return refused(`its ${loginKeys.name} is not ${user}`);
+  const allowsAnyUser = user === rootUser && cluster.spec.auth?.enabled !== true;
+  if (name !== user && !allowsAnyUser) return unusable(`its ${loginKeys.name} is not ${user}`);
   if (Buffer.byteLength(password) > passwordBytesMax) {
-    return refused(`its ${key} is longer than ${passwordBytesMax} bytes`);
+    return unusable(`its ${key} is longer than ${passwordBytesMax} bytes`);
   }
   return { version, password, ...owned };
 }
 
 /** Takes the name of the Secret, and never touches one that is there. */
-export async function makeSecret(
+export async function createPasswordSecret(
   client: KubeClient,
   cluster: Cluster,
-  { user, secret, owner }: PasswordPlace,
+  { user, secret, owner }: PasswordRef,
   password: string,
 ): Promise<Outcome> {
   const { metadata, spec } = cluster;
@@ -114,8 +114,8 @@ export async function makeSecret(
   const ownerReference = owner === undefined ? ownerOf(cluster) : ownerIn("user", owner);
   // Volumes that outlive their cluster are opened with root's password. By the label Argo CD would delete it.
   const isKept = user === rootUser && spec.storage.reclaimPolicy !== "Delete";
-  const marks = secretLabelsOf(cluster);
-  const { [instanceLabel]: _, ...withoutInstance } = marks;
+  const labelSet = secretLabelsOf(cluster);
+  const { [instanceLabel]: _, ...withoutInstance } = labelSet;
   try {
     await client.request({
       method: "POST",
@@ -128,7 +128,7 @@ export async function makeSecret(
         metadata: {
           name: secret,
           namespace,
-          labels: isKept ? withoutInstance : marks,
+          labels: isKept ? withoutInstance : labelSet,
           ownerReferences: isKept ? [] : [ownerReference],
         },
         data: encodeData({ [loginKeys.name]: user, [loginKeys.password]: password }),

@@ -9,34 +9,34 @@ test("a lost quorum is told within 30 s, and nothing is taken away", async () =>
   const run = new Run({ spec: { storage: { size: "1Gi", reclaimPolicy: "Delete" } } });
   await run.until(() => run.isReady());
   const before = {
-    members: run.world.entries.map(({ id }) => id),
-    volumes: run.world.api.all("persistentvolumeclaims").map(({ metadata }) => metadata.uid),
-    objects: run.world.api.all("etcdlikemembers").map(({ metadata }) => metadata.uid),
+    members: run.sim.entries.map(({ id }) => id),
+    volumes: run.sim.api.all("persistentvolumeclaims").map(({ metadata }) => metadata.uid),
+    objects: run.sim.api.all("etcdlikemembers").map(({ metadata }) => metadata.uid),
   };
-  const [survivor, ...lost] = run.world.podNames();
-  for (const name of lost) run.world.wipe(name);
+  const [survivor, ...lost] = run.sim.podNames();
+  for (const name of lost) run.sim.wipe(name);
   const available = () => run.cluster().status?.conditions?.find(({ type }) => type === "Available");
-  const lostAtMs = run.world.nowMs;
+  const lostAtMs = run.sim.nowMs;
   await run.until(() => available()?.reason === "QuorumLost", 30);
   assert.equal(available()?.status, "False");
-  assert.ok(run.world.nowMs - lostAtMs <= 30_000);
-  const calls = run.world.history.length;
-  await run.passFor(isFull ? 3_600 : 600);
-  assert.equal(run.world.history.length, calls, "no member was asked to change anything");
+  assert.ok(run.sim.nowMs - lostAtMs <= 30_000);
+  const calls = run.sim.history.length;
+  await run.runFor(isFull ? 3_600 : 600);
+  assert.equal(run.sim.history.length, calls, "no member was asked to change anything");
   assert.deepEqual(
     {
-      members: run.world.entries.map(({ id }) => id),
-      volumes: run.world.api.all("persistentvolumeclaims").map(({ metadata }) => metadata.uid),
-      objects: run.world.api.all("etcdlikemembers").map(({ metadata }) => metadata.uid),
+      members: run.sim.entries.map(({ id }) => id),
+      volumes: run.sim.api.all("persistentvolumeclaims").map(({ metadata }) => metadata.uid),
+      objects: run.sim.api.all("etcdlikemembers").map(({ metadata }) => metadata.uid),
     },
     before,
   );
-  assert.ok(run.world.api.all("persistentvolumeclaims").every(({ metadata }) => isLive(metadata)));
-  assert.ok(run.world.podNames().includes(survivor ?? ""));
+  assert.ok(run.sim.api.all("persistentvolumeclaims").every(({ metadata }) => isLive(metadata)));
+  assert.ok(run.sim.podNames().includes(survivor ?? ""));
   assert.equal(available()?.reason, "QuorumLost");
 });
 
 function isLive(metadata: { readonly deletionTimestamp?: string; readonly labels?: object }): boolean {
-  const marks: Readonly<Record<string, unknown>> = { ...metadata.labels };
-  return metadata.deletionTimestamp === undefined && marks["etcdlike.io/quarantined"] === undefined;
+  const labelSet: Readonly<Record<string, unknown>> = { ...metadata.labels };
+  return metadata.deletionTimestamp === undefined && labelSet["etcdlike.io/quarantined"] === undefined;
 }

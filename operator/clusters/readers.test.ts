@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ApiError, type KubeClient } from "../kube/client.ts";
-import { readRemains } from "./readers.ts";
+import { readRemainingObjects } from "./readers.ts";
 
 test("members are found although other kinds are refused, and definitions missing", async () => {
   const member = { metadata: { name: "c-0", namespace: "apps" }, spec: { clusterName: "c" } };
@@ -14,6 +14,6 @@ test("members are found although other kinds are refused, and definitions missin
     },
     watch: () => Promise.reject(new Error("nothing is watched")),
   };
-  const remains = await readRemains(client, "apps", "c");
-  assert.deepEqual([remains.cluster, remains.members, remains.defrags], [undefined, [member], []]);
+  const remaining = await readRemainingObjects(client, "apps", "c");
+  assert.deepEqual([remaining.cluster, remaining.members, remaining.defrags], [undefined, [member], []]);
 });

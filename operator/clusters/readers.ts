@@ -6,24 +6,18 @@ import { describeError } from "../lib/log.ts";
 import { bindingType } from "../model/bindings.ts";
 import type { Cluster, Defrag, Member, Role, User } from "../model/objects.ts";
 import type { Restore, Snapshot } from "../model/snapshot-objects.ts";
-import { accountKinds, accountsObstacleOf, isRefusedOrMissing } from "./definitions.ts";
+import { accountKinds, accountsObstacleOf, isForbiddenOrMissing } from "./crds.ts";
 import type { Secret } from "./secrets.ts";
-import type { ClusterState, Pod, VolumeClaim } from "./state.ts";
+import type { ClusterState, Pod, Pvc } from "./state.ts";
 
 /** Kinds that are watched beside clusters; all carry the label of their cluster, unless somebody took it away. */
-export const ownedKinds = [
-  kinds.member,
-  kinds.pod,
-  kinds.volumeClaim,
-  kinds.secret,
-  ...appliedKinds,
-] as const;
+export const ownedKinds = [kinds.member, kinds.pod, kinds.pvc, kinds.secret, ...appliedKinds] as const;
 
 /** Kinds written by users that name their cluster in spec.clusterRef; they carry no label. */
 const referringKinds: readonly Resource[] = [kinds.defrag, ...accountKinds];
 
 /** Kinds that clusters refer to, or that refer to them, and that others work on: read, and waited for. */
-const neighbourKinds: readonly Resource[] = [kinds.snapshot, kinds.restore];
+const snapshotKinds: readonly Resource[] = [kinds.snapshot, kinds.restore];
 
 /** Whether the label tells which cluster an object belongs to. Members say it in their spec. */
 export function isKnownByLabel(resource: Resource): boolean {
@@ -31,7 +25,7 @@ export function isKnownByLabel(resource: Resource): boolean {
 }
 
 /** The copy of one kind in one namespace, or in all. */
-export interface Copies {
+export interface Caches {
   readonly resource: Resource;
   all(): Iterable<KubeObject>;
 }
@@ -61,32 +55,32 @@ function isReferring(resource: Resource): boolean {
 }
 
 /** `accountsObstacle`: why the copies of users and roles do not tell which there are. */
-export function readCopies(
-  copies: readonly Copies[],
+export function readCaches(
+  caches: readonly Caches[],
   namespace: string,
   name: string,
   accountsObstacle?: string,
 ): ClusterState {
   const key = `${namespace}/${name}`;
   const found = (resource: Resource) =>
-    copies
+    caches
       .filter((one) => one.resource.kind === resource.kind)
       .flatMap((one) => [...one.all()].filter((object) => clusterKeyOf(resource, object) === key));
   const inNamespace = (resource: Resource) =>
-    copies
+    caches
       .filter((one) => one.resource.kind === resource.kind)
       .flatMap((one) => [...one.all()].filter(({ metadata }) => metadata.namespace === namespace));
-  const isNeighbour = (resource: Resource) => neighbourKinds.includes(resource);
+  const isSnapshotKind = (resource: Resource) => snapshotKinds.includes(resource);
   const state = stateOf(found(kinds.cluster)[0], (resource) =>
-    isNeighbour(resource) ? inNamespace(resource) : found(resource),
+    isSnapshotKind(resource) ? inNamespace(resource) : found(resource),
   );
   return withoutAccounts(state, accountsObstacle);
 }
 
 export async function readFresh(client: KubeClient, namespace: string, name: string): Promise<ClusterState> {
-  const listed: readonly Resource[] = [...ownedKinds, ...referringKinds, ...neighbourKinds];
-  const isNeighbour = (resource: Resource) => neighbourKinds.includes(resource);
-  let refusal: string | undefined;
+  const listed: readonly Resource[] = [...ownedKinds, ...referringKinds, ...snapshotKinds];
+  const isSnapshotKind = (resource: Resource) => snapshotKinds.includes(resource);
+  let rejection: string | undefined;
   const [cluster, ...lists] = await Promise.all([
     readCluster(client, namespace, name),
     ...listed.map(async (resource) => {
@@ -96,18 +90,18 @@ export async function readFresh(client: KubeClient, namespace: string, name: str
         ...(isKnownByLabel(resource) ? { query: { labelSelector: `${labels.cluster}=${name}` } } : {}),
       });
       const { items } = (await request.catch((error: unknown) => {
-        if (!accountKinds.includes(resource) || !isRefusedOrMissing(error)) throw error;
-        refusal = describeError(error);
+        if (!accountKinds.includes(resource) || !isForbiddenOrMissing(error)) throw error;
+        rejection = describeError(error);
         return { items: [] };
       })) as { items: KubeObject[] };
-      if (isNeighbour(resource)) return items;
+      if (isSnapshotKind(resource)) return items;
       return items.filter((object) => clusterKeyOf(resource, object) === `${namespace}/${name}`);
     }),
   ]);
   const byKind = new Map(listed.map((resource, i) => [resource.kind, lists[i] ?? []]));
   const state = stateOf(cluster, (resource) => byKind.get(resource.kind) ?? []);
   // Asked after the lists: what was missing in them because of its definition is told by it.
-  return withoutAccounts(state, refusal ?? (await accountsObstacleOf(client)));
+  return withoutAccounts(state, rejection ?? (await accountsObstacleOf(client)));
 }
 
 function withoutAccounts(state: ClusterState, accountsObstacle: string | undefined): ClusterState {
@@ -115,7 +109,7 @@ function withoutAccounts(state: ClusterState, accountsObstacle: string | undefin
 }
 
 /** The objects that hold back the deletion of a cluster, or wait for it. */
-export interface Remains {
+export interface RemainingObjects {
   readonly cluster: Cluster | undefined;
   readonly members: readonly Member[];
   readonly defrags: readonly Defrag[];
@@ -124,14 +118,18 @@ export interface Remains {
 }
 
 /** Reads the remains of a deleted cluster and nothing else, as its namespace, roles and definitions may be going with it. */
-export async function readRemains(client: KubeClient, namespace: string, name: string): Promise<Remains> {
+export async function readRemainingObjects(
+  client: KubeClient,
+  namespace: string,
+  name: string,
+): Promise<RemainingObjects> {
   const list = async (resource: Resource) => {
     try {
       const path = resourcePath(resource, { namespace });
       const { items } = (await client.request({ method: "GET", path })) as { items: KubeObject[] };
       return items.filter((object) => clusterKeyOf(resource, object) === `${namespace}/${name}`);
     } catch (error) {
-      if (isStatus(error, 404) || (accountKinds.includes(resource) && isRefusedOrMissing(error))) return [];
+      if (isStatus(error, 404) || (accountKinds.includes(resource) && isForbiddenOrMissing(error))) return [];
       throw error;
     }
   };
@@ -180,7 +178,7 @@ function stateOf(
       ({ spec }) => spec.clusterRef.name === cluster?.metadata.name,
     ),
     pods: of(kinds.pod) as Pod[],
-    volumes: of(kinds.volumeClaim) as VolumeClaim[],
+    volumes: of(kinds.pvc) as Pvc[],
     secrets: secrets.filter((one) => deliveredFromOf(one) === undefined),
     deliveries: secrets.filter((one) => deliveredFromOf(one) !== undefined && one.type === bindingType),
     others: appliedKinds.flatMap(withKind),

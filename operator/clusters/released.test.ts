@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ApiError, type ApiRequest, type KubeClient } from "../kube/client.ts";
 import { kinds } from "../kube/objects.ts";
-import { readFresh, readRemains } from "./readers.ts";
+import { readFresh, readRemainingObjects } from "./readers.ts";
 import { Run } from "./testing/run.ts";
 
 type Fields = Readonly<Record<string, unknown>>;
@@ -21,26 +21,26 @@ const forbidden = (path: string) =>
 
 test("a cluster is formed, scaled and healed with definitions and roles of the first release", async () => {
   const run = new Run({ spec: {} });
-  const { api } = run.world;
+  const { api } = run.sim;
   const request = api.request.bind(api);
-  const refused = /\/(events|(services|poddisruptionbudgets|networkpolicies)\/[^/]+)$/;
+  const rejected = /\/(events|(services|poddisruptionbudgets|networkpolicies)\/[^/]+)$/;
   api.request = async (asked: ApiRequest) => {
-    if (asked.method === "GET" && refused.test(asked.path)) throw forbidden(asked.path);
+    if (asked.method === "GET" && rejected.test(asked.path)) throw forbidden(asked.path);
     if (asked.method !== "PUT" || !asked.path.endsWith("/c/status")) return request(asked);
     const body = asked.body as { readonly status: Fields };
     return request({ ...asked, body: { ...body, status: pruned(body.status) } });
   };
   await run.until(() => run.isReady());
   run.set({ replicas: 5 });
-  await run.until(() => run.isReady() && run.world.entries.length === 5);
-  const [first = ""] = run.world.podNames();
-  run.world.damage(first);
-  await run.until(() => run.isReady() && !run.world.podNames().includes(first));
+  await run.until(() => run.isReady() && run.sim.entries.length === 5);
+  const [first = ""] = run.sim.podNames();
+  run.sim.damage(first);
+  await run.until(() => run.isReady() && !run.sim.podNames().includes(first));
 });
 
 test("users and roles stay as they are while they cannot be listed", async () => {
   const run = new Run({ spec: {} });
-  const { api, accounts } = run.world;
+  const { api, accounts } = run.sim;
   const declare = (plural: string, name: string, spec: object) =>
     api.request({
       method: "POST",
@@ -54,8 +54,8 @@ test("users and roles stay as they are while they cannot be listed", async () =>
   const before = names();
   run.accountsObstacle = "the definition is missing";
   for (let i = 0; i < 20; i++) {
-    await run.passes();
-    run.world.tick(10);
+    await run.reconcileUntilIdle();
+    run.sim.tick(10);
   }
   assert.deepEqual(names(), before);
   run.accountsObstacle = undefined;
@@ -64,10 +64,10 @@ test("users and roles stay as they are while they cannot be listed", async () =>
 });
 
 /** An API server with one cluster and nothing else; `refuse` may throw. */
-function clientOf(refuse: (path: string) => void, definition: object = {}): KubeClient {
+function clientOf(reject: (path: string) => void, definition: object = {}): KubeClient {
   return {
     async request({ path }) {
-      refuse(path);
+      reject(path);
       if (path.includes("/customresourcedefinitions/")) {
         const annotations = { "etcdlike.io/schema-revision": "7" };
         return { metadata: { name: path, annotations, ...definition } };
@@ -85,13 +85,13 @@ const missing = (path: string) => new ApiError({ status: 404, reason: "NotFound"
 test("that users cannot be listed does not mean that there are none", async () => {
   const obstacleOf = async (...given: Parameters<typeof clientOf>) =>
     (await readFresh(clientOf(...given), "apps", "c")).accountsObstacle;
-  const refusing = (part: string, error: (path: string) => ApiError) => (path: string) => {
+  const rejecting = (part: string, error: (path: string) => ApiError) => (path: string) => {
     if (path.includes(part)) throw error(path);
   };
   assert.equal(await obstacleOf(() => {}), undefined);
   for (const plural of [kinds.user.plural, kinds.role.plural]) {
-    assert.match((await obstacleOf(refusing(`/${plural}`, missing))) ?? "", /404/);
-    assert.match((await obstacleOf(refusing(`/${plural}`, forbidden))) ?? "", /403/);
+    assert.match((await obstacleOf(rejecting(`/${plural}`, missing))) ?? "", /404/);
+    assert.match((await obstacleOf(rejecting(`/${plural}`, forbidden))) ?? "", /403/);
   }
   const leaving = { deletionTimestamp: "2026-01-01T00:00:00Z" };
   assert.match((await obstacleOf(() => {}, leaving)) ?? "", /is being deleted/);
@@ -103,6 +103,6 @@ test("members of a cluster that is gone are let go although users cannot be list
   const client = clientOf((path) => {
     if (/etcdlike(users|roles)$/.test(path)) throw forbidden(path);
   });
-  const { users, roles } = await readRemains(client, "apps", "c");
+  const { users, roles } = await readRemainingObjects(client, "apps", "c");
   assert.deepEqual([users, roles], [[], []]);
 });

@@ -8,9 +8,9 @@ import {
   type Resource,
   resourcePath,
 } from "../kube/objects.ts";
-import { nameTaken } from "../kube/refusal.ts";
+import { nameTaken } from "../kube/rejection.ts";
 import { amountOf } from "../lib/quantity.ts";
-import type { VolumeClaim } from "./state.ts";
+import type { Pvc } from "./state.ts";
 
 /**
  * `warning` becomes an Event. `NotYet`: the members refuse for now. `Unhealthy`: they take no new member while one
@@ -40,7 +40,7 @@ export async function create(
   } catch (error) {
     if (!(isStatus(error, 409) && error.reason === "AlreadyExists")) throw error;
     // Names of ours are never given out twice: made by an attempt whose answer was lost.
-    await recognize(client, resource, namespace, body);
+    await findAndRelabel(client, resource, namespace, body);
   }
   return done;
 }
@@ -49,17 +49,17 @@ export async function create(
  * Says whether an object is there, whatever labels it has, and puts back those by which it is found. Throws nameTaken for
  * somebody else's.
  */
-export async function recognize(
+export async function findAndRelabel(
   client: KubeClient,
   resource: Resource,
   namespace: string,
   wanted: KubeObject,
 ): Promise<boolean> {
-  const { name, labels: marks } = wanted.metadata;
+  const { name, labels: labelSet } = wanted.metadata;
   const items = await listByName<KubeObject>(client, resource, { namespace, name });
   if (items.some((found) => !isSame(found, wanted))) throw nameTaken(resource.kind, name);
   if (items.some((found) => isUnlabelled(found, wanted))) {
-    await patch(client, resourcePath(resource, { namespace, name }), { metadata: { labels: marks } });
+    await patch(client, resourcePath(resource, { namespace, name }), { metadata: { labels: labelSet } });
   }
   return items.length > 0;
 }
@@ -74,8 +74,8 @@ function isSame({ metadata: found }: KubeObject, { metadata: wanted }: KubeObjec
   if (owners.length > 0) {
     return owners.every(({ uid }) => found.ownerReferences?.some((one) => one.uid === uid) === true);
   }
-  const mark = annotations.clusterUid;
-  return found.annotations?.[mark] === wanted.annotations?.[mark];
+  const uidAnnotation = annotations.clusterUid;
+  return found.annotations?.[uidAnnotation] === wanted.annotations?.[uidAnnotation];
 }
 
 export async function patch(client: KubeClient, path: string, body: unknown): Promise<Outcome> {
@@ -95,7 +95,7 @@ export async function remove(client: KubeClient, path: string, uid?: string): Pr
 }
 
 /** An object that is gone, or has another uid under its name, needs no deletion. */
-export async function ifThere(attempt: Promise<Outcome>): Promise<Outcome> {
+export async function ignoreGone(attempt: Promise<Outcome>): Promise<Outcome> {
   try {
     return await attempt;
   } catch (error) {
@@ -114,10 +114,12 @@ export async function resize(
   size: string | number,
   nowMs: number,
 ): Promise<Outcome> {
-  const noted = (note: string | null) => ({ annotations: { [annotations.resizeRefusal]: note } });
-  const refuse = (text: string) => {
-    const refusal = { size: String(size), atMs: nowMs, message: text.slice(0, 1_024) };
-    return patch(client, path, { metadata: noted(JSON.stringify(refusal)) });
+  const annotated = (annotation: string | null) => ({
+    annotations: { [annotations.resizeRejection]: annotation },
+  });
+  const recordRejection = (text: string) => {
+    const rejection = { size: String(size), atMs: nowMs, message: text.slice(0, 1_024) };
+    return patch(client, path, { metadata: annotated(JSON.stringify(rejection)) });
   };
   try {
     const { spec } = (await client.request({
@@ -125,13 +127,13 @@ export async function resize(
       path,
       query: { fieldManager },
       contentType: patchTypes.merge,
-      body: { spec: { resources: { requests: { storage: size } } }, metadata: noted(null) },
-    })) as VolumeClaim;
+      body: { spec: { resources: { requests: { storage: size } } }, metadata: annotated(null) },
+    })) as Pvc;
     const { storage = size } = spec?.resources?.requests ?? {};
     if (amountOf(storage) === amountOf(size)) return done;
-    return await refuse(`an admission webhook changed the requested size to ${storage}`);
+    return await recordRejection(`an admission webhook changed the requested size to ${storage}`);
   } catch (error) {
     if (!isStatus(error, 403, 422)) throw error;
-    return refuse(error.message);
+    return recordRejection(error.message);
   }
 }

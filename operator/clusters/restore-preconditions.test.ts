@@ -8,30 +8,30 @@ import { Run } from "./testing/run.ts";
 
 const base64 = (text: string) => Buffer.from(text).toString("base64");
 
-async function createLogin({ world }: Run, password: string): Promise<void> {
+async function createLogin({ sim }: Run, password: string): Promise<void> {
   const data = { username: base64("root"), password: base64(password) };
   const body = { kind: "Secret", metadata: { name: "login" }, data };
-  await world.api.request({ method: "POST", path: "/api/v1/namespaces/default/secrets", body });
+  await sim.api.request({ method: "POST", path: "/api/v1/namespaces/default/secrets", body });
 }
 
 /** Checks that the restore waits with the cause while the Pods run, and that it completes after `cure`. */
-async function assertWaits(run: Run, cause: RegExp, cure: () => unknown, from?: object): Promise<void> {
-  const uids = () => run.world.api.all("pods").map(({ metadata }) => metadata.uid);
+async function assertWaits(run: Run, cause: RegExp, remedy: () => unknown, from?: object): Promise<void> {
+  const uids = () => run.sim.api.all("pods").map(({ metadata }) => metadata.uid);
   const before = uids();
   await run.restore("back", from);
-  await run.passFor(40);
+  await run.runFor(40);
   assert.deepEqual(uids(), before);
   assert.match(run.condition("Progressing")?.message ?? "", cause);
-  await cure();
+  await remedy();
   await run.until(() => run.cluster().status?.lastRestore?.name === "back" && run.isReady());
-  assert.equal(run.world.restorations, 1);
+  assert.equal(run.sim.restorations, 1);
 }
 
 async function lockedOut(): Promise<Run> {
   const run = new Run({ spec: { auth: { credentialsSecretRef: { name: "login" } } } });
   await createLogin(run, "first");
   await run.until(() => run.isReady());
-  const { accounts } = run.world;
+  const { accounts } = run.sim;
   accounts.users.set("root", { password: "second", roles: ["root"] });
   accounts.isEnabled = true;
   await run.until(() => run.condition("Available")?.reason === "LoginRefused");
@@ -49,7 +49,7 @@ test("members that reject the login are not reported as unreachable", async () =
 });
 
 test("the status has no health that the CRDs of 0.2.0 would reject", () => {
-  const probes = { "c-0": { isAnswered: false, error: "wrong password", isLoginRefused: true } } as const;
+  const probes = { "c-0": { hasResponded: false, error: "wrong password", isLoginRejected: true } } as const;
   const [member] = decide({ ...observationOf({}), probes, crdRevision: 16 }).status.members ?? [];
   assert.deepEqual(
     [member?.health, member?.reason],
@@ -59,7 +59,7 @@ test("the status has no health that the CRDs of 0.2.0 would reject", () => {
 
 test("a restore waits while members reject the login", async () => {
   const run = await lockedOut();
-  const { accounts } = run.world;
+  const { accounts } = run.sim;
   await assertWaits(run, /cannot authenticate.*Secret login/, () =>
     accounts.users.set("root", { password: "first", roles: ["root"] }),
   );
@@ -69,15 +69,15 @@ test("a restore waits for the Secret with root's new password", async () => {
   const run = new Run({ spec: { auth: { enabled: true, credentialsSecretRef: { name: "login" } } } });
   await createLogin(run, "first");
   await run.until(() => run.isReady());
-  run.world.api.erase("secrets", "login");
-  await run.passFor(70);
+  run.sim.api.erase("secrets", "login");
+  await run.runFor(70);
   await assertWaits(run, /root password from Secret login: it does not exist/, () => createLogin(run, "new"));
 });
 
 test("a restore waits while Pods of the current spec cannot start", async () => {
   const run = new Run({ spec: { healing: { replaceAfterSeconds: 600, maintenanceSeconds: 600 } } });
   await run.until(() => run.isReady());
-  run.world.missingImages.add("etcdlike:0.2.1");
+  run.sim.missingImages.add("etcdlike:0.2.1");
   run.set({ version: "0.2.1" });
   await run.until(() => run.condition("Progressing")?.reason === "ImagePullBackOff");
   await assertWaits(run, /could not start.*etcdlike:0.2.1 cannot be pulled/, () =>
@@ -88,7 +88,7 @@ test("a restore waits while Pods of the current spec cannot start", async () => 
 test("a restore waits while the API server would reject the new Pod", async () => {
   const run = new Run({ spec: {} });
   await run.until(() => run.isReady());
-  const { api } = run.world;
+  const { api } = run.sim;
   const check = api.beforeChange;
   api.beforeChange = (request) => {
     if (request.method === "POST" && JSON.stringify(request.body).includes("initContainers")) {
@@ -98,12 +98,12 @@ test("a restore waits while the API server would reject the new Pod", async () =
     check(request);
   };
   await assertWaits(run, /no init containers/, async () => {
-    const names = run.world.podNames();
+    const names = run.sim.podNames();
     api.edit("pods", names[0] ?? "", {
-      metadata: { deletionTimestamp: new Date(run.world.nowMs).toISOString() },
+      metadata: { deletionTimestamp: new Date(run.sim.nowMs).toISOString() },
     });
-    await run.passFor(20);
-    assert.deepEqual(run.world.podNames(), names, "an evicted member gets a new Pod");
+    await run.runFor(20);
+    assert.deepEqual(run.sim.podNames(), names, "an evicted member gets a new Pod");
     api.beforeChange = check;
   });
 });
@@ -111,12 +111,12 @@ test("a restore waits while the API server would reject the new Pod", async () =
 test("a restore waits while the new PVC cannot be provisioned", async () => {
   const run = new Run({ spec: {} });
   await run.until(() => run.isReady());
-  const { world } = run;
-  world.volumeBytesMax = 0;
-  const request = world.api.request.bind(world.api);
+  const { sim } = run;
+  sim.volumeBytesMax = 0;
+  const request = sim.api.request.bind(sim.api);
   const event = { type: "Warning", message: "the storage pool is full", metadata: { name: "e" } };
-  world.api.request = async (asked) => (asked.path.endsWith("/events") ? { items: [event] } : request(asked));
+  sim.api.request = async (asked) => (asked.path.endsWith("/events") ? { items: [event] } : request(asked));
   await assertWaits(run, /not bound: .*the storage pool is full/, () => {
-    world.volumeBytesMax = Number.POSITIVE_INFINITY;
+    sim.volumeBytesMax = Number.POSITIVE_INFINITY;
   });
 });

@@ -7,29 +7,29 @@ import { Run } from "./testing/run.ts";
 test("a restore that was held up does not take back what was written since a newer one", async () => {
   for (const isUpgraded of [false, true]) {
     const run = new Run({ spec: { replicas: 1 } });
-    const { api } = run.world;
+    const { api } = run.sim;
     await run.until(() => run.isReady());
-    const release = await heldUp(run, "older");
+    const release = await blockedRestore(run, "older");
     await run.restore("newer");
     await run.until(() => run.cluster().status?.lastRestore?.name === "newer" && run.isReady());
-    const pods = run.world.podNames();
+    const pods = run.sim.podNames();
     // The node that its proof needed is there now. The object of the newer one may be gone.
     api.erase("etcdlikerestores", "newer");
     // Earlier operators did not record when it was made.
     if (isUpgraded) api.edit("etcdlikeclusters", "c", { status: { lastRestore: { createdAt: null } } });
     release();
-    await run.passFor(60);
-    assert.deepEqual([run.cluster().status?.lastRestore?.name, run.world.podNames()], ["newer", pods]);
+    await run.runFor(60);
+    assert.deepEqual([run.cluster().status?.lastRestore?.name, run.sim.podNames()], ["newer", pods]);
   }
 });
 
 test("the newest restore is carried out, even if the one before is deleted while it ends", async () => {
   const run = new Run({ spec: { replicas: 1 } });
-  const { api } = run.world;
+  const { api } = run.sim;
   await run.until(() => run.isReady());
-  const release = await heldUp(run, "wrong");
+  const release = await blockedRestore(run, "wrong");
   await run.restore("right");
-  run.world.tick();
+  run.sim.tick();
   release();
   const { beforeChange } = api;
   api.beforeChange = (request: ApiRequest) => {
@@ -46,9 +46,9 @@ test("the newest restore is carried out, even if the one before is deleted while
 for (const plural of ["secrets", "persistentvolumeclaims"]) {
   test(`members serve until a restore gets its ${plural}`, async () => {
     const run = new Run({ spec: {} });
-    const { api } = run.world;
+    const { api } = run.sim;
     await run.until(() => run.isReady());
-    const pods = run.world.podNames();
+    const pods = run.sim.podNames();
     const check = api.beforeChange;
     let isFull = true;
     api.beforeChange = (request: ApiRequest) => {
@@ -62,8 +62,8 @@ for (const plural of ["secrets", "persistentvolumeclaims"]) {
     await run.restore("back");
     await run.until(() => progressing()?.reason === "QuotaExceeded", 30);
     for (const name of pods.slice(1)) evict(run, name);
-    await run.passFor(60);
-    assert.deepEqual(run.world.podNames(), pods);
+    await run.runFor(60);
+    assert.deepEqual(run.sim.podNames(), pods);
     assert.equal(progressing()?.reason, "QuotaExceeded");
     isFull = false;
     await run.until(() => run.cluster().status?.lastRestore?.name === "back" && run.isReady());
@@ -72,9 +72,9 @@ for (const plural of ["secrets", "persistentvolumeclaims"]) {
 
 test("members serve until a restore stops them, and not again after that", async () => {
   const run = new Run({ spec: { replicas: 1 } });
-  const { api } = run.world;
+  const { api } = run.sim;
   await run.until(() => run.isReady());
-  const pods = run.world.podNames();
+  const pods = run.sim.podNames();
   const [name = ""] = pods;
   const message = () => run.cluster().status?.operation?.message ?? "";
   const s3 = { endpoint: "https://s3", bucket: "b", key: "a.db", credentialsSecretRef: { name: "keys" } };
@@ -82,8 +82,8 @@ test("members serve until a restore stops them, and not again after that", async
   await run.until(() => message().includes("keys"));
   const uid = api.get("pods", name)?.metadata.uid;
   evict(run, name);
-  await run.passFor(60);
-  assert.deepEqual(run.world.podNames(), pods);
+  await run.runFor(60);
+  assert.deepEqual(run.sim.podNames(), pods);
   assert.notEqual(api.get("pods", name)?.metadata.uid, uid);
 
   const data = { AWS_ACCESS_KEY_ID: "aWQ=", AWS_SECRET_ACCESS_KEY: "a2V5" };
@@ -96,8 +96,8 @@ test("members serve until a restore stops them, and not again after that", async
   await addKeys();
   await run.until(() => api.get("pods", name)?.metadata.deletionTimestamp !== undefined);
   api.erase("secrets", "keys");
-  await run.passFor(60);
-  assert.deepEqual(run.world.podNames(), []);
+  await run.runFor(60);
+  assert.deepEqual(run.sim.podNames(), []);
   assert.match(message(), /keys/);
   await addKeys();
   await run.until(() => run.cluster().status?.lastRestore?.name === "back" && run.isReady());
@@ -105,23 +105,23 @@ test("members serve until a restore stops them, and not again after that", async
 
 test("a restore also stops a member whose Pod lost its labels, before another cluster is formed", async () => {
   const run = new Run({ spec: {} });
-  const { api } = run.world;
+  const { api } = run.sim;
   await run.until(() => run.isReady());
-  const [name = ""] = run.world.podNames();
+  const [name = ""] = run.sim.podNames();
   await run.restore("back");
-  const marks = Object.keys(api.get("pods", name)?.metadata.labels ?? {});
-  const labels = Object.fromEntries(marks.map((mark) => [mark, null]));
+  const labelSet = Object.keys(api.get("pods", name)?.metadata.labels ?? {});
+  const labels = Object.fromEntries(labelSet.map((label) => [label, null]));
   api.edit("pods", name, { metadata: { labels } });
   await run.until(() => run.cluster().status?.lastRestore?.name === "back" && run.isReady());
-  assert.equal(run.world.restorations, 1);
+  assert.equal(run.sim.restorations, 1);
 });
 
 /** Makes a restore whose proof finds no node. Returns what proves it. */
-async function heldUp(run: Run, name: string): Promise<() => void> {
-  const { api } = run.world;
+async function blockedRestore(run: Run, name: string): Promise<() => void> {
+  const { api } = run.sim;
   await run.restore(name);
-  const proven = api.get("etcdlikerestores", name)?.["status"];
-  const lastTransitionTime = new Date(run.world.nowMs).toISOString();
+  const verifiedRestore = api.get("etcdlikerestores", name)?.["status"];
+  const lastTransitionTime = new Date(run.sim.nowMs).toISOString();
   const waiting = {
     type: "Complete",
     status: "False",
@@ -130,11 +130,11 @@ async function heldUp(run: Run, name: string): Promise<() => void> {
     lastTransitionTime,
   };
   api.edit("etcdlikerestores", name, { status: { phase: "Verifying", conditions: [waiting] } });
-  run.world.tick();
-  return () => api.edit("etcdlikerestores", name, { status: proven as object });
+  run.sim.tick();
+  return () => api.edit("etcdlikerestores", name, { status: verifiedRestore as object });
 }
 
 function evict(run: Run, name: string): void {
-  const deletionTimestamp = new Date(run.world.nowMs).toISOString();
-  run.world.api.edit("pods", name, { metadata: { deletionTimestamp } });
+  const deletionTimestamp = new Date(run.sim.nowMs).toISOString();
+  run.sim.api.edit("pods", name, { metadata: { deletionTimestamp } });
 }

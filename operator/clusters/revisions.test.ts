@@ -8,28 +8,28 @@ import { Run, snapshotFile } from "./testing/run.ts";
 const backupRevision = 500;
 
 /** Makes members report the revision in the returned object. */
-function withRevision({ world }: Run, revision: number): { revision: number } {
+function withRevision({ sim }: Run, revision: number): { revision: number } {
   const state = { revision };
-  const ask = world.ask.bind(world);
-  world.ask = async (at) => {
-    const response = await ask(at);
+  const probeMember = sim.probeMember.bind(sim);
+  sim.probeMember = async (at) => {
+    const response = await probeMember(at);
     const { probe } = response;
-    return probe.isAnswered ? { ...response, probe: { ...probe, revision: state.revision } } : response;
+    return probe.hasResponded ? { ...response, probe: { ...probe, revision: state.revision } } : response;
   };
   return state;
 }
 
-function seedPodOf({ world }: Run, before: readonly string[] = []): StoredObject | undefined {
-  return world.api
+function seedPodOf({ sim }: Run, before: readonly string[] = []): StoredObject | undefined {
+  return sim.api
     .all("pods")
     .find((pod) => !before.includes(pod.metadata.name) && containerOf(pod, "initContainers") !== undefined);
 }
 
 /** Runs a restore to its end, and returns the --bump-revision of its first member. */
 async function bumpOf(run: Run, name: string, { spec = {}, status = {} } = {}): Promise<number> {
-  const before = run.world.podNames();
+  const before = run.sim.podNames();
   await run.restore(name, "survivor" in spec ? spec : undefined);
-  run.world.api.edit("etcdlikerestores", name, {
+  run.sim.api.edit("etcdlikerestores", name, {
     spec,
     status: "survivor" in spec ? {} : { revision: backupRevision, ...status },
   });
@@ -55,15 +55,15 @@ test("a second restore of a snapshot starts above the revisions of the first", a
 
 test("a restore clears the writes since the last probe, although no member responds", async () => {
   const { run, state } = await readyAt(7_999_999);
-  const [name = ""] = run.world.podNames();
-  run.world.damage(name);
-  await run.passFor(5);
+  const [name = ""] = run.sim.podNames();
+  run.sim.damage(name);
+  await run.runFor(5);
   assert.ok(backupRevision + (await bumpOf(run, "back")) > state.revision + 900_000);
 });
 
 test("a restore clears the writes that were made while it waited", async () => {
   const { run, state } = await readyAt(900);
-  const { api } = run.world;
+  const { api } = run.sim;
   const check = api.beforeChange;
   api.beforeChange = (request) => {
     if (request.path.endsWith("/persistentvolumeclaims")) state.revision = 90_000_000;
@@ -76,7 +76,7 @@ test("bumpRevision 0 keeps the revision, and the next restore still clears the e
   const { run, state } = await readyAt(50_000_000);
   assert.equal(await bumpOf(run, "first", { spec: { bumpRevision: 0 } }), 0);
   state.revision = backupRevision;
-  await run.passFor(5);
+  await run.runFor(5);
   assert.ok(backupRevision + (await bumpOf(run, "second")) > 50_000_000);
 });
 
@@ -89,17 +89,17 @@ test("a restore clears the highest revision in its archive", async () => {
 test("a restore from a survivor clears an earlier timeline without doubling the revision", async () => {
   const { run, state } = await readyAt(3_000_000_000);
   state.revision = 2_000_000_000;
-  await run.passFor(5);
-  const [member = ""] = run.world.podNames();
-  run.world.damage(member);
-  await run.passFor(5);
+  await run.runFor(5);
+  const [member = ""] = run.sim.podNames();
+  run.sim.damage(member);
+  await run.runFor(5);
   const restored = state.revision + (await bumpOf(run, "back", { spec: { survivor: { member } } }));
   assert.ok(restored > 3_000_000_000 && restored < 3_100_000_000, String(restored));
 });
 
 test("a restore clears the timelines of restores that an earlier operator ran", async () => {
   const { run } = await readyAt(1_000_000_600);
-  const { api } = run.world;
+  const { api } = run.sim;
   // The second of these three, whose objects are gone, restored a snapshot of the first one's timeline.
   const restored = ["1", "2", "3"].map((digit) => digit.repeat(16));
   api.edit("etcdlikeclusters", "c", { status: { revisionCeiling: null, restored } });
@@ -115,10 +115,10 @@ test("a restore clears the timelines of restores that an earlier operator ran", 
 
 test("writes do not change the status at every reconcile", async () => {
   const { run, state } = await readyAt(5_000_000);
-  await run.passFor(5);
+  await run.runFor(5);
   const { resourceVersion } = run.cluster().metadata;
   state.revision += 100_000;
-  await run.passes();
+  await run.reconcileUntilIdle();
   assert.equal(run.cluster().metadata.resourceVersion, resourceVersion);
 });
 
@@ -127,6 +127,6 @@ test("a new cluster from an archive counts its bump from the archive's highest r
   const run = new Run({ spec: { replicas: 1, bootstrap: { restoreFrom } } });
   await run.until(() => seedPodOf(run) !== undefined);
   const agent = containerOf(seedPodOf(run) as StoredObject, "initContainers");
-  assert.equal(variableOf(run.world.api, agent, "ETCDLIKE_BUMP_FROM_HIGHEST"), "true");
+  assert.equal(variableOf(run.sim.api, agent, "ETCDLIKE_BUMP_FROM_HIGHEST"), "true");
   assert.match(JSON.stringify(agent), /"--bump-revision=1000"/);
 });

@@ -12,7 +12,7 @@ const jwt = { secretName: "key", key: "jwt.pem", signMethod: "EdDSA", ttlSeconds
 async function createSecret(run: Run, name: string, entries: Record<string, string>): Promise<void> {
   const data = Object.fromEntries(Object.entries(entries).map(([key, text]) => [key, btoa(text)]));
   const body = { metadata: { name }, data };
-  await run.world.api.request({ method: "POST", path: "/api/v1/namespaces/default/secrets", body });
+  await run.sim.api.request({ method: "POST", path: "/api/v1/namespaces/default/secrets", body });
 }
 
 function createKey(run: Run): Promise<void> {
@@ -32,12 +32,12 @@ async function takenOver(prepare: (run: Run) => void = () => {}): Promise<Run> {
   return run;
 }
 
-const podUids = (run: Run) => run.world.api.all("pods").map(({ metadata }) => metadata.uid);
+const podUids = (run: Run) => run.sim.api.all("pods").map(({ metadata }) => metadata.uid);
 const mountedKeys = (run: Run) =>
-  JSON.stringify(run.world.api.all("pods")).match(/"(key|c-jwt-copy)"(?=,"def)/g);
+  JSON.stringify(run.sim.api.all("pods")).match(/"(key|c-jwt-copy)"(?=,"def)/g);
 
 function copiedPassword(run: Run): string | undefined {
-  const copy = run.world.api.get("secrets", "c-root-copy");
+  const copy = run.sim.api.get("secrets", "c-root-copy");
   return copy && textOf(copy, "password");
 }
 
@@ -53,17 +53,17 @@ test("the cluster stays ready without the original Secrets, spec.bootstrap and i
   const run = await takenOver();
   const before = podUids(run);
   run.warnings.length = 0;
-  for (const name of ["old", "key"]) run.world.api.erase("secrets", name);
-  await run.passFor(60);
+  for (const name of ["old", "key"]) run.sim.api.erase("secrets", name);
+  await run.runFor(60);
   assert.ok(run.isReady());
   assert.deepEqual(run.warnings.map((one) => one.split(" was ")[0]).sort(), [
     "OriginalSecretDeleted: Secret key",
     "OriginalSecretDeleted: Secret old",
   ]);
   run.set({ bootstrap: null, auth: { enabled: true } });
-  await run.replaceAlone();
+  await run.recreateWithOrphans();
   await run.until(() => run.isReady());
-  assert.equal(run.world.accounts.users.get("root")?.password, "secret");
+  assert.equal(run.sim.accounts.users.get("root")?.password, "secret");
   assert.deepEqual([podUids(run), mountedKeys(run)], [before, Array(3).fill('"c-jwt-copy"')]);
 });
 
@@ -72,21 +72,21 @@ test("an earlier takeover gets its copies without a restart, and a Pod that cann
   assert.deepEqual([copiedPassword(run), mountedKeys(run)], [undefined, Array(3).fill('"key"')]);
   const before = podUids(run);
   run.crdRevision = undefined;
-  await run.passFor(60);
+  await run.runFor(60);
   assert.deepEqual([copiedPassword(run), podUids(run)], ["secret", before]);
-  run.world.api.erase("secrets", "key");
-  const [name = ""] = run.world.podNames();
-  run.world.kill(name);
-  run.world.api.edit("pods", name, { status: { containerStatuses: [] } });
+  run.sim.api.erase("secrets", "key");
+  const [name = ""] = run.sim.podNames();
+  run.sim.kill(name);
+  run.sim.api.edit("pods", name, { status: { containerStatuses: [] } });
   await run.until(() => mountedKeys(run)?.includes('"c-jwt-copy"') === true && run.isReady());
 });
 
 test("a changed original replaces the copy only when the members reject the copy", async () => {
   const run = await takenOver();
-  run.world.api.edit("secrets", "old", { data: { "etcd-root-password": btoa("generated") } });
-  await run.passFor(60);
+  run.sim.api.edit("secrets", "old", { data: { "etcd-root-password": btoa("generated") } });
+  await run.runFor(60);
   assert.deepEqual([copiedPassword(run), run.isReady()], ["secret", true]);
-  run.world.accounts.users.set("root", { password: "generated", roles: ["root"] });
+  run.sim.accounts.users.set("root", { password: "generated", roles: ["root"] });
   await run.until(() => copiedPassword(run) === "generated" && run.isReady());
 });
 
@@ -94,26 +94,26 @@ test("another Secret with a wrong password does not overwrite the copy", async (
   const run = await takenOver();
   await createSecret(run, "other", { username: "root", password: "wrong" });
   run.set({ bootstrap: null, auth: { credentialsSecretRef: { name: "other" } } });
-  await run.passFor(60);
+  await run.runFor(60);
   assert.deepEqual([copiedPassword(run), run.condition("Available")?.reason], ["secret", "LoginRefused"]);
 });
 
 test("with spec.auth.enabled, root's password follows the original, and a lost copy does not change it", async () => {
   const run = await takenOver();
-  const password = () => run.world.accounts.users.get("root")?.password;
+  const password = () => run.sim.accounts.users.get("root")?.password;
   run.set({ auth: { enabled: true } });
-  run.world.api.edit("secrets", "old", { data: { "etcd-root-password": btoa("rotated") } });
+  run.sim.api.edit("secrets", "old", { data: { "etcd-root-password": btoa("rotated") } });
   await run.until(() => password() === "rotated");
   run.set({ bootstrap: null });
-  run.world.api.erase("secrets", "c-root-copy");
-  await run.passFor(60);
+  run.sim.api.erase("secrets", "c-root-copy");
+  await run.runFor(60);
   assert.deepEqual([password(), run.condition("AuthReady")?.reason], ["rotated", "SecretMissing"]);
 });
 
 test("the copy of the password outlives a cluster whose PVCs do", async () => {
   const run = await takenOver((one) => one.set({ storage: { reclaimPolicy: "Retain" } }));
-  run.world.api.erase("etcdlikeclusters", "c");
-  assert.deepEqual([copiedPassword(run), run.world.api.get("secrets", "c-jwt-copy")], ["secret", undefined]);
+  run.sim.api.erase("etcdlikeclusters", "c");
+  assert.deepEqual([copiedPassword(run), run.sim.api.get("secrets", "c-jwt-copy")], ["secret", undefined]);
 });
 
 test("a missing JWT key is reported while the members run, and no member is stopped for an update", async () => {
@@ -121,11 +121,11 @@ test("a missing JWT key is reported while the members run, and no member is stop
   await createKey(run);
   await run.until(() => run.isReady());
   const before = podUids(run);
-  run.world.api.erase("secrets", "key");
+  run.sim.api.erase("secrets", "key");
   await run.until(() => run.condition("Degraded")?.reason === "SecretMissing", 35);
   assert.match(run.warnings.join(), /SecretMissing: Secret key does not exist, and no member can start/);
   run.set({ restartedAt: "now" });
-  await run.passFor(30);
+  await run.runFor(30);
   assert.deepEqual(podUids(run), before);
   await createKey(run);
   await run.until(() => run.isReady());

@@ -17,7 +17,7 @@ import {
 } from "../model/secret-copies.ts";
 import { publicKeyIn } from "./jwt.ts";
 import { loginOf, loginType } from "./passwords.ts";
-import { create, ifThere, type Outcome, patch } from "./requests.ts";
+import { create, ignoreGone, type Outcome, patch } from "./requests.ts";
 import { encodeData, ownerProblemOf, type Secret, textOf } from "./secrets.ts";
 
 export function originalNameOf({ metadata }: Secret): string | undefined {
@@ -80,13 +80,13 @@ function entriesOf(
       : { [jwtCopyKey]: textOf(original, key) ?? "" };
   }
   const { passwordKey } = namedCredentialsOf(cluster) ?? {};
-  const place = {
+  const ref = {
     user: rootUser,
     secret: original.metadata.name,
-    isMade: false,
+    isGenerated: false,
     ...(passwordKey && { passwordKey }),
   };
-  const login = loginOf(original, place, cluster);
+  const login = loginOf(original, ref, cluster);
   return login && { [loginKeys.name]: login.name, [loginKeys.password]: login.password };
 }
 
@@ -97,17 +97,22 @@ export function writeCopy(
   { purpose, original, entries, resourceVersion }: OutdatedCopy,
 ): Promise<Outcome> {
   const at = { namespace: cluster.metadata.namespace, name: copyNameOf(cluster, purpose) };
-  const marks = { annotations: { [annotations.copyOf]: original } };
+  const copyMetadata = { annotations: { [annotations.copyOf]: original } };
   const data = encodeData(entries);
   if (resourceVersion !== undefined)
-    return ifThere(
-      patch(client, resourcePath(kinds.secret, at), { metadata: { ...marks, resourceVersion }, data }),
+    return ignoreGone(
+      patch(client, resourcePath(kinds.secret, at), { metadata: { ...copyMetadata, resourceVersion }, data }),
     );
   const secret: k8s.Secret = {
     apiVersion: "v1",
     kind: "Secret",
     type: purpose === "root" ? loginType : "Opaque",
-    metadata: { ...at, ...marks, labels: secretLabelsOf(cluster), ownerReferences: [ownerOf(cluster)] },
+    metadata: {
+      ...at,
+      ...copyMetadata,
+      labels: secretLabelsOf(cluster),
+      ownerReferences: [ownerOf(cluster)],
+    },
     data,
   };
   return create(client, kinds.secret, at.namespace, secret);

@@ -5,12 +5,12 @@ import { ManualClock } from "../runtime/testing/manual-clock.ts";
 import { SecretReader } from "./secret-reader.ts";
 
 test("an answer serves for half a minute, and what is not there is asked for every time", async () => {
-  let [requests, isThere] = [0, false];
+  let [requests, exists] = [0, false];
   const client: KubeClient = {
     async request({ path }) {
       requests++;
       assert.equal(path, "/api/v1/namespaces/apps/secrets/given");
-      if (!isThere) throw new ApiError({ status: 404, reason: "NotFound", message: "no" });
+      if (!exists) throw new ApiError({ status: 404, reason: "NotFound", message: "no" });
       return { metadata: { name: "given", resourceVersion: String(requests) } };
     },
     watch: () => Promise.reject(new Error("nothing is watched")),
@@ -19,7 +19,7 @@ test("an answer serves for half a minute, and what is not there is asked for eve
   const reader = new SecretReader(client, clock);
   const version = async () => (await reader.read("apps", "given"))?.metadata.resourceVersion;
   assert.deepEqual([await version(), await version()], [undefined, undefined]);
-  isThere = true;
+  exists = true;
   assert.deepEqual([await version(), await version()], ["3", "3"]);
   await clock.advance(30_000);
   assert.deepEqual([await version(), await version()], ["4", "4"]);

@@ -6,13 +6,13 @@ import type { Clock } from "../lib/clock.ts";
 import type { Secret } from "./secrets.ts";
 
 const freshMs = 30_000;
-const answersMax = 1_000;
+const entriesMax = 1_000;
 
 export class SecretReader {
   readonly #client: KubeClient;
   readonly #clock: Pick<Clock, "nowMs">;
   /** By the path of the Secret. */
-  readonly #answers = new Map<string, { readonly atMs: number; readonly secret: Secret }>();
+  readonly #cache = new Map<string, { readonly atMs: number; readonly secret: Secret }>();
 
   constructor(client: KubeClient, clock: Pick<Clock, "nowMs">) {
     this.#client = client;
@@ -22,16 +22,16 @@ export class SecretReader {
   /** Returns the Secret as it was at most 30 s ago, or undefined when it is not there. Throws what the client throws. */
   async read(namespace: string, name: string): Promise<Secret | undefined> {
     const path = resourcePath(kinds.secret, { namespace, name });
-    const answers = this.#answers;
-    const known = answers.get(path);
+    const cache = this.#cache;
+    const known = cache.get(path);
     if (known !== undefined && this.#clock.nowMs() - known.atMs < freshMs) return known.secret;
-    answers.delete(path);
+    cache.delete(path);
     try {
       const secret = (await this.#client.request({ method: "GET", path })) as Secret;
-      answers.set(path, { atMs: this.#clock.nowMs(), secret });
-      for (const oldest of answers.keys()) {
-        if (answers.size <= answersMax) break;
-        answers.delete(oldest);
+      cache.set(path, { atMs: this.#clock.nowMs(), secret });
+      for (const oldest of cache.keys()) {
+        if (cache.size <= entriesMax) break;
+        cache.delete(oldest);
       }
       return secret;
     } catch (error) {
@@ -46,6 +46,6 @@ export class SecretReader {
    * content back once the Secret is deleted or loses the label, and with it a password that was changed.
    */
   forget(namespace: string, name: string): void {
-    this.#answers.delete(resourcePath(kinds.secret, { namespace, name }));
+    this.#cache.delete(resourcePath(kinds.secret, { namespace, name }));
   }
 }

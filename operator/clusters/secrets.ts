@@ -2,7 +2,7 @@
 
 import { annotations, group } from "../api/group.ts";
 import type { KubeObject } from "../kube/objects.ts";
-import { authorityPhases, type SecretFact, type SecretNotes } from "../model/certificates.ts";
+import { caPhases, type SecretAnnotations, type SecretFact } from "../model/certificates.ts";
 import { migrationOf } from "../model/migration.ts";
 import type { Cluster } from "../model/objects.ts";
 import type { MemberAccess } from "../model/observation.ts";
@@ -37,12 +37,12 @@ export function secretFactOf(secret: Secret): SecretFact {
 }
 
 /** One that spec names: its image reads it, so it must be neither another cluster's nor an authority with its key. */
-export function givenSecretFactOf(secret: Secret, cluster: Cluster): SecretFact {
+export function userSecretFactOf(secret: Secret, cluster: Cluster): SecretFact {
   const { name, resourceVersion = "" } = secret.metadata;
   const problem = ownerProblemOf(secret, cluster);
   return problem === undefined
     ? secretFactOf(secret)
-    : { name, resourceVersion, problem, trusted: [], notes: {} };
+    : { name, resourceVersion, problem, trusted: [], annotationSet: {} };
 }
 
 export function ownerProblemOf({ metadata }: Secret, cluster: Cluster): string | undefined {
@@ -50,21 +50,22 @@ export function ownerProblemOf({ metadata }: Secret, cluster: Cluster): string |
   if (owner !== undefined && owner.uid !== cluster.metadata.uid) {
     return `it belongs to ${owner.kind} ${owner.name} and cannot be shared`;
   }
-  const isAuthority = metadata.annotations?.[annotations.authorityPhase] !== undefined;
-  return isAuthority ? "it holds a CA's private key, which members must not get" : undefined;
+  const isCa = metadata.annotations?.[annotations.authorityPhase] !== undefined;
+  return isCa ? "it holds a CA's private key, which members must not get" : undefined;
 }
 
 function read(secret: Secret): SecretFact {
   const { name, resourceVersion = "" } = secret.metadata;
-  const notes = notesOf(secret);
+  const annotationSet = annotationsOf(secret);
   const content = readPem({
     certPem: textOf(secret, "tls.crt"),
     keyPem: textOf(secret, "tls.key"),
     caPem: textOf(secret, "ca.crt"),
   });
-  if (!content.isSound) return { name, resourceVersion, problem: content.problem, trusted: [], notes };
-  if (notes.phase === "Introducing" && textOf(secret, nextCert) === undefined) {
-    return { name, resourceVersion, problem: `${nextCert} is missing`, trusted: [], notes };
+  if (!content.isValid)
+    return { name, resourceVersion, problem: content.problem, trusted: [], annotationSet };
+  if (annotationSet.phase === "Introducing" && textOf(secret, nextCert) === undefined) {
+    return { name, resourceVersion, problem: `${nextCert} is missing`, trusted: [], annotationSet };
   }
   const { certificate, trusted, signer } = content;
   return {
@@ -73,7 +74,7 @@ function read(secret: Secret): SecretFact {
     certificate,
     trusted,
     ...(signer === undefined ? {} : { signer }),
-    notes,
+    annotationSet,
   };
 }
 
@@ -81,12 +82,12 @@ function read(secret: Secret): SecretFact {
 export const nextCert = "next.crt";
 export const nextKey = "next.key";
 
-function notesOf({ metadata }: Secret): SecretNotes {
-  const notes = metadata.annotations ?? {};
-  const hosts = notes[annotations.certificateHosts];
-  const request = notes[annotations.rotationRequest];
-  const writtenAtMs = Date.parse(notes[annotations.writtenAt] ?? "");
-  const phase = authorityPhases.find((one) => one === notes[annotations.authorityPhase]);
+function annotationsOf({ metadata }: Secret): SecretAnnotations {
+  const annotationSet = metadata.annotations ?? {};
+  const hosts = annotationSet[annotations.certificateHosts];
+  const request = annotationSet[annotations.rotationRequest];
+  const writtenAtMs = Date.parse(annotationSet[annotations.writtenAt] ?? "");
+  const phase = caPhases.find((one) => one === annotationSet[annotations.authorityPhase]);
   return {
     ...(hosts === undefined ? {} : { hosts }),
     ...(request === undefined ? {} : { request }),
@@ -96,7 +97,7 @@ function notesOf({ metadata }: Secret): SecretNotes {
 }
 
 /** Names of Secrets that spec names and somebody else writes. */
-export function givenSecretNamesOf(cluster: Cluster): readonly string[] {
+export function userSecretNamesOf(cluster: Cluster): readonly string[] {
   const names = [
     ...planes.map((plane) => cluster.spec.tls[plane].secretName),
     migrationOf(cluster)?.peerTls?.secretName,

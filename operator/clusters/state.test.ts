@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { podFactOf, type VolumeClaim, volumeFactOf } from "./state.ts";
+import { type Pvc, podFactOf, volumeFactOf } from "./state.ts";
 
-function claim(annotations: Record<string, string>, status: VolumeClaim["status"]): VolumeClaim {
+function pvc(annotations: Record<string, string>, status: Pvc["status"]): Pvc {
   return {
     metadata: {
       name: "data-c-0-old",
@@ -16,7 +16,7 @@ function claim(annotations: Record<string, string>, status: VolumeClaim["status"
 
 test("a claim says whose volume it was, and how large it is once it is bound", () => {
   const bound = volumeFactOf(
-    claim({}, { phase: "Bound", capacity: { storage: "1Gi" }, conditions: [pending("True")] }),
+    pvc({}, { phase: "Bound", capacity: { storage: "1Gi" }, conditions: [pending("True")] }),
   );
   assert.deepEqual(
     [bound.member, bound.slot, bound.clusterId, bound.clusterUid],
@@ -27,16 +27,16 @@ test("a claim says whose volume it was, and how large it is once it is bound", (
     capacityBytes: 2 ** 30,
     isFileSystemPending: true,
   });
-  assert.equal(volumeFactOf(claim({}, { phase: "Pending" })).bound, undefined);
-  assert.equal(volumeFactOf(claim({}, undefined)).bound, undefined);
+  assert.equal(volumeFactOf(pvc({}, { phase: "Pending" })).bound, undefined);
+  assert.equal(volumeFactOf(pvc({}, undefined)).bound, undefined);
 });
 
 test("a refused growth is read back, and whatever else stands in its place counts for nothing", () => {
-  const refusal = { size: "3Gi", atMs: 5, message: "no" };
-  const note = (text: string) => volumeFactOf(claim({ "etcdlike.io/resize-refusal": text }, undefined));
-  assert.deepEqual(note(JSON.stringify(refusal)).resizeRefusal, refusal);
+  const rejection = { size: "3Gi", atMs: 5, message: "no" };
+  const annotation = (text: string) => volumeFactOf(pvc({ "etcdlike.io/resize-refusal": text }, undefined));
+  assert.deepEqual(annotation(JSON.stringify(rejection)).resizeRejection, rejection);
   for (const text of ["", "3Gi", "null", "{}", '{"size":3,"atMs":5,"message":"no"}']) {
-    assert.equal(note(text).resizeRefusal, undefined, text);
+    assert.equal(annotation(text).resizeRejection, undefined, text);
   }
 });
 

@@ -6,7 +6,7 @@ import type { KubeObject } from "../kube/objects.ts";
 import { amountOf } from "../lib/quantity.ts";
 import { exitReasonOf } from "../model/exits.ts";
 import type { Cluster, Defrag, Member, Role, User } from "../model/objects.ts";
-import type { ObjectFact, PodExit, PodFact, ResizeRefusal, VolumeFact } from "../model/observation.ts";
+import type { ObjectFact, PodExit, PodFact, ResizeRejection, VolumeFact } from "../model/observation.ts";
 import {
   type ContainerState,
   type ContainerStatus,
@@ -35,7 +35,7 @@ export interface ClusterState {
   /** Those that name the cluster. */
   readonly restores: readonly Restore[];
   readonly pods: readonly Pod[];
-  readonly volumes: readonly VolumeClaim[];
+  readonly volumes: readonly Pvc[];
   /** Those that carry the cluster's label. */
   readonly secrets: readonly Secret[];
   /** Copies of its binding Secrets in other namespaces. Only the cached copies know them. */
@@ -66,7 +66,7 @@ export interface Pod extends KubeObject {
   };
 }
 
-export interface VolumeClaim extends KubeObject {
+export interface Pvc extends KubeObject {
   readonly spec?: {
     readonly storageClassName?: string;
     readonly resources?: { readonly requests?: { readonly storage?: string | number } };
@@ -88,7 +88,7 @@ function containerOf(
 
 export function podFactOf(pod: Pod): PodFact {
   const { metadata, status } = pod;
-  const notes = metadata.annotations ?? {};
+  const annotationSet = metadata.annotations ?? {};
   const container = containerOf(status?.containerStatuses, memberContainer);
   const restore = containerOf(status?.initContainerStatuses, restoreContainer);
   const exit = exitOf(container);
@@ -108,10 +108,10 @@ export function podFactOf(pod: Pod): PodFact {
     ...pick("unschedulable", unschedulable),
     ...(status?.podIP === undefined ? {} : { address: status.podIP }),
     ...pick("clusterUid", metadata.labels?.[labels.clusterUid]),
-    ...pick("templateHash", notes[annotations.templateHash]),
+    ...pick("templateHash", annotationSet[annotations.templateHash]),
     ...pick("role", metadata.labels?.[labels.role]),
-    ...pick("initialCluster", notes[annotations.initialCluster]),
-    ...pick("initialClusterState", notes[annotations.initialClusterState]),
+    ...pick("initialCluster", annotationSet[annotations.initialCluster]),
+    ...pick("initialClusterState", annotationSet[annotations.initialClusterState]),
     isIdle: container?.state?.running === undefined && restore?.state?.running === undefined,
     ...pick("problem", problemOfContainer(restore) ?? problemOfContainer(container)),
     ...(exit === undefined ? {} : { exit }),
@@ -142,9 +142,9 @@ function exitOf(
   return { code: ended.exitCode, message, ...pick("reason", exitReasonOf(message)) };
 }
 
-export function volumeFactOf({ metadata, spec, status }: VolumeClaim): VolumeFact {
-  const { labels: marks = {}, annotations: notes = {} } = metadata;
-  const slot = marks[labels.slot];
+export function volumeFactOf({ metadata, spec, status }: Pvc): VolumeFact {
+  const { labels: labelSet = {}, annotations: annotationSet = {} } = metadata;
+  const slot = labelSet[labels.slot];
   const isFileSystemPending =
     status?.conditions?.some((one) => one.type === "FileSystemResizePending" && one.status === "True") ===
     true;
@@ -160,28 +160,28 @@ export function volumeFactOf({ metadata, spec, status }: VolumeClaim): VolumeFac
   return {
     name: metadata.name,
     isTerminating: metadata.deletionTimestamp !== undefined,
-    isQuarantined: marks[labels.quarantined] === "true",
+    isQuarantined: labelSet[labels.quarantined] === "true",
     isLost: status?.phase === "Lost",
-    hasInstanceLabel: marks[instanceLabel] !== undefined,
-    ...pick("clusterId", notes[annotations.clusterId]),
-    ...pick("clusterToken", notes[annotations.clusterToken]),
-    ...pick("clusterUid", notes[annotations.clusterUid]),
+    hasInstanceLabel: labelSet[instanceLabel] !== undefined,
+    ...pick("clusterId", annotationSet[annotations.clusterId]),
+    ...pick("clusterToken", annotationSet[annotations.clusterToken]),
+    ...pick("clusterUid", annotationSet[annotations.clusterUid]),
     ...pick("ownerUid", metadata.ownerReferences?.find(({ kind }) => kind === resources.cluster.kind)?.uid),
-    ...pick("member", marks[labels.member]),
+    ...pick("member", labelSet[labels.member]),
     ...(slot === undefined ? {} : { slot: Number(slot) }),
-    requestedBytes: Number(notes[annotations.requestedBytes] ?? requestedBytes),
+    requestedBytes: Number(annotationSet[annotations.requestedBytes] ?? requestedBytes),
     ...pick("bound", bound),
     ...pick("storageClassName", spec?.storageClassName),
-    ...pick("record", parseVolumeRecord(notes[annotations.record])),
-    ...pick("resizeRefusal", resizeRefusalOf(notes[annotations.resizeRefusal])),
+    ...pick("record", parseVolumeRecord(annotationSet[annotations.record])),
+    ...pick("resizeRefusal", resizeRejectionOf(annotationSet[annotations.resizeRejection])),
   };
 }
 
 /** The operator's own note; what somebody else wrote there counts for nothing. */
-function resizeRefusalOf(note: string | undefined): ResizeRefusal | undefined {
-  if (note === undefined) return undefined;
+function resizeRejectionOf(annotation: string | undefined): ResizeRejection | undefined {
+  if (annotation === undefined) return undefined;
   try {
-    const { size, atMs, message } = JSON.parse(note) as Partial<Record<keyof ResizeRefusal, unknown>>;
+    const { size, atMs, message } = JSON.parse(annotation) as Partial<Record<keyof ResizeRejection, unknown>>;
     if (typeof size !== "string" || typeof atMs !== "number" || typeof message !== "string") return undefined;
     return { size, atMs, message };
   } catch {
@@ -190,13 +190,13 @@ function resizeRefusalOf(note: string | undefined): ResizeRefusal | undefined {
 }
 
 export function objectFactOf(object: KubeObject, { metadata: cluster }: Cluster): ObjectFact {
-  const { uid = "", ownerReferences: owners = [], annotations: notes = {} } = object.metadata;
+  const { uid = "", ownerReferences: owners = [], annotations: annotationSet = {} } = object.metadata;
   const isEarlier = owners.some(({ kind, name }) => kind === resources.cluster.kind && name === cluster.name);
-  const writtenAtMs = Date.parse(notes[annotations.writtenAt] ?? "");
+  const writtenAtMs = Date.parse(annotationSet[annotations.writtenAt] ?? "");
   return {
     uid,
     owner: owners.some((one) => one.uid === cluster.uid) ? "Ours" : isEarlier ? "Earlier" : "Other",
-    hash: notes[annotations.templateHash],
+    hash: annotationSet[annotations.templateHash],
     writtenAtMs: Number.isNaN(writtenAtMs) ? undefined : writtenAtMs,
     content: object,
   };

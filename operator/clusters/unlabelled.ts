@@ -6,18 +6,11 @@ import { isStatus, type KubeClient } from "../kube/client.ts";
 import { appliedResourceOf, type KubeObject, kinds, listByName } from "../kube/objects.ts";
 import type { Cluster, Member, User } from "../model/objects.ts";
 import type { ObjectFact, Observation, PodFact, VolumeFact } from "../model/observation.ts";
-import { authoritySecretNameOf, isAuto, planes } from "../model/tls-names.ts";
-import { objectPlacesOf } from "../render/objects.ts";
+import { caSecretNameOf, isAuto, planes } from "../model/tls-names.ts";
+import { objectRefsOf } from "../render/objects.ts";
 import type { SecretReader } from "./secret-reader.ts";
 import type { Secret } from "./secrets.ts";
-import {
-  type ClusterState,
-  objectFactOf,
-  type Pod,
-  podFactOf,
-  type VolumeClaim,
-  volumeFactOf,
-} from "./state.ts";
+import { type ClusterState, objectFactOf, type Pod, type Pvc, podFactOf, volumeFactOf } from "./state.ts";
 
 /** Finds Pods that lost their labels, because a member that is to stop has to be seen. */
 export async function unlabelledPods(
@@ -47,11 +40,11 @@ export async function unlabelledVolumes(
   const found = await Promise.all(
     missing.map(async ({ metadata, spec }) => {
       const at = { ...metadata, name: spec.volumeName };
-      const items = await listByName<VolumeClaim>(client, kinds.volumeClaim, at);
-      const claim = items.find((one) => one.metadata.annotations?.[annotations.clusterUid] !== undefined);
-      if (claim === undefined) return [];
+      const items = await listByName<Pvc>(client, kinds.pvc, at);
+      const pvc = items.find((one) => one.metadata.annotations?.[annotations.clusterUid] !== undefined);
+      if (pvc === undefined) return [];
       const { name: member } = metadata;
-      return [{ ...volumeFactOf(claim), member, slot: spec.slot, isUnlabelled: true as const }];
+      return [{ ...volumeFactOf(pvc), member, slot: spec.slot, isUnlabelled: true as const }];
     }),
   );
   return found.flat();
@@ -64,7 +57,7 @@ export async function unlabelledObjects(
 ): Promise<Observation["objects"]> {
   const { cluster, objects } = observation;
   const found: Record<string, ObjectFact> = {};
-  for (const { kind, name } of objectPlacesOf(observation)) {
+  for (const { kind, name } of objectRefsOf(observation)) {
     if (objects[`${kind}/${name}`] !== undefined) continue;
     const resource = appliedResourceOf(kind);
     const { namespace, name: formerName } = cluster.metadata;
@@ -77,11 +70,11 @@ export async function unlabelledObjects(
     );
     if (object !== undefined) {
       // A slice is never listed by its label, so one that a cluster of this name left behind is recognized here.
-      const { ownerReferences = [], labels: marks } = object.metadata;
+      const { ownerReferences = [], labels: labelSet } = object.metadata;
       const isLeft =
         resource === kinds.endpointSlice &&
         ownerReferences.length === 0 &&
-        marks?.[labels.cluster] === formerName;
+        labelSet?.[labels.cluster] === formerName;
       found[`${kind}/${name}`] = {
         ...objectFactOf({ ...object, kind }, cluster),
         ...(isLeft && { owner: "Ours" }),
@@ -97,7 +90,7 @@ export async function unlabelledObjects(
 }
 
 /** Another authority would not be trusted by those who hold certificates of this one. */
-export async function unlabelledAuthorities(
+export async function unlabelledCas(
   reader: SecretReader,
   { secrets }: ClusterState,
   cluster: Cluster,
@@ -105,7 +98,7 @@ export async function unlabelledAuthorities(
   const known = secrets.map(nameOf);
   const missing = planes
     .filter((plane) => isAuto(cluster, plane))
-    .map((plane) => authoritySecretNameOf(cluster, plane))
+    .map((plane) => caSecretNameOf(cluster, plane))
     .filter((name) => !known.includes(name));
   const found = await Promise.all(missing.map((name) => reader.read(cluster.metadata.namespace, name)));
   return found.filter((secret) => secret !== undefined).filter((secret) => hasLostLabel(secret, cluster));

@@ -17,9 +17,9 @@ interface Hook {
 }
 
 export async function upgradeHookOf(client: KubeClient, { metadata }: KubeObject): Promise<HookFact> {
-  const { name: statefulSet, namespace, labels = {}, annotations: notes = {} } = metadata;
-  if (notes[annotations.preUpgradeHook] === "disabled") return { kind: "Declared", statefulSet };
-  const release = notes["meta.helm.sh/release-name"] ?? "";
+  const { name: statefulSet, namespace, labels = {}, annotations: annotationSet = {} } = metadata;
+  if (annotationSet[annotations.preUpgradeHook] === "disabled") return { kind: "Declared", statefulSet };
+  const release = annotationSet["meta.helm.sh/release-name"] ?? "";
   const isLabelValue = /^[a-z0-9]([-a-z0-9.]{0,61}[a-z0-9])?$/.test(release);
   // At the end of an upgrade, no revision is deployed for a moment.
   const query = { labelSelector: `name=${release},owner=helm,status!=superseded,status!=failed` };

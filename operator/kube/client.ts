@@ -71,7 +71,7 @@ export function isStatus(error: unknown, ...statuses: readonly number[]): error 
 /**
  * True when a change was refused because the object with the given uid is gone, or another object has its name by now.
  */
-export function isAnother(error: unknown): error is ApiError {
+export function isGoneOrReplaced(error: unknown): error is ApiError {
   return isStatus(error, 404, 409) || (isStatus(error, 422) && error.message.includes("metadata.uid"));
 }
 

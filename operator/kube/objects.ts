@@ -57,7 +57,7 @@ export function deleteOptionsOf(uid: string | undefined) {
 
 export const kinds = {
   pod: { apiVersion: "v1", kind: "Pod", plural: "pods" },
-  volumeClaim: { apiVersion: "v1", kind: "PersistentVolumeClaim", plural: "persistentvolumeclaims" },
+  pvc: { apiVersion: "v1", kind: "PersistentVolumeClaim", plural: "persistentvolumeclaims" },
   secret: { apiVersion: "v1", kind: "Secret", plural: "secrets" },
   service: { apiVersion: "v1", kind: "Service", plural: "services" },
   namespace: { apiVersion: "v1", kind: "Namespace", plural: "namespaces" },

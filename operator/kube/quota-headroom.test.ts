@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type CountedPod, hasRoomWithout } from "./quota-headroom.ts";
+import { type CountedPod, fitsQuotaWithout } from "./quota-headroom.ts";
 
-const refusal = (requested: string, used: string, limited: string) =>
+const rejection = (requested: string, used: string, limited: string) =>
   `pods "c-0" is forbidden: exceeded quota: q, requested: ${requested}, used: ${used}, limited: ${limited} (403 Forbidden)`;
 
 function podOf(cpu: string, memory: string): CountedPod {
@@ -20,16 +20,16 @@ test("there is room for a Pod where the one before it leaves enough", () => {
     ["requests.memory=64Gi", "requests.memory=1Gi", "requests.memory=8Gi", false],
     ["requests.example.com/disk=1", "requests.example.com/disk=1", "requests.example.com/disk=1", false],
   ];
-  for (const [requested, used, limited, hasRoom] of table) {
-    assert.equal(hasRoomWithout([old], refusal(requested, used, limited)), hasRoom, requested);
+  for (const [requested, used, limited, fits] of table) {
+    assert.equal(fitsQuotaWithout([old], rejection(requested, used, limited)), fits, requested);
   }
-  assert.ok(hasRoomWithout([old, old], refusal("memory=2Gi", "memory=2Gi", "memory=2Gi")));
+  assert.ok(fitsQuotaWithout([old, old], rejection("memory=2Gi", "memory=2Gi", "memory=2Gi")));
 });
 
 test("containers that run before the others count where they need more", () => {
   const resources = { requests: { memory: "3Gi" } };
   const needs = (amount: string, pod: CountedPod) =>
-    hasRoomWithout([pod], refusal(`memory=${amount}`, "memory=9Gi", "memory=9Gi"));
+    fitsQuotaWithout([pod], rejection(`memory=${amount}`, "memory=9Gi", "memory=9Gi"));
   const restored = { ...podOf("1", "1Gi"), initContainers: [{ resources }] };
   assert.deepEqual([needs("3Gi", restored), needs("4Gi", restored)], [true, false]);
   const besideOthers = { ...restored, initContainers: [{ resources, restartPolicy: "Always" }] };
@@ -37,5 +37,5 @@ test("containers that run before the others count where they need more", () => {
 });
 
 test("a refusal without figures leaves no room", () => {
-  assert.ok(!hasRoomWithout([podOf("1", "1Gi")], "failed quota: q: must specify limits.memory"));
+  assert.ok(!fitsQuotaWithout([podOf("1", "1Gi")], "failed quota: q: must specify limits.memory"));
 });

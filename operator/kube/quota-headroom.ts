@@ -18,9 +18,9 @@ export interface CountedPod {
 }
 
 /** False for refusals that name no figures, too: nobody knows then. */
-export function hasRoomWithout(leaving: readonly CountedPod[], refusal: string): boolean {
+export function fitsQuotaWithout(leaving: readonly CountedPod[], rejection: string): boolean {
   const [, requested, used, limited] =
-    /exceeded quota: .*, requested: (\S+), used: (\S+), limited: (\S+)/.exec(refusal) ?? [];
+    /exceeded quota: .*, requested: (\S+), used: (\S+), limited: (\S+)/.exec(rejection) ?? [];
   if (requested === undefined || used === undefined || limited === undefined) return false;
   const [before, limits] = [amountsIn(used), amountsIn(limited)];
   return [...amountsIn(requested)].every(([name, amount]) => {
@@ -41,13 +41,13 @@ function shareOf(pod: CountedPod, name: string): number {
   const [, kind = "requests", resource = ""] = /^(?:(requests|limits)\.)?(.+)$/.exec(name) ?? [];
   const of = ({ resources = {} }: { readonly resources?: Resources }) =>
     thousandthsOf(resources[kind as keyof Resources]?.[resource] ?? 0);
-  let beside = 0;
-  let most = 0;
+  let sidecars = 0;
+  let peak = 0;
   for (const container of pod.initContainers ?? []) {
-    if (container.restartPolicy === "Always") beside += of(container);
-    most = Math.max(most, beside + (container.restartPolicy === "Always" ? 0 : of(container)));
+    if (container.restartPolicy === "Always") sidecars += of(container);
+    peak = Math.max(peak, sidecars + (container.restartPolicy === "Always" ? 0 : of(container)));
   }
-  const together = (pod.containers ?? []).reduce((sum, container) => sum + of(container), beside);
-  const own = of(pod) > 0 ? of(pod) : Math.max(most, together);
+  const total = (pod.containers ?? []).reduce((sum, container) => sum + of(container), sidecars);
+  const own = of(pod) > 0 ? of(pod) : Math.max(peak, total);
   return own + thousandthsOf(pod.overhead?.[resource] ?? 0);
 }

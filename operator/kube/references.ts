@@ -7,7 +7,7 @@ import { type KubeObject, kinds, listByName, resourcePath } from "./objects.ts";
 export interface References {
   readonly secrets: readonly SecretReference[];
   /** A claim that has the label `foreignLabel` serves something else. */
-  readonly claims: readonly { readonly name: string; readonly foreignLabel: string }[];
+  readonly pvcs: readonly { readonly name: string; readonly foreignLabel: string }[];
 }
 
 export interface SecretReference {
@@ -35,7 +35,7 @@ export interface BrokenReference {
 export async function findBrokenReference(
   client: KubeClient,
   namespace: string,
-  { secrets, claims }: References,
+  { secrets, pvcs }: References,
 ): Promise<BrokenReference | undefined> {
   for (const { name, keys, isOptional, onlyOf } of secrets) {
     const secret = await readSecret(client, namespace, name);
@@ -49,10 +49,10 @@ export async function findBrokenReference(
       const message = `Secret ${name} belongs to ${other.kind} ${other.name} and cannot be shared`;
       return { reason: "SecretUnfit", message };
     }
-    const mark = onlyOf === undefined ? undefined : secret.metadata.labels?.[onlyOf.label.name];
-    if (mark !== undefined && mark !== onlyOf?.label.value) {
-      const cure = `use a copy of it without the label ${onlyOf?.label.name}`;
-      const message = `Secret ${name} belongs to ${mark} and cannot be shared: ${cure}`;
+    const labelValue = onlyOf === undefined ? undefined : secret.metadata.labels?.[onlyOf.label.name];
+    if (labelValue !== undefined && labelValue !== onlyOf?.label.value) {
+      const remedy = `use a copy of it without the label ${onlyOf?.label.name}`;
+      const message = `Secret ${name} belongs to ${labelValue} and cannot be shared: ${remedy}`;
       return { reason: "SecretUnfit", message };
     }
     const missing = keys.filter((key) => secret.data?.[key] === undefined);
@@ -60,12 +60,12 @@ export async function findBrokenReference(
       return { reason: "SecretUnfit", message: `Secret ${name} has no ${missing.join(" and no ")}` };
     }
   }
-  for (const { name, foreignLabel } of claims) {
-    const [claim] = await listByName<KubeObject>(client, kinds.volumeClaim, { namespace, name });
-    if (claim === undefined) {
+  for (const { name, foreignLabel } of pvcs) {
+    const [pvc] = await listByName<KubeObject>(client, kinds.pvc, { namespace, name });
+    if (pvc === undefined) {
       return { reason: "ClaimMissing", message: `PersistentVolumeClaim ${name} does not exist` };
     }
-    const user = claim.metadata.labels?.[foreignLabel];
+    const user = pvc.metadata.labels?.[foreignLabel];
     if (user !== undefined) {
       return { reason: "ClaimInUse", message: `PersistentVolumeClaim ${name} holds the data of ${user}` };
     }

@@ -19,7 +19,7 @@ import {
 export interface TransportOptions {
   readonly userAgent: string;
   /** Called with the status code of every answer, and with code 0 when there was none. */
-  readonly onAnswer?: (method: string, code: number) => void;
+  readonly onResponse?: (method: string, code: number) => void;
   /** Connects with the agent that the access provides, which goes through a kubeconfig's `proxy-url`. */
   readonly usesProxy?: boolean;
 }
@@ -35,7 +35,7 @@ export interface Transport extends KubeClient {
 
 const defaultTimeoutMs = 30_000;
 /** A watch must get its first answer within this time. Afterwards its reader notices when nothing arrives. */
-const watchAnswerTimeoutMs = 30_000;
+const watchResponseTimeoutMs = 30_000;
 // Objects are at most 1.5 MiB in etcd; managed fields and encoding add to that.
 const lineBytesMax = 16 * 1024 * 1024;
 
@@ -98,12 +98,12 @@ export function createTransport(access: ApiAccess, options: TransportOptions): T
         outgoing.destroy(new Error(`no complete response within ${timeoutMs} ms`));
       }, timeoutMs);
       outgoing.on("response", (response) => {
-        options.onAnswer?.(request.method, response.statusCode ?? 0);
+        options.onResponse?.(request.method, response.statusCode ?? 0);
         resolve({ response, stopTimer: () => clearTimeout(timer) });
       });
       outgoing.on("error", (cause) => {
         clearTimeout(timer);
-        options.onAnswer?.(request.method, 0);
+        options.onResponse?.(request.method, 0);
         reject(new Error(`${request.method} ${request.path} failed`, { cause }));
       });
       outgoing.on("close", () => clearTimeout(timer));
@@ -120,7 +120,7 @@ export function createTransport(access: ApiAccess, options: TransportOptions): T
     if (response.statusCode !== 200) {
       const text = await textOf(response, what);
       stopTimer();
-      parsedAnswer(response, text);
+      parseResponse(response, text);
       throw new Error(`${what} returned status ${response.statusCode}, expected 200`);
     }
     stopTimer();
@@ -135,13 +135,13 @@ export function createTransport(access: ApiAccess, options: TransportOptions): T
       const { response, stopTimer } = await open(request, request.timeoutMs ?? defaultTimeoutMs);
       const text = await textOf(response, `${request.method} ${request.path}`);
       stopTimer();
-      return parsedAnswer(response, text);
+      return parseResponse(response, text);
     },
 
     async watch(request: WatchRequest): Promise<void> {
       const { path, signal } = request;
       const query = { ...request.query, watch: "true" };
-      const response = await stream({ path, signal, query, timeoutMs: watchAnswerTimeoutMs });
+      const response = await stream({ path, signal, query, timeoutMs: watchResponseTimeoutMs });
       await eventsOf(response, request);
     },
   };
@@ -157,7 +157,7 @@ async function textOf(response: IncomingMessage, what: string): Promise<string> 
   return Buffer.concat(chunks).toString("utf8");
 }
 
-function parsedAnswer(response: IncomingMessage, text: string): unknown {
+function parseResponse(response: IncomingMessage, text: string): unknown {
   const status = response.statusCode ?? 0;
   let body: unknown = text;
   try {

@@ -83,7 +83,7 @@ const methods = {
 const timeoutMs = 10_000;
 const clustersMax = 1_000;
 /** So many users or roles are asked for at a time. */
-const atATime = 16;
+const readConcurrency = 16;
 
 const types = {
   Read: Permission_Type.READ,
@@ -95,7 +95,7 @@ const accesses: ReadonlyMap<number, Permission["access"]> = new Map(
 );
 
 /** An earlier attempt, whose answer was lost, has made the change already. */
-const doneTexts: readonly string[] = [
+const alreadyDoneErrors: readonly string[] = [
   "user name not found",
   "role name already exists",
   "role name not found",
@@ -155,7 +155,7 @@ export class AuthCalls {
     try {
       await this.#change(at, change, password);
     } catch (error) {
-      if (!(error instanceof MemberError && doneTexts.includes(error.text))) throw error;
+      if (!(error instanceof MemberError && alreadyDoneErrors.includes(error.text))) throw error;
     }
   }
 
@@ -216,8 +216,8 @@ export class AuthCalls {
       await this.#call(at, methods.authenticate, { name, password }, timeoutMs);
       return;
     } catch (error) {
-      const isNews = error instanceof MemberError && [wrongLogin, notEnabled].includes(error.text);
-      if (!isNews) throw error;
+      const mustSetPassword = error instanceof MemberError && [wrongLogin, notEnabled].includes(error.text);
+      if (!mustSetPassword) throw error;
     }
     await this.#call(at, methods.setPassword, { name, password }, timeoutMs);
   }
@@ -228,8 +228,8 @@ async function mapOf<T>(
   read: (name: string) => Promise<T>,
 ): Promise<ReadonlyMap<string, T>> {
   const found = new Map<string, T>();
-  for (let start = 0; start < names.length; start += atATime) {
-    const some = names.slice(start, start + atATime);
+  for (let start = 0; start < names.length; start += readConcurrency) {
+    const some = names.slice(start, start + readConcurrency);
     const values = await Promise.all(some.map(async (name) => [name, await read(name)] as const));
     for (const [name, value] of values) found.set(name, value);
   }

@@ -11,7 +11,7 @@ const validity = { notBeforeMs: Date.now() - 3_600_000, notAfterMs: Date.now() +
 
 /** Returns the server name that the operator sent if it accepted a certificate for `host`, and otherwise undefined. */
 async function acceptedWith(t: TestContext, host: string, serverName: string): Promise<unknown> {
-  const ca = await pki.makeAuthority("ca", validity);
+  const ca = await pki.createCa("ca", validity);
   const { certPem, keyPem } = await pki.issue(ca, { commonName: "member", hosts: [host], ...validity });
   let sent: unknown;
   const server = createServer({ cert: certPem, key: keyPem, ALPNProtocols: ["h2"] }, (socket) => {
@@ -28,7 +28,7 @@ async function acceptedWith(t: TestContext, host: string, serverName: string): P
     members.close();
     server.close();
   });
-  await members.ask({
+  await members.probeMember({
     address: `127.0.0.1:${(server.address() as AddressInfo).port}`,
     tls: { caPem: ca.certPem, certPem: "", keyPem: "", serverName },
   });

@@ -26,19 +26,19 @@ test("the reason why a member does not answer keeps still while nothing changes"
 test("a member that nobody listens for is an answer, not an error", async (t) => {
   const members = new GrpcMembers();
   t.after(() => members.close());
-  assert.deepEqual(await members.ask({ address: "127.0.0.1:1" }), {
-    probe: { isAnswered: false, error: "it is unreachable" },
+  assert.deepEqual(await members.probeMember({ address: "127.0.0.1:1" }), {
+    probe: { hasResponded: false, error: "it is unreachable" },
   });
 });
 
 test("what was done by an attempt whose answer was lost is told apart from what has to wait", () => {
-  const refusal = (text: string) => new MemberError(9, text, "x");
-  assert.equal(refusal("etcdserver: member not found").isDoneAlready, true);
-  assert.equal(refusal("etcdserver: Peer URLs already exists").isDoneAlready, true);
-  assert.equal(refusal("etcdserver: member ID already exist").isDoneAlready, true);
-  assert.equal(refusal("etcdserver: can only promote a learner member").isDoneAlready, true);
-  const notInSync = refusal("etcdserver: can only promote a learner member which is in sync with leader");
+  const errorOf = (text: string) => new MemberError(9, text, "x");
+  assert.equal(errorOf("etcdserver: member not found").isDoneAlready, true);
+  assert.equal(errorOf("etcdserver: Peer URLs already exists").isDoneAlready, true);
+  assert.equal(errorOf("etcdserver: member ID already exist").isDoneAlready, true);
+  assert.equal(errorOf("etcdserver: can only promote a learner member").isDoneAlready, true);
+  const notInSync = errorOf("etcdserver: can only promote a learner member which is in sync with leader");
   assert.equal(notInSync.isDoneAlready, false);
   assert.equal(notInSync.isNotInSync, true);
-  assert.equal(refusal("etcdserver: unhealthy cluster").isUnhealthyCluster, true);
+  assert.equal(errorOf("etcdserver: unhealthy cluster").isUnhealthyCluster, true);
 });

@@ -37,25 +37,25 @@ import {
 import { must } from "../lib/assert.ts";
 import { realClock } from "../lib/real-clock.ts";
 import type { AuthChange, AuthState } from "../model/accounts.ts";
-import type { HashResult, Probe, Roster } from "../model/observation.ts";
+import type { HashResult, MemberList, Probe } from "../model/observation.ts";
 import { AuthCalls } from "./grpc-auth.ts";
 import { hashAll } from "./hash-all.ts";
 import { HistoryCache } from "./history.ts";
 import { KvHashes } from "./kv-hashes.ts";
-import { askLastLog } from "./last-log.ts";
+import { readLastLog } from "./last-log.ts";
 import { LongCalls } from "./long-calls.ts";
 import { type Method, method } from "./method.ts";
 import {
-  type Answer,
   codes,
   type Defragmentation,
   type Endpoint,
   MemberError,
   type Members,
+  type ProbeResult,
 } from "./port.ts";
 import { ReleaseCache } from "./release.ts";
 
-const askTimeoutMs = 5_000;
+const probeTimeoutMs = 5_000;
 const changeTimeoutMs = 10_000;
 const connectionsMax = 1_000;
 /** Members with --membership-manager recognize the operator by this header. */
@@ -96,28 +96,30 @@ export class GrpcMembers implements Members {
     this.#call(at, method, message, timeoutMs),
   );
 
-  async ask(at: Endpoint): Promise<Answer> {
+  async probeMember(at: Endpoint): Promise<ProbeResult> {
     try {
-      const status = await this.#call(at, methods.status, {}, askTimeoutMs);
-      const roster = await this.#roster(at, status.errors);
-      const isAskable = roster === undefined && at.metricsAddress !== undefined;
+      const status = await this.#call(at, methods.status, {}, probeTimeoutMs);
+      const memberList = await this.#memberList(at, status.errors);
+      const needsLastLog = memberList === undefined && at.metricsAddress !== undefined;
       const release =
         at.metricsAddress === undefined
           ? undefined
           : await this.#connection(at).release.read(at.metricsAddress, at.run ?? "");
-      const leads = roster !== undefined && status.leader === status.header?.memberId;
+      const isLeader = memberList !== undefined && status.leader === status.header?.memberId;
       const history =
-        leads && at.metricsAddress ? await this.#connection(at).history.read(at.metricsAddress) : undefined;
+        isLeader && at.metricsAddress
+          ? await this.#connection(at).history.read(at.metricsAddress)
+          : undefined;
       const probe: Probe = {
-        isAnswered: true,
+        hasResponded: true,
         clusterId: hex(status.header?.clusterId ?? 0n),
         memberId: hex(status.header?.memberId ?? 0n),
         leaderId: hex(status.leader),
         isLearner: status.isLearner,
-        isParticipating: roster !== undefined,
+        isParticipating: memberList !== undefined,
         raftIndex: Number(status.raftIndex),
         revision: Number(status.header?.revision ?? 0n),
-        ...(isAskable ? await askLastLog(at.metricsAddress) : {}),
+        ...(needsLastLog ? await readLastLog(at.metricsAddress) : {}),
         version: status.version,
         ...(release === undefined ? {} : { release }),
         dbSizeBytes: Number(status.dbSize),
@@ -128,15 +130,15 @@ export class GrpcMembers implements Members {
       const token = this.#connection(at).session.token;
       return {
         probe,
-        ...(roster === undefined ? {} : { roster }),
+        ...(memberList === undefined ? {} : { memberList }),
         ...(token === undefined ? {} : { token }),
       };
     } catch (error) {
-      const isLoginRefused =
+      const isLoginRejected =
         error instanceof MemberError && (error.text === wrongLogin || needsToken(error.text));
-      const needsVoter = error instanceof MemberError && error.isRefusedByLearner;
-      const hints = { ...(isLoginRefused && { isLoginRefused }), ...(needsVoter && { needsVoter }) };
-      return { probe: { isAnswered: false, error: reasonOf(error), ...hints } };
+      const needsVoter = error instanceof MemberError && error.isRejectedByLearner;
+      const hints = { ...(isLoginRejected && { isLoginRejected }), ...(needsVoter && { needsVoter }) };
+      return { probe: { hasResponded: false, error: reasonOf(error), ...hints } };
     }
   }
 
@@ -144,9 +146,9 @@ export class GrpcMembers implements Members {
    * Returns the member list, or undefined when the member cannot give it. The request is linearizable, so an answer
    * also proves that this member has a quorum.
    */
-  async #roster(at: Endpoint, errors: readonly string[]): Promise<Roster | undefined> {
+  async #memberList(at: Endpoint, errors: readonly string[]): Promise<MemberList | undefined> {
     try {
-      const list = await this.#call(at, methods.list, { linearizable: true }, askTimeoutMs);
+      const list = await this.#call(at, methods.list, { linearizable: true }, probeTimeoutMs);
       return {
         clusterId: hex(list.header?.clusterId ?? 0n),
         members: list.members.map((member) => ({
@@ -193,10 +195,10 @@ export class GrpcMembers implements Members {
     const { error } = outcome;
     // Either an operator that is gone began this defragmentation, or the member went away meanwhile. It is asked again
     // in the next pass.
-    const isToCome =
+    const shouldRetry =
       error instanceof MemberError &&
       (error.text.includes("another defragmentation") || error.code === codes.unavailable);
-    if (isToCome) return { isOver: false };
+    if (shouldRetry) return { isOver: false };
     return { isOver: true, problem: reasonOf(error) };
   }
 
@@ -208,14 +210,16 @@ export class GrpcMembers implements Members {
   }
 
   hashAll(key: string, members: ReadonlyMap<string, Endpoint>): ReturnType<Members["hashAll"]> {
-    const ask = async (member: string, revision: number) => {
+    const requestHash = async (member: string, revision: number) => {
       const at = must(members.get(member), "only the given members are asked");
       const found = await this.#call(at, methods.hashKv, { revision: BigInt(revision) }, wholeStoreTimeoutMs);
       // etcd 3.5 has no hashRevision.
       const hashed = found.hashRevision || (found.header?.revision ?? 0n);
       return { revision: Number(hashed), compactRevision: Number(found.compactRevision), hash: found.hash };
     };
-    return this.#comparisons.of(key, () => hashAll([...members.keys()], ask, () => sleep(hashPauseMs)));
+    return this.#comparisons.of(key, () =>
+      hashAll([...members.keys()], requestHash, () => sleep(hashPauseMs)),
+    );
   }
 
   async fenceWrites(at: Endpoint, ttlSeconds: number): Promise<number> {
@@ -236,8 +240,8 @@ export class GrpcMembers implements Members {
 
   async readAuth(at: Endpoint): Promise<AuthState> {
     const state = await this.#auth.read(at);
-    const signedInAs = state.isEnabled ? this.#connection(at).session.user : undefined;
-    return { ...state, ...(signedInAs === undefined ? {} : { signedInAs }) };
+    const authenticatedAs = state.isEnabled ? this.#connection(at).session.user : undefined;
+    return { ...state, ...(authenticatedAs === undefined ? {} : { authenticatedAs }) };
   }
 
   async changeAuth(at: Endpoint, change: AuthChange, password?: string): Promise<void> {
@@ -267,7 +271,7 @@ export class GrpcMembers implements Members {
       channel.unary(method, message, { headers: { ...headers, ...operatorHeaders }, timeoutMs });
     const authenticate = (login: Login) =>
       this.#connection(at.loginAt ?? at).channel.unary(methods.authenticate, login, {
-        timeoutMs: askTimeoutMs,
+        timeoutMs: probeTimeoutMs,
       });
     return session.call(send, authenticate).catch((error: unknown) => {
       if (!(error instanceof RequestError)) throw error;
@@ -333,7 +337,7 @@ function hex(id: bigint): string {
  */
 export function reasonOf(error: unknown): string {
   if (!(error instanceof MemberError)) return error instanceof Error ? error.message : String(error);
-  if (error.code === codes.deadlineExceeded) return `no response within ${askTimeoutMs / 1000} s`;
+  if (error.code === codes.deadlineExceeded) return `no response within ${probeTimeoutMs / 1000} s`;
   if (error.code === codes.unavailable) return "it is unreachable";
   return error.text;
 }
@@ -342,7 +346,7 @@ export function reasonOf(error: unknown): string {
  * Returns the alarms in the errors of a Status answer, which are texts such as "memberID:123 alarm:NOSPACE ". Member 0,
  * which stands for nobody, is left out of them.
  */
-export function alarmsOf(errors: readonly string[]): Roster["alarms"] {
+export function alarmsOf(errors: readonly string[]): MemberList["alarms"] {
   return errors.flatMap((text) => {
     const [, memberId = "0", alarm] = /^(?:memberID:(\d+)\s+)?alarm:(\w+)/.exec(text) ?? [];
     return alarm === undefined ? [] : [{ memberId: hex(BigInt(memberId)), alarm }];

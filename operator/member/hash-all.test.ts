@@ -19,9 +19,9 @@ async function compare(
   stores: Record<string, { revision: number; compactRevision: number }>,
   onPause: () => void = () => {},
 ) {
-  const ask = (name: string, revision: number) =>
+  const requestHash = (name: string, revision: number) =>
     stores[name] === undefined ? rejected("rpc not supported for learner") : hashOf(stores[name], revision);
-  return Object.fromEntries(await hashAll(["a", "b", "learner"], ask, async () => onPause()));
+  return Object.fromEntries(await hashAll(["a", "b", "learner"], requestHash, async () => onPause()));
 }
 
 test("a member that is behind is hashed at the newest revision once it has it", async () => {

@@ -9,7 +9,7 @@ export interface KvHash {
 }
 
 /** Asks a member for its hash at a revision, or at its newest for 0. */
-type Ask = (member: string, revision: number) => Promise<KvHash>;
+type RequestHash = (member: string, revision: number) => Promise<KvHash>;
 
 const roundsMax = 3;
 /** So many pauses are granted to a member that has not applied the revision yet. */
@@ -18,11 +18,11 @@ const pausesMax = 20;
 /** Starts again if a compaction has come between the requests, because a hash depends on the compacted revision. */
 export async function hashAll(
   members: readonly string[],
-  ask: Ask,
+  requestHash: RequestHash,
   pause: () => Promise<void>,
 ): Promise<ReadonlyMap<string, HashResult>> {
   const attempt = (member: string, revision: number) =>
-    ask(member, revision).catch((error: unknown) => {
+    requestHash(member, revision).catch((error: unknown) => {
       if (!(error instanceof MemberError)) throw error;
       return error;
     });
@@ -42,7 +42,7 @@ export async function hashAll(
         return [member, one] as const;
       }),
     );
-    const served = found.filter(([, one]) => !(one instanceof MemberError && one.isRefusedByLearner));
+    const served = found.filter(([, one]) => !(one instanceof MemberError && one.isRejectedByLearner));
     const compactions = new Set(
       served.map(([, one]) => (one instanceof MemberError ? -1 : Math.max(0, one.compactRevision))),
     );

@@ -1,7 +1,7 @@
 // Reads from a member's metrics how much history its store holds. etcd's Status does not tell the compacted revision.
 import type { Clock } from "../lib/clock.ts";
 import type { History } from "../model/observation.ts";
-import { fetchPage, figureOf } from "./metrics-page.ts";
+import { fetchPage, metricValueOf } from "./metrics-page.ts";
 
 const freshMs = 60_000;
 
@@ -26,7 +26,7 @@ export class HistoryCache {
 
 function historyOf(metrics: string): History | undefined {
   const [revision, compacted, keyCount] = ["current_revision", "compact_revision", "keys_total"].map((name) =>
-    figureOf(metrics, `etcd_debugging_mvcc_${name}`),
+    metricValueOf(metrics, `etcd_debugging_mvcc_${name}`),
   );
   if (revision === undefined || compacted === undefined || keyCount === undefined) return undefined;
   return { revision, compactRevision: Math.max(0, compacted), keyCount };

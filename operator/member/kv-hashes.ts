@@ -3,12 +3,12 @@ import { LongCalls } from "./long-calls.ts";
 
 const waitMs = 5_000;
 const freshMs = 60_000;
-const answersMax = 1_000;
+const resultsMax = 1_000;
 
 export class KvHashes<T = string> {
   readonly #nowMs: () => number;
   readonly #calls: LongCalls;
-  readonly #answers = new Map<string, { readonly atMs: number; readonly hash: T | undefined }>();
+  readonly #results = new Map<string, { readonly atMs: number; readonly hash: T | undefined }>();
 
   constructor(nowMs: () => number = () => performance.now(), callWaitMs: number = waitMs) {
     this.#nowMs = nowMs;
@@ -16,16 +16,16 @@ export class KvHashes<T = string> {
   }
 
   /** Resolves to undefined while the member has not answered, or when it cannot. */
-  async of(member: string, ask: () => Promise<T>): Promise<T | undefined> {
-    const known = this.#answers.get(member);
+  async of(member: string, requestHash: () => Promise<T>): Promise<T | undefined> {
+    const known = this.#results.get(member);
     if (known !== undefined && this.#nowMs() - known.atMs < freshMs) return known.hash;
-    this.#answers.delete(member);
+    this.#results.delete(member);
     await this.#calls.joinOrStart(member, async () => {
-      const hash = await ask().catch(() => undefined);
-      this.#answers.set(member, { atMs: this.#nowMs(), hash });
-      const [oldest] = this.#answers.keys();
-      if (this.#answers.size > answersMax && oldest !== undefined) this.#answers.delete(oldest);
+      const hash = await requestHash().catch(() => undefined);
+      this.#results.set(member, { atMs: this.#nowMs(), hash });
+      const [oldest] = this.#results.keys();
+      if (this.#results.size > resultsMax && oldest !== undefined) this.#results.delete(oldest);
     });
-    return this.#answers.get(member)?.hash;
+    return this.#results.get(member)?.hash;
   }
 }

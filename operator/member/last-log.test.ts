@@ -2,11 +2,12 @@ import assert from "node:assert/strict";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { test } from "node:test";
-import { askLastLog } from "./last-log.ts";
+import { readLastLog } from "./last-log.ts";
 
 test("the end of a member's log stands among its metrics", async (t) => {
   const pages: Readonly<Record<string, string>> = {
-    told: "# TYPE etcdlike_raft_last_log_term gauge\netcdlike_raft_last_log_term 3\netcdlike_raft_last_log_index 1200345\n",
+    complete:
+      "# TYPE etcdlike_raft_last_log_term gauge\netcdlike_raft_last_log_term 3\netcdlike_raft_last_log_index 1200345\n",
     "an older release": "etcd_server_proposals_committed_total 7\n",
     "half of it": "etcdlike_raft_last_log_index 7\n",
     "no number": "etcdlike_raft_last_log_term NaN\netcdlike_raft_last_log_index 7\n",
@@ -17,10 +18,10 @@ test("the end of a member's log stands among its metrics", async (t) => {
   await new Promise((resolve) => server.once("listening", resolve));
   t.after(() => void server.close());
   const address = `127.0.0.1:${(server.address() as AddressInfo).port}`;
-  const answers: Record<string, unknown> = {};
-  for (page of Object.keys(pages)) answers[page] = await askLastLog(address);
-  assert.deepEqual(answers, {
-    told: { lastLog: { term: 3, index: 1_200_345 } },
+  const results: Record<string, unknown> = {};
+  for (page of Object.keys(pages)) results[page] = await readLastLog(address);
+  assert.deepEqual(results, {
+    complete: { lastLog: { term: 3, index: 1_200_345 } },
     "an older release": {},
     "half of it": { isLastLogUnknown: true },
     "no number": { isLastLogUnknown: true },
@@ -28,5 +29,5 @@ test("the end of a member's log stands among its metrics", async (t) => {
   });
   server.close();
   server.closeAllConnections();
-  assert.deepEqual(await askLastLog(address), { isLastLogUnknown: true }, "nobody listens any more");
+  assert.deepEqual(await readLastLog(address), { isLastLogUnknown: true }, "nobody listens any more");
 });

@@ -15,7 +15,7 @@ function controlled(): { call: () => Promise<void>; started: () => number; end: 
   return { call, started: () => count, end: (error) => finish(error) };
 }
 
-const muchMs = 60_000;
+const longWaitMs = 60_000;
 
 test("a call that takes long is joined, not begun again, and its end is told", async () => {
   const calls = new LongCalls(1);
@@ -29,7 +29,7 @@ test("a call that takes long is joined, not begun again, and its end is told", a
 });
 
 test("an end is told once: the next call of the key is a new one", async () => {
-  const calls = new LongCalls(muchMs);
+  const calls = new LongCalls(longWaitMs);
   let count = 0;
   const call = async () => {
     count++;

@@ -18,10 +18,10 @@ export class LongCalls {
   async joinOrStart(key: string, call: () => Promise<void>): Promise<LongCall> {
     const running = this.#running.get(key) ?? this.#start(key, call);
     let timer: NodeJS.Timeout | undefined;
-    const patience = new Promise<LongCall>((resolve) => {
+    const timeout = new Promise<LongCall>((resolve) => {
       timer = setTimeout(() => resolve({ isOver: false }), this.#waitMs);
     });
-    const outcome = await Promise.race([running, patience]);
+    const outcome = await Promise.race([running, timeout]);
     clearTimeout(timer);
     // The end of a call is reported once. The next call with this key is a new one.
     if (outcome.isOver && this.#running.get(key) === running) this.#running.delete(key);

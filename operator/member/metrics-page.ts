@@ -23,7 +23,7 @@ export async function fetchPage(address: string, path: string): Promise<string |
 }
 
 /** Returns the value of a metric without labels; undefined unless it is a whole number. */
-export function figureOf(metrics: string, name: string): number | undefined {
+export function metricValueOf(metrics: string, name: string): number | undefined {
   const digits = new RegExp(`^${name} (-?[0-9]+)$`, "m").exec(metrics)?.[1];
   const value = Number(digits);
   return Number.isSafeInteger(value) ? value : undefined;

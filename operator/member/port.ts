@@ -1,11 +1,11 @@
 // The port to the members: the part of etcd's API that the operator uses. The adapter is grpc-members.ts.
 import type { AuthChange, AuthState } from "../model/accounts.ts";
-import type { HashResult, Login, MemberAccess, Probe, Roster } from "../model/observation.ts";
+import type { HashResult, Login, MemberAccess, MemberList, Probe } from "../model/observation.ts";
 
 /** A member's report about itself. The member list is there only if the member has a quorum. */
-export interface Answer {
+export interface ProbeResult {
   readonly probe: Probe;
-  readonly roster?: Roster;
+  readonly memberList?: MemberList;
   /** The auth token that the operator got from the member, if it needed one. */
   readonly token?: string;
 }
@@ -38,7 +38,7 @@ export type Defragmentation =
 
 export interface Members {
   /** Asks one member about itself. When the member does not answer, this resolves, too, and the probe says so. */
-  ask(at: Endpoint): Promise<Answer>;
+  probeMember(at: Endpoint): Promise<ProbeResult>;
   addLearner(at: Endpoint, peerUrl: string): Promise<void>;
   promote(at: Endpoint, id: string): Promise<void>;
   remove(at: Endpoint, id: string): Promise<void>;
@@ -83,7 +83,7 @@ export class MemberError extends Error {
   }
 
   /** True when the member is a learner, which serves hardly any request. */
-  get isRefusedByLearner(): boolean {
+  get isRejectedByLearner(): boolean {
     return this.text.includes("rpc not supported for learner");
   }
 

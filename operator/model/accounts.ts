@@ -15,7 +15,7 @@ export interface Permission {
 export interface AuthState {
   readonly isEnabled: boolean;
   /** The user that told them, if it had to sign in. */
-  readonly signedInAs?: string;
+  readonly authenticatedAs?: string;
   /** The roles of every user. */
   readonly users: ReadonlyMap<string, readonly string[]>;
   readonly roles: ReadonlyMap<string, readonly Permission[]>;
@@ -48,19 +48,19 @@ export interface PasswordFact {
 }
 
 /** The place of a user's password. */
-export interface PasswordPlace {
+export interface PasswordRef {
   readonly user: string;
   readonly secret: string;
   /** The key of root's password, in a Secret that has no user name. */
   readonly passwordKey?: string;
   /** The operator makes it when it is missing. */
-  readonly isMade: boolean;
+  readonly isGenerated: boolean;
   /** The EtcdLikeUser that it goes with; it goes with the cluster without one. */
   readonly owner?: User;
 }
 
 /** Under which its password is kept: several users may name one Secret, which then is for one of them at most. */
-export function passwordKeyOf({ user, secret }: Pick<PasswordPlace, "user" | "secret">): string {
+export function passwordKeyOf({ user, secret }: Pick<PasswordRef, "user" | "secret">): string {
   return `${user}@${secret}`;
 }
 
@@ -76,13 +76,13 @@ export function credentialsRefOf(cluster: Cluster): ReturnType<typeof namedCrede
   return usesCopy(cluster, "root") ? { name: copyNameOf(cluster, "root") } : namedCredentialsOf(cluster);
 }
 
-export function rootPlaceOf(cluster: Cluster): PasswordPlace {
+export function rootPasswordRefOf(cluster: Cluster): PasswordRef {
   const { name: given, passwordKey } = credentialsRefOf(cluster) ?? {};
   return {
     user: rootUser,
     secret: given ?? rootSecretNameOf(cluster),
     ...(passwordKey === undefined ? {} : { passwordKey }),
-    isMade: given === undefined,
+    isGenerated: given === undefined,
   };
 }
 
@@ -93,12 +93,16 @@ export function rootSecretNameOf({ metadata }: Pick<Cluster, "metadata">): strin
 
 /** Names of Secrets that hold the password of no declared user, even while they are not there yet. */
 export function ownSecretNamesOf(cluster: Cluster): readonly string[] {
-  return [rootSecretNameOf(cluster), rootPlaceOf(cluster).secret, operatorPlaceOf(cluster).secret];
+  return [
+    rootSecretNameOf(cluster),
+    rootPasswordRefOf(cluster).secret,
+    operatorPasswordRefOf(cluster).secret,
+  ];
 }
 
 /** Its password is the operator's alone, so a change or a loss of root's locks nobody out. */
-export function operatorPlaceOf({ metadata }: Cluster): PasswordPlace {
-  return { user: operatorUser, secret: `${metadata.name}-operator-login`, isMade: true };
+export function operatorPasswordRefOf({ metadata }: Cluster): PasswordRef {
+  return { user: operatorUser, secret: `${metadata.name}-operator-login`, isGenerated: true };
 }
 
 export function userNameOf({ metadata, spec }: Pick<User, "metadata" | "spec">): string {
@@ -106,27 +110,27 @@ export function userNameOf({ metadata, spec }: Pick<User, "metadata" | "spec">):
 }
 
 /** Undefined for a user without a password. */
-export function placeOf(user: User): PasswordPlace | undefined {
+export function passwordRefOf(user: User): PasswordRef | undefined {
   if (user.spec.authentication === "Certificate") return undefined;
   const given = user.spec.passwordSecretRef?.name;
   return {
     user: userNameOf(user),
     secret: given ?? `${user.metadata.name}-login`,
-    isMade: given === undefined,
+    isGenerated: given === undefined,
     owner: user,
   };
 }
 
 /** Whether the operator has made a user for itself, or is about to. */
 export function hasOperatorUser({ spec, status }: Cluster): boolean {
-  const isMade = status?.accounts?.users.some(({ name }) => name === operatorUser) === true;
-  return isMade || spec.auth?.enabled === true;
+  const isGenerated = status?.accounts?.users.some(({ name }) => name === operatorUser) === true;
+  return isGenerated || spec.auth?.enabled === true;
 }
 
 /** Returns the place of the password of the user that the operator's Jobs sign in as. */
-export function loginPlaceOf(cluster: Cluster): PasswordPlace | undefined {
-  if (hasOperatorUser(cluster)) return operatorPlaceOf(cluster);
-  return credentialsRefOf(cluster) === undefined ? undefined : rootPlaceOf(cluster);
+export function loginRefOf(cluster: Cluster): PasswordRef | undefined {
+  if (hasOperatorUser(cluster)) return operatorPasswordRefOf(cluster);
+  return credentialsRefOf(cluster) === undefined ? undefined : rootPasswordRefOf(cluster);
 }
 
 /** Returns the users that the operator has created in the cluster's current data for these very objects. */

@@ -13,13 +13,13 @@ export const bindingKeys = [
 /** The entries of a Secret, as text. */
 export type Entries = Readonly<Record<string, string>>;
 
-export interface BindingPlace {
+export interface BindingRef {
   readonly namespace: string;
   readonly name: string;
 }
 
 /** A binding Secret that exists. It holds passwords and keys. */
-export interface BindingFact extends BindingPlace {
+export interface BindingFact extends BindingRef {
   readonly uid: string;
   readonly entries: Entries;
 }

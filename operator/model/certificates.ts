@@ -12,7 +12,7 @@ export interface SecretFact {
   readonly trusted: readonly string[];
   /** Fingerprint of the one of `trusted` that signed tls.crt. */
   readonly signer?: string;
-  readonly notes: SecretNotes;
+  readonly annotationSet: SecretAnnotations;
 }
 
 export interface CertificateFact {
@@ -22,7 +22,7 @@ export interface CertificateFact {
 }
 
 /** The notes that the operator keeps on a Secret of its own. */
-export interface SecretNotes {
+export interface SecretAnnotations {
   /** The note about the names in the certificate, as `noteOf` makes it. */
   readonly hosts?: string;
   /** The note about the request for a rotation that was in force. */
@@ -30,7 +30,7 @@ export interface SecretNotes {
   /** When its contents changed last, wall clock. */
   readonly writtenAtMs?: number;
   /** Only a certificate authority has a phase. */
-  readonly phase?: AuthorityPhase;
+  readonly phase?: CaPhase;
 }
 
 /**
@@ -38,20 +38,20 @@ export interface SecretNotes {
  * one is made known. Retiring: the new one signs, and the old one is still trusted. Each step follows only when
  * everybody had time for the one before, so at every moment any two members trust each other.
  */
-export type AuthorityPhase = "Steady" | "Introducing" | "Retiring";
+export type CaPhase = "Steady" | "Introducing" | "Retiring";
 
-export const authorityPhases: readonly AuthorityPhase[] = ["Steady", "Introducing", "Retiring"];
+export const caPhases: readonly CaPhase[] = ["Steady", "Introducing", "Retiring"];
 
 /** Returns the note that changes when a certificate is to get other names. Only a user's common name can change. */
-export function namesNoteOf(leaf: {
+export function namesHashOf(leaf: {
   readonly hosts: readonly string[];
   readonly commonName: string;
   readonly user?: string;
 }): string {
-  return noteOf(leaf.user === undefined ? leaf.hosts.join() : leaf.commonName);
+  return shortHashOf(leaf.user === undefined ? leaf.hosts.join() : leaf.commonName);
 }
 
 /** Short, and different for different texts. */
-export function noteOf(text: string): string {
+export function shortHashOf(text: string): string {
   return fnv1a(text).toString(16).padStart(8, "0") + fnv1a(`${text}\n`).toString(16).padStart(8, "0");
 }

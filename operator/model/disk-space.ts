@@ -4,26 +4,26 @@
 
 const mebibyte = 2 ** 20;
 /** etcd's default quota, which clusters have whose spec and status name none. */
-export const plainQuotaBytes = 2 * 2 ** 30;
+export const etcdDefaultQuotaBytes = 2 * 2 ** 30;
 /** The room for a member's log: entries for others to catch up, its segments and what comes before the next snapshot. */
-const logBytesMax = 256 * mebibyte;
+const walBytesMax = 256 * mebibyte;
 /** File systems and Kubernetes' own limits take their part. */
 const usableShare = 0.9;
 
-function logBytesOf(volumeBytes: number): number {
-  return Math.min(logBytesMax, Math.floor(volumeBytes / 4));
+function walBytesOf(volumeBytes: number): number {
+  return Math.min(walBytesMax, Math.floor(volumeBytes / 4));
 }
 
 /** The quota of members whose cluster declares none. */
 export function quotaBytesFor(volumeBytes: number): number {
-  const capacityBytes = volumeBytes * usableShare - logBytesOf(volumeBytes);
+  const capacityBytes = volumeBytes * usableShare - walBytesOf(volumeBytes);
   const quotaBytes = Math.floor(capacityBytes / 2 / mebibyte) * mebibyte;
   return Math.max(mebibyte, quotaBytes);
 }
 
 /** A store of this size and the log just fit. */
 export function quotaBytesMaxOf(volumeBytes: number): number {
-  return Math.floor(volumeBytes) - logBytesOf(volumeBytes);
+  return Math.floor(volumeBytes) - walBytesOf(volumeBytes);
 }
 
 export type Fit = "Fits" | "NoRoomForCopy" | "TooLarge";

@@ -7,7 +7,7 @@ import { endpointPattern, type MigrationSpec } from "../api/migration-spec.ts";
 import { type Migration, sourceUrlMax } from "../api/migration-status.ts";
 import { hostOf, memberOfPeerUrl, peerUrlOf } from "./names.ts";
 import type { Cluster } from "./objects.ts";
-import type { Roster, RosterEntry } from "./observation.ts";
+import type { MemberList, MemberListEntry } from "./observation.ts";
 
 /** The port of the second peer listener. */
 export const migrationPort = 2382;
@@ -41,12 +41,12 @@ export function isJoined(cluster: Cluster): boolean {
 
 /** Whether the cluster is being deleted, and has to leave the source first. With --cascade=orphan its members go on. */
 export function holdsDeletion(cluster: Cluster): boolean {
-  const { deletionTimestamp, finalizers = [], annotations: notes } = cluster.metadata;
+  const { deletionTimestamp, finalizers = [], annotations: annotationSet } = cluster.metadata;
   const isHeld = finalizers.includes(migrationFinalizer) && !finalizers.includes("orphan");
   return (
     deletionTimestamp !== undefined &&
     isHeld &&
-    notes?.[annotations.forceDelete] !== "true" &&
+    annotationSet?.[annotations.forceDelete] !== "true" &&
     isJoined(cluster)
   );
 }
@@ -72,9 +72,12 @@ export function joinUrlOf(cluster: Cluster, member: string): string {
 }
 
 /** Returns the entries of the member list that the operator did not add, while there is a migration. */
-export function sourceEntriesOf(cluster: Cluster, roster: Roster | undefined): readonly RosterEntry[] {
+export function sourceEntriesOf(
+  cluster: Cluster,
+  memberList: MemberList | undefined,
+): readonly MemberListEntry[] {
   if (migrationOf(cluster) === undefined) return [];
-  return (roster?.members ?? []).filter(({ peerUrl }) => memberOfPeerUrl(cluster, peerUrl) === undefined);
+  return (memberList?.members ?? []).filter(({ peerUrl }) => memberOfPeerUrl(cluster, peerUrl) === undefined);
 }
 
 /** Whether a URL that the source advertises has the form SCHEME://HOST:PORT, and so is fit for flags and the status. */

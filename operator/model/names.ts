@@ -3,7 +3,7 @@
 import type { Alias } from "../api/services-spec.ts";
 import { fnv1a } from "../lib/fnv1a.ts";
 import type { Cluster } from "./objects.ts";
-import type { RosterEntry } from "./observation.ts";
+import type { MemberListEntry } from "./observation.ts";
 
 export const clientPort = 2379;
 export const peerPort = 2380;
@@ -95,18 +95,18 @@ export function isMemberName({ metadata }: Cluster, name: string): boolean {
 }
 
 /** Returns the name by which the operator knows an entry of the member list that it did not add. */
-export function unnamedOf(id: string): string {
+export function externalMemberNameOf(id: string): string {
   return `id-${id}`;
 }
 
 /** NAME=URL pairs of all members, by name; an entry that has not started is known by its peer URL. */
-export function initialClusterOf(cluster: Cluster, entries: readonly RosterEntry[]): string {
+export function initialClusterOf(cluster: Cluster, entries: readonly MemberListEntry[]): string {
   return entries
     .flatMap(({ id, name, peerUrl, peerUrls = [peerUrl] }) => {
       // The names of other members need not be unique.
       const known =
         memberOfPeerUrl(cluster, peerUrl) === undefined
-          ? unnamedOf(id)
+          ? externalMemberNameOf(id)
           : name || memberOfPeerUrl(cluster, peerUrl);
       return peerUrls.map((url) => `${known}=${url}`);
     })

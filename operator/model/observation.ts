@@ -3,7 +3,7 @@
 import type { ArchiveStatus } from "../api/backup-spec.ts";
 import type { ProblemReason } from "../api/reasons.ts";
 import type { OwnerReference } from "../kube/objects.ts";
-import type { Refusal } from "../kube/refusal.ts";
+import type { Rejection } from "../kube/rejection.ts";
 import type * as k8s from "../lib/manifests.ts";
 import type { AuthState, PasswordFact } from "./accounts.ts";
 import type { Bindings } from "./bindings.ts";
@@ -24,7 +24,7 @@ export interface Observation {
   /** Members of this very cluster object, by its uid. */
   readonly members: readonly Member[];
   /** Names of its members that have been put away, and whose objects others hold back. */
-  readonly heldNames: readonly string[];
+  readonly finalizedMemberNames: readonly string[];
   /** Members that carry the cluster's name and belong to an earlier object of that name. */
   readonly foreignMembers: readonly string[];
   /** Objects of a cluster of this name whose owner was taken off them, and which are this cluster's from now on. */
@@ -42,7 +42,7 @@ export interface Observation {
   /** By member name; a member without an address is not there. */
   readonly probes: Readonly<Record<string, Probe>>;
   /** As a member with a quorum behind it tells; undefined without quorum. */
-  readonly roster: Roster | undefined;
+  readonly memberList: MemberList | undefined;
   /** Services, disruption budgets and network policies that have the names of this cluster's, by kind and name. */
   readonly objects: Readonly<Record<string, ObjectFact>>;
   /** Secrets with certificates: those made for this cluster, and those that its spec names. */
@@ -79,7 +79,7 @@ export interface Observation {
   /** Why the snapshot that the first member begins with is out of reach. */
   readonly brokenReference?: BrokenReference;
   /** The actions that were refused and have not been done since, oldest first. */
-  readonly refusals?: readonly RefusedAction[];
+  readonly rejections?: readonly RejectedAction[];
 }
 
 export type HashResult = { readonly hash: string } | { readonly hash?: undefined; readonly error: string };
@@ -92,7 +92,7 @@ export interface Orphan {
   readonly owner?: OwnerReference;
 }
 
-export interface RefusedAction extends Refusal {
+export interface RejectedAction extends Rejection {
   /** As `subjectOf` calls it. */
   readonly action: string;
 }
@@ -228,10 +228,10 @@ export interface VolumeFact {
     readonly isFileSystemPending: boolean;
   };
   /** The API server did not take this size; wall clock. */
-  readonly resizeRefusal?: ResizeRefusal;
+  readonly resizeRejection?: ResizeRejection;
 }
 
-export interface ResizeRefusal {
+export interface ResizeRejection {
   readonly size: string;
   readonly atMs: number;
   readonly message: string;
@@ -239,7 +239,7 @@ export interface ResizeRefusal {
 
 export type Probe =
   | {
-      readonly isAnswered: true;
+      readonly hasResponded: true;
       readonly clusterId: string;
       readonly memberId: string;
       /** "0" without a leader. */
@@ -266,10 +266,10 @@ export type Probe =
       readonly history?: History;
     }
   | {
-      readonly isAnswered: false;
+      readonly hasResponded: false;
       readonly error: string;
       /** It serves those who sign in, and accepts no login of the operator. */
-      readonly isLoginRefused?: boolean;
+      readonly isLoginRejected?: boolean;
       /** It is a learner, which needs a token and issues none: ask it again with `Endpoint.loginAt`. */
       readonly needsVoter?: true;
     };
@@ -288,13 +288,13 @@ export interface LogPosition {
   readonly index: number;
 }
 
-export interface Roster {
+export interface MemberList {
   readonly clusterId: string;
-  readonly members: readonly RosterEntry[];
+  readonly members: readonly MemberListEntry[];
   readonly alarms: readonly { readonly memberId: string; readonly alarm: string }[];
 }
 
-export interface RosterEntry {
+export interface MemberListEntry {
   readonly id: string;
   /** Empty until the member has started. */
   readonly name: string;
@@ -309,7 +309,7 @@ export interface RosterEntry {
 /** The source of a migration. */
 export interface SourceFact {
   /** As a member of the source tells it; undefined when none does. */
-  readonly roster: Roster | undefined;
+  readonly memberList: MemberList | undefined;
   /** Why there is no member list. */
   readonly problem?: string;
   /** The URL at which each member responded, by the key of its probe. */

@@ -3,7 +3,7 @@
 import { annotations } from "../api/group.ts";
 import type { SnapshotStatus } from "../api/snapshot.ts";
 import { canonical } from "../lib/canonical.ts";
-import { noteOf } from "./certificates.ts";
+import { shortHashOf } from "./certificates.ts";
 import type { Restore, Snapshot } from "./snapshot-objects.ts";
 
 interface Origin {
@@ -27,13 +27,13 @@ export function restoreIdOf({ metadata, spec }: Pick<Restore, "metadata" | "spec
     timeline = 0,
   } = spec;
   const from = snapshotRef ?? source ?? latest ?? survivor ?? { archive, toTime, toRevision, timeline };
-  return noteOf(`${metadata.name} ${canonical(from)}`);
+  return shortHashOf(`${metadata.name} ${canonical(from)}`);
 }
 
 function snapshotIdOf({ metadata, spec }: Snapshot): string {
   const { s3, pvc } = spec.destination;
-  const place = [s3?.bucket, s3?.prefix, pvc?.claimName, pvc?.subPath];
-  return noteOf([metadata.name, spec.clusterRef.name, ...place].join(" "));
+  const location = [s3?.bucket, s3?.prefix, pvc?.claimName, pvc?.subPath];
+  return shortHashOf([metadata.name, spec.clusterRef.name, ...location].join(" "));
 }
 
 function originOf({ metadata }: Snapshot | Restore, id: string): Origin | undefined {

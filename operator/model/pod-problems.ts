@@ -32,8 +32,10 @@ export function problemOfContainer(container: ContainerStatus | undefined): Prob
   const { reason, message = "" } = waiting ?? {};
   if (pullReasons.includes(reason)) {
     // The kubelet puts its own pauses before the registry's words.
-    const words = message.replace(/^Back-off pulling image "[^"]*"(: ErrImagePull: )?/, "").slice(0, 512);
-    const why = words === "" ? "" : `: ${words}`;
+    const registryError = message
+      .replace(/^Back-off pulling image "[^"]*"(: ErrImagePull: )?/, "")
+      .slice(0, 512);
+    const why = registryError === "" ? "" : `: ${registryError}`;
     return { reason: "ImagePullBackOff", message: `its image ${container?.image} cannot be pulled${why}` };
   }
   const configReason = configReasons.find((one) => one === reason);

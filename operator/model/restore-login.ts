@@ -1,6 +1,6 @@
 // After a restore, the operator has to authenticate against the users of the backup. It can rely on that if the restore
 // sets root's password, if the trial restore has checked the login, or, failing both, if the members accept the login now.
-import { loginPlaceOf } from "./accounts.ts";
+import { loginRefOf } from "./accounts.ts";
 import type { Cluster } from "./objects.ts";
 import { isAtLeast020, isAtLeast030 } from "./releases.ts";
 import type { Restore } from "./snapshot-objects.ts";
@@ -11,7 +11,7 @@ export function resetsRootPassword({ spec }: Cluster): boolean {
 
 /** Whether the trial restore checks the login. It cannot check a client certificate that stands in for a password. */
 export function needsLoginCheck(cluster: Cluster): boolean {
-  const mayUseCertificate = cluster.spec.tls.client.mode === "Mutual" && loginPlaceOf(cluster) === undefined;
+  const mayUseCertificate = cluster.spec.tls.client.mode === "Mutual" && loginRefOf(cluster) === undefined;
   return isAtLeast030(cluster.spec.version) && !resetsRootPassword(cluster) && !mayUseCertificate;
 }
 

@@ -5,11 +5,11 @@ import { isCopiedRestore, restoreIdOf } from "./origin.ts";
 import type { Restore } from "./snapshot-objects.ts";
 
 /** Whether the restore is an object that came back, from a backup or from Git. Such a restore never runs. */
-export function isRepetition(restore: Restore, { status }: Pick<Cluster, "status">): boolean {
+export function isRecreated(restore: Restore, { status }: Pick<Cluster, "status">): boolean {
   return isCopiedRestore(restore) || status?.restored?.includes(restoreIdOf(restore)) === true;
 }
 
-export function isOvertaken(
+export function isSuperseded(
   { metadata }: Pick<Restore, "metadata">,
   { status }: Pick<Cluster, "status">,
 ): boolean {

@@ -16,7 +16,7 @@ export function revisionCeilingOf({ cluster, probes, restores }: Observation): n
   const isUnrecorded = status.revisionCeiling === undefined && status.clusterId !== undefined;
   const restoreCount = (status.restored?.length ?? 0) + (spec.bootstrap?.restoreFrom === undefined ? 0 : 1);
   const known = [
-    ...Object.values(probes).map((probe) => (probe.isAnswered ? probe.revision : 0)),
+    ...Object.values(probes).map((probe) => (probe.hasResponded ? probe.revision : 0)),
     ...restores.flatMap(
       ({ spec: { bumpRevision }, status: { phase, revision = 0, highestRevision } = {} }) => [
         highestRevision,

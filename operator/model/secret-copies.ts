@@ -25,7 +25,7 @@ export function usesCopy(cluster: Cluster, purpose: CopyPurpose): boolean {
 }
 
 /** Returns the Secret and the key from which members get the JWT key; undefined without spec.auth.jwt. */
-export function jwtPlaceOf(
+export function jwtKeyRefOf(
   cluster: Cluster,
 ): { readonly secretName: string; readonly key: string } | undefined {
   const named = cluster.spec.auth?.jwt;

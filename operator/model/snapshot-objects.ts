@@ -49,7 +49,7 @@ export interface JobFact {
   /** Why it failed, as Kubernetes says. */
   readonly message: string;
   /** Its agent has ended, and a container that somebody else put beside it keeps the Job from ending. */
-  readonly isHeldUp?: boolean;
+  readonly isBlockedBySidecar?: boolean;
   /** Whether a Pod of it is still there and has not ended. */
   readonly isRunning: boolean;
   /** The reason why its Pod does not run, or is not created. */
@@ -66,7 +66,7 @@ export interface ArchiverFact {
   readonly hash: string | undefined;
   readonly hasOneReplica: boolean;
   /** The ID of the cluster that the archiver may adopt. */
-  readonly consent: string | undefined;
+  readonly adoptableClusterId: string | undefined;
   /** Why the API server rejects its Pod. */
   readonly problem: string | undefined;
 }
@@ -90,11 +90,11 @@ export interface ArchiverPod {
  * Whether a Job of this object can be deleted once its result is in the status. The Pod of a finished Job keeps its volumes
  * from being deleted. A Job that failed stays for a while, for its log.
  */
-export function isSpent(job: JobFact, { metadata }: Snapshot | Restore): boolean {
+export function isDisposable(job: JobFact, { metadata }: Snapshot | Restore): boolean {
   return (
     job.ownerUid === metadata.uid &&
     !job.isTerminating &&
-    (job.outcome === "Complete" || job.isHeldUp === true)
+    (job.outcome === "Complete" || job.isBlockedBySidecar === true)
   );
 }
 
@@ -154,7 +154,7 @@ function checkedResult(given: Fields): AgentResult {
   const { uri: archiveUri } = (given["archive"] ?? {}) as Fields;
   const log = checkedLog(given["log"]);
   const digest = checkedDigest(artifact);
-  const verdict = checkedVerdict(verification);
+  const checked = checkedVerification(verification);
   return {
     ...(typeof error === "string" ? { error } : {}),
     ...(digest === undefined ? {} : { artifact: digest }),
@@ -167,7 +167,7 @@ function checkedResult(given: Fields): AgentResult {
     ...(typeof endpoint === "string" ? { endpoint } : {}),
     ...(typeof clusterId === "string" ? { clusterId } : {}),
     ...(log === undefined ? {} : { log }),
-    ...(verdict === undefined ? {} : { verification: verdict }),
+    ...(checked === undefined ? {} : { verification: checked }),
   };
 }
 
@@ -190,7 +190,7 @@ function checkedDigest(given: unknown): AgentResult["artifact"] {
   return { sizeBytes, sha256 };
 }
 
-function checkedVerdict(given: unknown): AgentResult["verification"] {
+function checkedVerification(given: unknown): AgentResult["verification"] {
   const { isSound, reason, message, revision, hash, totalKeys, storageVersion, position } = (given ??
     {}) as Fields;
   if (isSound === false) return { isSound, reason: String(reason), message: String(message) };

@@ -25,23 +25,23 @@ export type Choice =
 
 /** `candidates`: the members that have a volume. */
 export function chooseSurvivor({ member, acceptBehind }: Wanted, candidates: readonly Candidate[]): Choice {
-  const best = furthestOf(candidates);
+  const best = mostUpToDateOf(candidates);
   if (member === undefined) return automatic(best, candidates);
   const named = candidates.find(({ name }) => name === member);
   if (named === undefined) {
     return { ok: false, isFinal: true, message: `there is no member ${member} with a volume` };
   }
   if (best === undefined || named === best || acceptBehind === member) return { ok: true, member };
-  const further = [best, ...candidates].find((one) => isBehind(named, one));
-  if (further === undefined) return { ok: true, member };
-  const isAsked = named.raftIndex !== undefined;
-  const how = isAsked
-    ? `is behind ${further.name}`
-    : `does not report where its log ends, but ${further.name} does`;
+  const ahead = [best, ...candidates].find((one) => isBehind(named, one));
+  if (ahead === undefined) return { ok: true, member };
+  const isPositionKnown = named.raftIndex !== undefined;
+  const how = isPositionKnown
+    ? `is behind ${ahead.name}`
+    : `does not report where its log ends, but ${ahead.name} does`;
   const message =
     `${member} ${how}, so writes would be lost (${positionsOf(candidates)}). Leave survivor.member out, ` +
     `or accept the loss with survivor.acceptBehind: ${member}`;
-  return { ok: false, isFinal: isAsked && !further.isCurrent, message };
+  return { ok: false, isFinal: isPositionKnown && !ahead.isCurrent, message };
 }
 
 /** A volume that nobody could ask may hold more than all others: whoever goes on without it says so by a name. */
@@ -60,17 +60,17 @@ function automatic(best: Candidate | undefined, candidates: readonly Candidate[]
   return { ok: false, isFinal: false, message };
 }
 
-function furthestOf(candidates: readonly Candidate[]): Candidate | undefined {
+function mostUpToDateOf(candidates: readonly Candidate[]): Candidate | undefined {
   const byIndex = (a: Candidate, b: Candidate) => indexOf(b) - indexOf(a);
-  const answering = candidates.filter((one) => one.raftIndex !== undefined && one.lastLog?.index !== 0);
-  const [current] = answering.filter(({ isCurrent }) => isCurrent).toSorted(byIndex);
+  const responding = candidates.filter((one) => one.raftIndex !== undefined && one.lastLog?.index !== 0);
+  const [current] = responding.filter(({ isCurrent }) => isCurrent).toSorted(byIndex);
   if (current !== undefined) return current;
-  const [told] = answering
+  const [reportingLog] = responding
     .filter(({ lastLog }) => lastLog !== undefined)
     .toSorted((a, b) => (b.lastLog?.term ?? 0) - (a.lastLog?.term ?? 0) || byIndex(a, b));
-  const [untold] = answering.filter(({ lastLog }) => lastLog === undefined).toSorted(byIndex);
-  if (told === undefined || untold === undefined) return told ?? untold;
-  return isBehind(told, untold) ? untold : told;
+  const [withoutLog] = responding.filter(({ lastLog }) => lastLog === undefined).toSorted(byIndex);
+  if (reportingLog === undefined || withoutLog === undefined) return reportingLog ?? withoutLog;
+  return isBehind(reportingLog, withoutLog) ? withoutLog : reportingLog;
 }
 
 /** Whether the other one has, or may have, entries that this one has not. */

@@ -27,17 +27,17 @@ export function issuesClientCertificates(cluster: Cluster): boolean {
 }
 
 /** Whether the operator gives this name to a Secret that it makes for the cluster or one of its members. */
-export function isMadeSecretName(cluster: Cluster, name: string): boolean {
+export function isOperatorSecretName(cluster: Cluster, name: string): boolean {
   const { name: of } = cluster.metadata;
   if ([`${of}-operator-tls`, `${of}-client-tls`, `${of}-binding`].includes(name)) return true;
   return planes.some((plane) => {
     const member = name.endsWith(`-${plane}-tls`) ? name.slice(0, -`-${plane}-tls`.length) : "";
-    return name === authoritySecretNameOf(cluster, plane) || isMemberName(cluster, member);
+    return name === caSecretNameOf(cluster, plane) || isMemberName(cluster, member);
   });
 }
 
 /** With the key of the certificate authority: nobody but the operator needs it. */
-export function authoritySecretNameOf(cluster: Cluster, plane: Plane): string {
+export function caSecretNameOf(cluster: Cluster, plane: Plane): string {
   return `${cluster.metadata.name}-${plane}-ca`;
 }
 

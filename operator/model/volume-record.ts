@@ -1,7 +1,7 @@
 // Backup tools and Git bring objects back without their status. So the part of a cluster's status that decides behaviour
 // is also kept in an annotation of every member's PVC, where it stays with the data.
 import { accountsMax, restoredMax } from "../api/cluster-status.ts";
-import { noteOf } from "./certificates.ts";
+import { shortHashOf } from "./certificates.ts";
 
 export interface VolumeRecord {
   /** status.quotaBackendBytes; absent on clusters that have etcd's default. */
@@ -16,8 +16,8 @@ export interface VolumeRecord {
   readonly accounts: readonly string[];
 }
 
-export function accountNoteOf(kind: "User" | "Role", name: string): string {
-  return noteOf(`${kind} ${name}`);
+export function accountHashOf(kind: "User" | "Role", name: string): string {
+  return shortHashOf(`${kind} ${name}`);
 }
 
 /** Returns undefined for anything but a valid record. */
@@ -31,8 +31,8 @@ export function parseVolumeRecord(text: string | undefined): VolumeRecord | unde
   const { quotaBackendBytes, isOpen, isProtected, restored, accounts } = fields;
   if (
     typeof isOpen !== "boolean" ||
-    !areNotes(restored, restoredMax) ||
-    !areNotes(accounts, 2 * accountsMax)
+    !areHashes(restored, restoredMax) ||
+    !areHashes(accounts, 2 * accountsMax)
   ) {
     return undefined;
   }
@@ -46,9 +46,9 @@ export function parseVolumeRecord(text: string | undefined): VolumeRecord | unde
   };
 }
 
-function areNotes(list: unknown, countMax: number): list is readonly string[] {
-  const isNote = (one: unknown) => typeof one === "string" && /^[0-9a-f]{16}$/.test(one);
-  return Array.isArray(list) && list.length <= countMax && list.every(isNote);
+function areHashes(list: unknown, countMax: number): list is readonly string[] {
+  const isHash = (one: unknown) => typeof one === "string" && /^[0-9a-f]{16}$/.test(one);
+  return Array.isArray(list) && list.length <= countMax && list.every(isHash);
 }
 
 interface RecordingVolume {

@@ -7,7 +7,7 @@ export function isUsable(volume: VolumeFact | undefined): volume is VolumeFact {
 }
 
 /** Whether data outlive the cluster if it is deleted now: they open only with root's password. */
-export function leavesData({ spec }: Cluster, volumes: readonly VolumeFact[]): boolean {
+export function retainsData({ spec }: Cluster, volumes: readonly VolumeFact[]): boolean {
   const isKept = ({ clusterId, ownerUid, isTerminating }: VolumeFact) =>
     clusterId !== undefined && ownerUid === undefined && !isTerminating;
   return spec.storage.reclaimPolicy !== "Delete" || volumes.some(isKept);

@@ -5,7 +5,7 @@ import type { AddressInfo } from "node:net";
 import { before, type TestContext, test } from "node:test";
 import { connect, createServer, type TLSSocket } from "node:tls";
 import { createPki } from "./issuer.ts";
-import type { Pair } from "./port.ts";
+import type { KeyPair } from "./port.ts";
 import { readPem } from "./read.ts";
 
 const pki = createPki();
@@ -13,13 +13,13 @@ const now = Date.now();
 const validity = { notBeforeMs: now - 3_600_000, notAfterMs: now + 90 * 86_400_000 };
 const hosts = ["c-0.c-peer.default.svc", "*.example.com", "localhost", "127.0.0.1", "::1"];
 
-let [authority, other, server, client]: Pair[] = [];
+let [issuingCa, other, server, client]: KeyPair[] = [];
 
 before(async () => {
-  authority = await pki.makeAuthority("one", validity);
-  other = await pki.makeAuthority("two", validity);
-  server = await pki.issue(authority, { commonName: "c-0", hosts, ...validity });
-  client = await pki.issue(authority, { commonName: "client", hosts: [], ...validity });
+  issuingCa = await pki.createCa("one", validity);
+  other = await pki.createCa("two", validity);
+  server = await pki.issue(issuingCa, { commonName: "c-0", hosts, ...validity });
+  client = await pki.issue(issuingCa, { commonName: "client", hosts: [], ...validity });
 });
 
 /** What becomes of a connection to a server that demands certificates of the CAs given. */
@@ -27,7 +27,7 @@ async function outcome(
   t: TestContext,
   options: {
     readonly trusts: string;
-    readonly shows: Pair;
+    readonly shows: KeyPair;
     readonly serverTrusts: string;
     readonly name: string;
   },
@@ -59,8 +59,8 @@ async function outcome(
 }
 
 test("both ends are believed by those who trust the authority, and by nobody else", async (t) => {
-  assert.ok(authority && other && client);
-  const [one, two] = [authority.certPem, other.certPem];
+  assert.ok(issuingCa && other && client);
+  const [one, two] = [issuingCa.certPem, other.certPem];
   const good = { trusts: one, shows: client, serverTrusts: one, name: "c-0.c-peer.default.svc" };
   assert.equal(await outcome(t, good), "hello");
   assert.equal(await outcome(t, { ...good, trusts: two + one, serverTrusts: one + two }), "hello");
@@ -71,7 +71,7 @@ test("both ends are believed by those who trust the authority, and by nobody els
 });
 
 test("a certificate carries names, addresses and both usages; an authority may sign, and nothing else", () => {
-  assert.ok(authority && server);
+  assert.ok(issuingCa && server);
   const leaf = new X509Certificate(server.certPem);
   for (const name of hosts.filter((host) => /[a-z]/.test(host) && !host.startsWith("*")))
     assert.equal(leaf.checkHost(name), name);
@@ -80,14 +80,14 @@ test("a certificate carries names, addresses and both usages; an authority may s
   assert.equal(leaf.ca, false);
   assert.deepEqual(leaf.keyUsage, ["1.3.6.1.5.5.7.3.1", "1.3.6.1.5.5.7.3.2"]);
   assert.equal(leaf.validToDate.getTime(), Math.floor(validity.notAfterMs / 1_000) * 1_000);
-  assert.equal(new X509Certificate(authority.certPem).ca, true);
+  assert.equal(new X509Certificate(issuingCa.certPem).ca, true);
 });
 
 test("what is read of a Secret's files, and what is wrong with them", () => {
-  assert.ok(authority && other && server && client);
-  const files = { certPem: server.certPem, keyPem: server.keyPem, caPem: other.certPem + authority.certPem };
+  assert.ok(issuingCa && other && server && client);
+  const files = { certPem: server.certPem, keyPem: server.keyPem, caPem: other.certPem + issuingCa.certPem };
   const content = readPem(files);
-  assert.ok(content.isSound);
+  assert.ok(content.isValid);
   assert.equal(content.trusted.length, 2);
   assert.equal(content.signer, content.trusted[1]);
   const problems = [
@@ -100,7 +100,7 @@ test("what is read of a Secret's files, and what is wrong with them", () => {
     { ...files, caPem: other.certPem },
   ].map((given) => {
     const read = readPem(given);
-    return read.isSound ? "sound" : read.problem;
+    return read.isValid ? "sound" : read.problem;
   });
   assert.deepEqual(problems, [
     "tls.crt is missing",

@@ -2,7 +2,7 @@
 // is needed.
 import { createPrivateKey, webcrypto } from "node:crypto";
 import { isIP } from "node:net";
-import type { CertificateRequest, Pair, Pki, Validity } from "./port.ts";
+import type { CertificateRequest, KeyPair, Pki, Validity } from "./port.ts";
 
 const algorithm = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" };
 /** RFC 5280 allows 20 bytes. The first bit is 0, because serial numbers are positive. */
@@ -12,7 +12,7 @@ type Keys = Awaited<ReturnType<typeof newKeys>>;
 
 export function createPki(): Pki {
   return {
-    async makeAuthority(commonName: string, validity: Validity): Promise<Pair> {
+    async createCa(commonName: string, validity: Validity): Promise<KeyPair> {
       const x509 = await library();
       const keys = await newKeys();
       const { keyCertSign, cRLSign } = x509.KeyUsageFlags;
@@ -32,9 +32,9 @@ export function createPki(): Pki {
       return pairOf(certificate.toString("pem"), keys);
     },
 
-    async issue(authority: Pair, { commonName, hosts, ...validity }: CertificateRequest): Promise<Pair> {
+    async issue(ca: KeyPair, { commonName, hosts, ...validity }: CertificateRequest): Promise<KeyPair> {
       const x509 = await library();
-      const issuer = new x509.X509Certificate(authority.certPem);
+      const issuer = new x509.X509Certificate(ca.certPem);
       const keys = await newKeys();
       const names = hosts.map((value) => ({
         type: isIP(value) === 0 ? ("dns" as const) : ("ip" as const),
@@ -47,7 +47,7 @@ export function createPki(): Pki {
         ...datesOf(validity),
         signingAlgorithm: algorithm,
         publicKey: keys.publicKey,
-        signingKey: await importKey(authority.keyPem),
+        signingKey: await importKey(ca.keyPem),
         extensions: [
           new x509.BasicConstraintsExtension(false, undefined, true),
           new x509.KeyUsagesExtension(x509.KeyUsageFlags.digitalSignature, true),
@@ -79,7 +79,7 @@ async function importKey(keyPem: string) {
   return webcrypto.subtle.importKey("pkcs8", new Uint8Array(der), algorithm, false, ["sign"]);
 }
 
-async function pairOf(certPem: string, keys: Keys): Promise<Pair> {
+async function pairOf(certPem: string, keys: Keys): Promise<KeyPair> {
   const key = Buffer.from(await webcrypto.subtle.exportKey("pkcs8", keys.privateKey)).toString("base64");
   const lines = key.replace(/.{64}(?=.)/g, "$&\n");
   return {

@@ -2,7 +2,7 @@
 // read.ts reads certificates. Tested against Node's TLS (issuer.test.ts).
 
 /** A certificate and its key in PEM. */
-export interface Pair {
+export interface KeyPair {
   readonly certPem: string;
   readonly keyPem: string;
 }
@@ -19,10 +19,10 @@ export interface CertificateRequest extends Validity {
 }
 
 export interface Pki {
-  makeAuthority(commonName: string, validity: Validity): Promise<Pair>;
+  createCa(commonName: string, validity: Validity): Promise<KeyPair>;
   /**
    * Issues a certificate that is valid for both servers and clients, because a member is both. Rejects when the
    * authority cannot be read.
    */
-  issue(authority: Pair, request: CertificateRequest): Promise<Pair>;
+  issue(ca: KeyPair, request: CertificateRequest): Promise<KeyPair>;
 }

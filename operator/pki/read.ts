@@ -16,7 +16,7 @@ export interface PemFiles {
 
 export type PemContent =
   | {
-      readonly isSound: true;
+      readonly isValid: true;
       readonly certificate: CertificateContent;
       readonly trusted: readonly string[];
       /**
@@ -24,24 +24,24 @@ export type PemContent =
        */
       readonly signer?: string;
     }
-  | { readonly isSound: false; readonly problem: string };
+  | { readonly isValid: false; readonly problem: string };
 
 /** Checks whether the three files fit together, and returns what they say. */
 export function readPem({ certPem, keyPem, caPem }: PemFiles): PemContent {
   const chain = parsed("tls.crt", certPem);
-  if (typeof chain === "string") return { isSound: false, problem: chain };
+  if (typeof chain === "string") return { isValid: false, problem: chain };
   const trusted = parsed("ca.crt", caPem);
-  if (typeof trusted === "string") return { isSound: false, problem: trusted };
+  if (typeof trusted === "string") return { isValid: false, problem: trusted };
   const [leaf] = chain;
-  if (leaf === undefined) return { isSound: false, problem: "tls.crt contains no certificate" };
+  if (leaf === undefined) return { isValid: false, problem: "tls.crt contains no certificate" };
   const keyProblem = problemOfKey(leaf, keyPem);
-  if (keyProblem !== undefined) return { isSound: false, problem: keyProblem };
+  if (keyProblem !== undefined) return { isValid: false, problem: keyProblem };
   const signer = trusted.find((one) => isSignedBy(leaf, one));
   if (signer === undefined && chain.length === 1) {
-    return { isSound: false, problem: "tls.crt is not signed by any certificate in ca.crt" };
+    return { isValid: false, problem: "tls.crt is not signed by any certificate in ca.crt" };
   }
   return {
-    isSound: true,
+    isValid: true,
     certificate: contentOf(leaf),
     trusted: trusted.map(fingerprintOf),
     ...(signer === undefined ? {} : { signer: fingerprintOf(signer) }),
@@ -68,8 +68,8 @@ function problemOfKey(leaf: X509Certificate, keyPem: string | undefined): string
   }
 }
 
-function isSignedBy(leaf: X509Certificate, authority: X509Certificate): boolean {
-  return leaf.checkIssued(authority) && leaf.verify(authority.publicKey);
+function isSignedBy(leaf: X509Certificate, ca: X509Certificate): boolean {
+  return leaf.checkIssued(ca) && leaf.verify(ca.publicKey);
 }
 
 function contentOf(certificate: X509Certificate): CertificateContent {

@@ -130,7 +130,7 @@ test("a backup goes where the cluster's backups go, and never guesses between sc
 });
 
 test("a fence that would break quorum is rejected", () => {
-  const ill = clusterIn({ silent: ["c-2"] });
+  const ill = clusterIn({ unreachable: ["c-2"] });
   assert.deepEqual(fencedMembersAfter(ill, "c-2", true), ["c-2"]);
   assert.throws(
     () => fencedMembersAfter(ill, "c-1", true),
@@ -210,7 +210,7 @@ const rows: readonly (readonly [string, Situation, string, readonly string[], Re
   ["a healthy cluster", {}, "Healthy", [], /Operator: +Idle\n.*No problems found/s],
   [
     "a silent member",
-    { silent: ["c-2"], awaySeconds: 180 },
+    { unreachable: ["c-2"], unhealthySeconds: 180 },
     "Degraded",
     ["MemberDown"],
     /c-2 has been down for 3m: connection refused\. One more failure would break quorum.*replaces it after \S+ \(in /s,
@@ -231,7 +231,7 @@ const rows: readonly (readonly [string, Situation, string, readonly string[], Re
   ],
   [
     "lost quorum",
-    { silent: ["c-1", "c-2"], hasQuorum: false },
+    { unreachable: ["c-1", "c-2"], hasQuorum: false },
     "Unavailable",
     ["QuorumLost"],
     /2 of 3 voters are needed, and these are down: c-1 \(connection refused\), c-2.*Do not delete any PVC.*--survivor/s,
@@ -239,7 +239,7 @@ const rows: readonly (readonly [string, Situation, string, readonly string[], Re
   ["a rolling update", { outdated: all }, "Progressing", [], /Operator: +Updating: Update c-/],
   [
     "an update behind a silent member",
-    { outdated: ["c-0", "c-1"], silent: ["c-2"] },
+    { outdated: ["c-0", "c-1"], unreachable: ["c-2"] },
     "Degraded",
     ["MemberDown", "UpdateWaiting"],
     /1 of 3 members up to date: not updating c-1 while c-2 is not healthy.*Bring c-2 back/s,

@@ -87,7 +87,7 @@ export function verifyRequestOf({ metadata }: Snapshot): string | undefined {
 }
 
 export function agentJobOf(job: AgentJob): k8s.Job {
-  return jobAround(job, podSpecOf(job));
+  return jobWithPodSpec(job, podSpecOf(job));
 }
 
 /** `labels` replace or add to the usual ones, in which etcdlike.io/snapshot is the owner's name. */
@@ -95,7 +95,7 @@ type Controlled = Pick<AgentJob, "name" | "owner" | "cluster"> & {
   readonly labels?: Readonly<Record<string, string>>;
 };
 
-export function jobAround(
+export function jobWithPodSpec(
   job: Controlled & { readonly activeDeadlineSeconds: number; readonly retries?: number },
   podSpec: k8s.PodSpec,
 ): k8s.Job {

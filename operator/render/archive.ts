@@ -11,7 +11,7 @@ import type { Cluster } from "../model/objects.ts";
 import type { Settings } from "../model/observation.ts";
 import { secondsForStore, storeBytesOf } from "../model/time-limits.ts";
 import { clientSecretNameOf, hasTls } from "../model/tls-names.ts";
-import { agentMetadataOf, agentPodOf, jobAround, scratchArg } from "./agent-job.ts";
+import { agentMetadataOf, agentPodOf, jobWithPodSpec, scratchArg } from "./agent-job.ts";
 import { accessTo, packingArgsOf, sourceIn } from "./artifact.ts";
 import { withFastEviction } from "./pod-parts.ts";
 
@@ -27,7 +27,7 @@ export interface Archived {
 }
 
 /** This is a variable and not a flag, so that the agent of 0.2.0 ignores it. */
-export const consentVariable = "ETCDLIKE_ADOPT_CLUSTER";
+export const adoptClusterVariable = "ETCDLIKE_ADOPT_CLUSTER";
 
 const labelSuffix = ".archive";
 const rehearsalSeconds = 2 * 3_600;
@@ -54,9 +54,13 @@ export function archiverNameOf({ metadata }: Cluster): string {
 }
 
 /** Returns the Deployment. `consent` is the ID of a cluster that the archiver may adopt, and is not part of the hash. */
-export function archiverOf(archived: Archived, consent?: string) {
+export function archiverOf(archived: Archived, adoptableClusterId?: string) {
   const hash = fnv1a(canonical(deploymentOf(archived, "", []))).toString(36);
-  const body = deploymentOf(archived, hash, consent ? [{ name: consentVariable, value: consent }] : []);
+  const body = deploymentOf(
+    archived,
+    hash,
+    adoptableClusterId ? [{ name: adoptClusterVariable, value: adoptableClusterId }] : [],
+  );
   return { name: archiverNameOf(archived.cluster), hash, body };
 }
 
@@ -106,7 +110,10 @@ export function rehearsalJobOf(archived: Archived, dueMs: number): ArchiveJob {
   const name = `${rehearsalPrefixOf(cluster)}${Math.floor(dueMs / 60_000)}`;
   const activeDeadlineSeconds = secondsForStore(rehearsalSeconds, storeBytesOf(cluster));
   const pod = podOf(archived, "rehearse", [scratchArg]);
-  return { name, body: jobAround({ ...ownerOf(cluster, "rehearse"), name, activeDeadlineSeconds }, pod) };
+  return {
+    name,
+    body: jobWithPodSpec({ ...ownerOf(cluster, "rehearse"), name, activeDeadlineSeconds }, pod),
+  };
 }
 
 /** Returns when the rehearsal of a Job was due, in Unix time; undefined for the archiver's Job of 0.2.0. */

@@ -3,9 +3,15 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { accessTo, problemOfIdentity } from "./artifact.ts";
 
-const said = "$(AWS_SECRET_ACCESS_KEY)";
+const reference = "$(AWS_SECRET_ACCESS_KEY)";
 const s3 = {
-  ...{ bucket: "abc", key: `k/${said}`, region: said, endpoint: `http://${said}`, forcePathStyle: false },
+  ...{
+    bucket: "abc",
+    key: `k/${reference}`,
+    region: reference,
+    endpoint: `http://${reference}`,
+    forcePathStyle: false,
+  },
   ...{ credentialsSecretRef: { name: "keys" }, caSecretRef: { name: "authority" } },
 };
 
@@ -15,7 +21,11 @@ test("the names of variables in keys, regions and endpoints are not replaced by 
   const expanded = args.map((arg) =>
     arg.replaceAll(/\$\$|\$\(([A-Z_]+)\)/g, (found) => (found === "$$" ? "$" : "secret")),
   );
-  assert.deepEqual(expanded, [`s3://abc/k/${said}`, `--s3-region=${said}`, `--s3-endpoint=http://${said}`]);
+  assert.deepEqual(expanded, [
+    `s3://abc/k/${reference}`,
+    `--s3-region=${reference}`,
+    `--s3-endpoint=http://${reference}`,
+  ]);
 });
 
 test("a service account takes the Secret's place, if the operator gives it to snapshots", () => {
@@ -38,7 +48,7 @@ test("of the authority's Secret only ca.crt is mounted", () => {
 
 test("server-side encryption and a proxy reach the agent as literal variables, and only when they are set", () => {
   const more = {
-    serverSideEncryption: { algorithm: "aws:kms", kmsKeyId: said },
+    serverSideEncryption: { algorithm: "aws:kms", kmsKeyId: reference },
     proxyUrl: "http://proxy:3128",
   } as const;
   const plain = accessTo({ s3 }, { isReadOnly: false }).env.map(({ name }) => name);
@@ -47,7 +57,7 @@ test("server-side encryption and a proxy reach the agent as literal variables, a
     env.filter(({ name }) => !plain.includes(name)),
     [
       { name: "ETCDLIKE_S3_SSE", value: "aws:kms" },
-      { name: "ETCDLIKE_S3_SSE_KMS_KEY_ID", value: `$${said}` },
+      { name: "ETCDLIKE_S3_SSE_KMS_KEY_ID", value: `$${reference}` },
       { name: "HTTPS_PROXY", value: "http://proxy:3128" },
       { name: "HTTP_PROXY", value: "http://proxy:3128" },
     ],

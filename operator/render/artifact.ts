@@ -121,7 +121,7 @@ export function problemOfIdentity(
 export function referencesOf({ s3, pvc }: ArtifactSource, identity?: SecretRef): References {
   const keys = identity === undefined ? [] : [{ name: identity.name, keys: [identityKey] }];
   if (s3 === undefined) {
-    return { secrets: keys, claims: [{ name: pvc?.claimName ?? "", foreignLabel: labels.member }] };
+    return { secrets: keys, pvcs: [{ name: pvc?.claimName ?? "", foreignLabel: labels.member }] };
   }
   const { credentialsSecretRef, caSecretRef } = s3;
   return {
@@ -132,7 +132,7 @@ export function referencesOf({ s3, pvc }: ArtifactSource, identity?: SecretRef):
         : [{ name: credentialsSecretRef.name, keys: credentialKeys }]),
       ...(caSecretRef === undefined ? [] : [{ name: caSecretRef.name, keys: [caKey] }]),
     ],
-    claims: [],
+    pvcs: [],
   };
 }
 

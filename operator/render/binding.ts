@@ -1,14 +1,14 @@
 // The binding Secrets that a cluster is to have, with their entries.
 import {
   appliedUsersOf,
-  type PasswordPlace,
+  type PasswordRef,
   passwordKeyOf,
-  placeOf,
-  rootPlaceOf,
+  passwordRefOf,
+  rootPasswordRefOf,
   userNameOf,
 } from "../model/accounts.ts";
 import {
-  type BindingPlace,
+  type BindingRef,
   clusterBindingNameOf,
   copyNameOf,
   type Entries,
@@ -24,7 +24,7 @@ import {
   userSecretNameOf,
 } from "../model/tls-names.ts";
 
-export interface WantedBinding extends BindingPlace {
+export interface WantedBinding extends BindingRef {
   /** The user whose credentials it has; undefined for the cluster's own. */
   readonly user: User | undefined;
   readonly isCopy: boolean;
@@ -104,17 +104,19 @@ function tlsEntriesOf({ cluster, bindings }: Observation, user: User | undefined
 function loginEntriesOf(observation: Observation, user: User | undefined): Entries | undefined {
   const { cluster } = observation;
   if (user === undefined) {
-    return cluster.spec.auth?.enabled === true ? passwordEntriesOf(observation, rootPlaceOf(cluster)) : {};
+    return cluster.spec.auth?.enabled === true
+      ? passwordEntriesOf(observation, rootPasswordRefOf(cluster))
+      : {};
   }
-  const place = placeOf(user);
-  return place === undefined ? { username: userNameOf(user) } : passwordEntriesOf(observation, place);
+  const ref = passwordRefOf(user);
+  return ref === undefined ? { username: userNameOf(user) } : passwordEntriesOf(observation, ref);
 }
 
 /** A password is handed out only after members have it. */
-function passwordEntriesOf({ cluster, passwords }: Observation, place: PasswordPlace): Entries | undefined {
-  const fact = passwords.get(passwordKeyOf(place));
-  const recorded = cluster.status?.accounts?.users.find(({ name }) => name === place.user);
+function passwordEntriesOf({ cluster, passwords }: Observation, ref: PasswordRef): Entries | undefined {
+  const fact = passwords.get(passwordKeyOf(ref));
+  const recorded = cluster.status?.accounts?.users.find(({ name }) => name === ref.user);
   if (fact === undefined || fact.problem !== undefined || recorded?.password !== fact.version)
     return undefined;
-  return { username: place.user, password: fact.password };
+  return { username: ref.user, password: fact.password };
 }

@@ -6,7 +6,7 @@ import type * as k8s from "../lib/manifests.ts";
 import type { Cluster } from "../model/objects.ts";
 import type { Settings } from "../model/observation.ts";
 import type { Restore } from "../model/snapshot-objects.ts";
-import { containerBasicsOf, jobAround, podBasicsOf } from "./agent-job.ts";
+import { containerBasicsOf, jobWithPodSpec, podBasicsOf } from "./agent-job.ts";
 import { tmpMount, tmpVolume } from "./pod-parts.ts";
 
 const folder = "/survivor";
@@ -29,7 +29,7 @@ export function inspectJobOf(of: {
   const { restore, kind, cluster, member, volumeName, settings } = of;
   const { metadata } = restore;
   const name = inspectJobNameOf(metadata.name, member);
-  return jobAround(
+  return jobWithPodSpec(
     { name, owner: { kind, metadata }, activeDeadlineSeconds: inspectSeconds, retries: 1, cluster },
     {
       ...podBasicsOf(cluster, settings),

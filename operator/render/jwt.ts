@@ -2,7 +2,7 @@
 
 import type * as k8s from "../lib/manifests.ts";
 import type { Cluster } from "../model/objects.ts";
-import { jwtPlaceOf } from "../model/secret-copies.ts";
+import { jwtKeyRefOf } from "../model/secret-copies.ts";
 import { fileMode } from "./tls.ts";
 
 export const jwtVolume = "jwt";
@@ -28,9 +28,9 @@ export function jwtPartsOf({ spec }: Cluster): JwtParts {
 
 /** Makes a Pod's spec mount the cluster's copy of the key. This is not part of the hash: running members need no restart. */
 export function withJwtCopy(spec: k8s.PodSpec, cluster: Cluster): k8s.PodSpec {
-  const place = jwtPlaceOf(cluster);
+  const ref = jwtKeyRefOf(cluster);
   const volumes = (spec.volumes ?? []).map((one) =>
-    place !== undefined && one.name === jwtVolume ? volumeOf(place) : one,
+    ref !== undefined && one.name === jwtVolume ? volumeOf(ref) : one,
   );
   return { ...spec, volumes };
 }

@@ -82,7 +82,7 @@ export function checkPodOf({ cluster, settings, source }: Observation): {
       `--timeout-seconds=${checkSeconds}`,
       ...tlsFlags.map(([flag, value]) => `--${flag}=${value}`),
       "--",
-      ...sourceEntriesOf(cluster, source?.roster)
+      ...sourceEntriesOf(cluster, source?.memberList)
         .map(({ peerUrl }) => peerUrl)
         .toSorted(),
     ],

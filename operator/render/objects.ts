@@ -1,16 +1,16 @@
 // The objects of a cluster beside its members: Services, a disruption budget, a network policy.
 
-import type { Reach } from "../api/cluster-spec.ts";
+import type { ClientAccess } from "../api/cluster-spec.ts";
 import { annotations, clusterLabels, group, labels } from "../api/group.ts";
 import type { Alias } from "../api/services-spec.ts";
 import type * as k8s from "../lib/manifests.ts";
+import { clientAccessOf } from "../model/client-access.ts";
 import { migrationOf } from "../model/migration.ts";
 import { clientPort, clientServiceName, peerPort, peerServiceName } from "../model/names.ts";
 import type { Cluster } from "../model/objects.ts";
 import type { Observation } from "../model/observation.ts";
 import { ownerOf } from "../model/owner.ts";
 import { quorumOf } from "../model/quorum.ts";
-import { reachOf } from "../model/reach.ts";
 import { aliasSpecOf, awaitsHandOver, sliceFieldsOf, sliceNameOf } from "./aliases.ts";
 import { hashOf } from "./hash.ts";
 
@@ -37,7 +37,7 @@ function objectsOf(observation: Observation, voters: number): readonly k8s.Appli
 }
 
 /** Kind and name of each. */
-export function objectPlacesOf(
+export function objectRefsOf(
   observation: Observation,
 ): readonly { readonly kind: string; readonly name: string }[] {
   const headless = (observation.cluster.spec.services.aliases ?? []).filter(
@@ -57,8 +57,8 @@ export function renderedObjects(observation: Observation, voters: number): reado
   return objectsOf(observation, voters).map((object) => {
     const hash = hashOf(object);
     const { metadata } = object;
-    const notes = { ...metadata.annotations, [annotations.templateHash]: hash };
-    return { hash, object: { ...object, metadata: { ...metadata, annotations: notes } } };
+    const annotationSet = { ...metadata.annotations, [annotations.templateHash]: hash };
+    return { hash, object: { ...object, metadata: { ...metadata, annotations: annotationSet } } };
   });
 }
 
@@ -66,7 +66,7 @@ export function renderedObjects(observation: Observation, voters: number): reado
  * As much of an object as takes its name. The rest is applied to it: fields that are set at its creation would count as
  * somebody else's then, and stay when they are no longer wanted.
  */
-export function claimOf(object: k8s.AppliedObject, { withLabels = false } = {}) {
+export function minimalObjectOf(object: k8s.AppliedObject, { withLabels = false } = {}) {
   // The lists of an EndpointSlice are replaced as a whole.
   if (object.kind === "EndpointSlice") return object;
   const { apiVersion, kind } = object;
@@ -150,8 +150,11 @@ function aliasObjectsOf(observation: Observation, alias: Alias): readonly k8s.Ap
   const fields = sliceFieldsOf(observation, alias);
   const services = awaitsHandOver(observation, alias) ? [] : [aliasServiceOf(observation, alias)];
   if (fields === undefined) return services;
-  const marks = { "kubernetes.io/service-name": alias.name, "endpointslice.kubernetes.io/managed-by": group };
-  const metadata = metadataOf(observation, sliceNameOf(alias.name), { labels: marks });
+  const labelSet = {
+    "kubernetes.io/service-name": alias.name,
+    "endpointslice.kubernetes.io/managed-by": group,
+  };
+  const metadata = metadataOf(observation, sliceNameOf(alias.name), { labels: labelSet });
   return [...services, { apiVersion: "discovery.k8s.io/v1", kind: "EndpointSlice", metadata, ...fields }];
 }
 
@@ -169,12 +172,12 @@ export function aliasServiceOf(observation: Observation, alias: Alias): k8s.Serv
 }
 
 /** An application's own often has the cluster's very name, which clusters of operators before have kept. */
-function ruleNameOf({ cluster, objects }: Observation, kind: string): string {
+function policyNameOf({ cluster, objects }: Observation, kind: string): string {
   const { name } = cluster.metadata;
-  return objects[`${kind}/${name}`]?.owner === "Ours" ? name : newRuleNameOf(cluster);
+  return objects[`${kind}/${name}`]?.owner === "Ours" ? name : newPolicyNameOf(cluster);
 }
 
-function newRuleNameOf({ metadata }: Cluster): string {
+function newPolicyNameOf({ metadata }: Cluster): string {
   return `${metadata.name}-etcdlike`;
 }
 
@@ -182,7 +185,7 @@ function newRuleNameOf({ metadata }: Cluster): string {
 export function objectNamesOf(cluster: Cluster, kind: string, found: readonly string[]): readonly string[] {
   const aliases = (cluster.spec.services.aliases ?? []).map(({ name }) => name);
   if (kind === "Service") return [peerServiceName(cluster), clientServiceName(cluster), ...aliases];
-  const name = newRuleNameOf(cluster);
+  const name = newPolicyNameOf(cluster);
   return [found.includes(name) ? name : cluster.metadata.name];
 }
 
@@ -194,7 +197,7 @@ function disruptionBudget(observation: Observation, voters: number): k8s.PodDisr
   return {
     apiVersion: "policy/v1",
     kind: "PodDisruptionBudget",
-    metadata: metadataOf(observation, ruleNameOf(observation, "PodDisruptionBudget")),
+    metadata: metadataOf(observation, policyNameOf(observation, "PodDisruptionBudget")),
     spec: {
       // A node could never be drained that has the only member of a cluster.
       minAvailable: members === 1 ? 0 : quorumOf(members),
@@ -205,7 +208,10 @@ function disruptionBudget(observation: Observation, voters: number): k8s.PodDisr
 }
 
 /** Beside those that spec lets in: the operator, wherever it runs, and the Jobs that take snapshots. */
-function clientsOf({ settings }: Observation, { from, peers = [] }: Reach): readonly k8s.NetworkPolicyPeer[] {
+function clientsOf(
+  { settings }: Observation,
+  { from, peers = [] }: ClientAccess,
+): readonly k8s.NetworkPolicyPeer[] {
   if (from === "OwnNamespace") return [{ podSelector: {} }, operatorPeer(settings)];
   const jobs = { podSelector: { matchExpressions: [{ key: labels.snapshot, operator: "Exists" }] } };
   return [...peers, operatorPeer(settings), jobs];
@@ -223,27 +229,27 @@ function operatorPeer({ operator }: Observation["settings"]): k8s.NetworkPolicyP
 /** Members alone reach the peer port; without TLS nobody else may read what they send each other. */
 function networkPolicy(observation: Observation): k8s.NetworkPolicy {
   const members = { matchLabels: selectorOf(observation) };
-  const reach = reachOf(observation);
-  const isOurs = reach.from !== "Unmanaged";
+  const access = clientAccessOf(observation);
+  const isOurs = access.from !== "Unmanaged";
   // Policies add up, so one that is not wanted has to concern no Pod at all.
-  const nobody = { matchLabels: { ...members.matchLabels, [labels.role]: "none" } };
+  const noPods = { matchLabels: { ...members.matchLabels, [labels.role]: "none" } };
   const metrics = { port: "metrics", protocol: "TCP" };
   const client = { port: "client", protocol: "TCP" };
   // The members of a migration's source may be wherever clients may be.
   const sources =
-    reach.from === "Anywhere" ? {} : { from: [{ podSelector: members }, ...clientsOf(observation, reach)] };
+    access.from === "Anywhere" ? {} : { from: [{ podSelector: members }, ...clientsOf(observation, access)] };
   const migration = { ...sources, ports: [{ port: "migration", protocol: "TCP" }] };
   return {
     apiVersion: "networking.k8s.io/v1",
     kind: "NetworkPolicy",
-    metadata: metadataOf(observation, ruleNameOf(observation, "NetworkPolicy")),
+    metadata: metadataOf(observation, policyNameOf(observation, "NetworkPolicy")),
     spec: {
-      podSelector: isOurs ? members : nobody,
+      podSelector: isOurs ? members : noPods,
       policyTypes: ["Ingress"],
       ingress: [
-        ...(reach.from === "Anywhere"
+        ...(access.from === "Anywhere"
           ? [{ ports: [client, metrics] }]
-          : [{ ports: [metrics] }, { from: clientsOf(observation, reach), ports: [client] }]),
+          : [{ ports: [metrics] }, { from: clientsOf(observation, access), ports: [client] }]),
         { from: [{ podSelector: members }], ports: [{ port: "peer", protocol: "TCP" }] },
         ...(migrationOf(observation.cluster) === undefined ? [] : [migration]),
       ],

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { observationOf } from "../clusters/decide/testing/situation.ts";
 import { endpointOf } from "../clusters/endpoint.ts";
 import type { Settings } from "../model/observation.ts";
-import { jobAround } from "./agent-job.ts";
+import { jobWithPodSpec } from "./agent-job.ts";
 import { podOf } from "./pod.ts";
 
 function specOf(settings: Partial<Settings>, spec: object = {}) {
@@ -44,7 +44,10 @@ test("Pods of Jobs have labels and annotations of their own, and none of the mem
   };
   const { cluster } = observationOf({ spec: { template } });
   const owner = { kind: "EtcdLikeSnapshot", metadata: { name: "s", namespace: "n", uid: "u" } };
-  const job = jobAround({ name: "s-take", owner, activeDeadlineSeconds: 60, cluster }, { containers: [] });
+  const job = jobWithPodSpec(
+    { name: "s-take", owner, activeDeadlineSeconds: 60, cluster },
+    { containers: [] },
+  );
   const { labels = {}, annotations = {} } = job.spec.template.metadata ?? {};
   assert.deepEqual([labels["app"], labels["team"]], [undefined, "shop"]);
   assert.equal(annotations["inject"], "no");

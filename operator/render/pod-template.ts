@@ -27,9 +27,9 @@ export function problemOfTemplate(
     );
   }
   const merged = withTemplate(spec, cluster);
-  const misshapen = misshapenOf(merged, ["containers", "initContainers", "volumes"], "");
-  if (misshapen !== undefined) return misshapen;
-  const ofMember = misshapenOf(memberOf(merged), ["env", "volumeMounts"], "containers[0].");
+  const malformed = malformedListOf(merged, ["containers", "initContainers", "volumes"], "");
+  if (malformed !== undefined) return malformed;
+  const ofMember = malformedListOf(memberOf(merged), ["env", "volumeMounts"], "containers[0].");
   if (ofMember !== undefined) return ofMember;
   const [before, after] = [protectedPartsOf(spec, spec), protectedPartsOf(merged, spec)];
   const changed = Object.keys(before).find((part) => canonical(before[part]) !== canonical(after[part]));
@@ -42,7 +42,7 @@ export function problemOfTemplate(
 }
 
 /** Checks the form of the fields that are read here; the API server checks the rest. */
-function misshapenOf<T>(of: T, fields: readonly (keyof T & string)[], path: string): string | undefined {
+function malformedListOf<T>(of: T, fields: readonly (keyof T & string)[], path: string): string | undefined {
   const isObject = (item: unknown) => typeof item === "object" && item !== null && !Array.isArray(item);
   const wrong = fields.find((field) => {
     const list = of[field];

@@ -103,7 +103,7 @@ test("the hash changes with what an update brings in, and with nothing else", ()
     assert.notEqual(hash({ spec }), plain, JSON.stringify(spec));
   }
   assert.equal(hash({ spec: { paused: true, replicas: 5, healing: { replaceAfterSeconds: 10 } } }), plain);
-  assert.equal(hash({ silent: ["c-1"], leader: "c-2" }), plain);
+  assert.equal(hash({ unreachable: ["c-1"], leader: "c-2" }), plain);
 });
 
 test("a member is told to end when its peers are of another cluster, and to take learners while one is lost", () => {
@@ -122,11 +122,11 @@ test("Prometheus finds a member as monitoring says", () => {
       "c-0",
       "existing",
     ).metadata;
-  const mark = "etcdlike.io/scrape";
-  const note = "prometheus.io/port";
+  const label = "etcdlike.io/scrape";
+  const annotation = "prometheus.io/port";
   const found = ["PodMonitor", "Annotations", "None"].map((scrape) => {
     const { labels = {}, annotations = {} } = metadata(scrape);
-    return [labels[mark], annotations[note]];
+    return [labels[label], annotations[annotation]];
   });
   assert.deepEqual(found, [
     [undefined, undefined],

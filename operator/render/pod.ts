@@ -60,7 +60,7 @@ export function podOf(
     "a Pod is made for a member that exists",
     { name },
   );
-  const marks = marksOf(cluster);
+  const templateMetadata = templateMetadataOf(cluster);
   const startSeconds = secondsForStore(startSecondsMax, storeBytesOf(cluster));
   // None of these additions is part of the template hash.
   let spec = withJwtCopy(podSpecOf(observation, member, startSeconds), cluster);
@@ -76,7 +76,7 @@ export function podOf(
       annotations: {
         // The autoscaler otherwise never removes a node with a bare Pod; the disruption budget guards the quorum.
         "cluster-autoscaler.kubernetes.io/safe-to-evict": "true",
-        ...marks.annotations,
+        ...templateMetadata.annotations,
         [annotations.templateHash]: templateHashOf(observation, name),
         [annotations.initialCluster]: initialClusterFor(observation, member, initialClusterState),
         [annotations.initialClusterState]: initialClusterState,
@@ -176,12 +176,12 @@ function accessToOrigin({ source, latest, archive, identitySecretRef, survivor }
 
 /** Uses the current members if they are known: a member whose disk was emptied has to ask the others what became of it. */
 function initialClusterFor(
-  { cluster, roster }: Observation,
+  { cluster, memberList }: Observation,
   { spec }: Member,
   initialClusterState: "new" | "existing",
 ): string {
-  if (initialClusterState === "existing" && roster !== undefined)
-    return initialClusterOf(cluster, roster.members);
+  if (initialClusterState === "existing" && memberList !== undefined)
+    return initialClusterOf(cluster, memberList.members);
   return must(spec.initialCluster, "a Pod waits for initialCluster");
 }
 
@@ -189,18 +189,18 @@ function initialClusterFor(
 export function templateHashOf(observation: Observation, name: string): string {
   const member = observation.members.find((one) => one.metadata.name === name);
   if (member === undefined) return "";
-  return hashOf({ spec: podSpecOf(observation, member), ...marksOf(observation.cluster) });
+  return hashOf({ spec: podSpecOf(observation, member), ...templateMetadataOf(observation.cluster) });
 }
 
 /** Returns the marks that spec puts on Pods: the template's own, and those by which metrics are found. */
-function marksOf({ spec: { template, monitoring, restartedAt } }: Cluster): {
+function templateMetadataOf({ spec: { template, monitoring, restartedAt } }: Cluster): {
   readonly labels: Readonly<Record<string, string>>;
   readonly annotations: Readonly<Record<string, string>>;
 } {
   const { labels: own = {} } = template;
   const restart = restartedAt === undefined ? {} : { [annotations.restartedAt]: restartedAt };
-  const notes = { ...template.annotations, ...restart };
-  if (monitoring.scrape === "PodMonitor") return { labels: own, annotations: notes };
+  const annotationSet = { ...template.annotations, ...restart };
+  if (monitoring.scrape === "PodMonitor") return { labels: own, annotations: annotationSet };
   const scrape = {
     "prometheus.io/scrape": "true",
     "prometheus.io/scheme": "http",
@@ -209,14 +209,14 @@ function marksOf({ spec: { template, monitoring, restartedAt } }: Cluster): {
   };
   return {
     labels: { ...own, [labels.scrape]: "false" },
-    annotations: monitoring.scrape === "Annotations" ? { ...scrape, ...notes } : notes,
+    annotations: monitoring.scrape === "Annotations" ? { ...scrape, ...annotationSet } : annotationSet,
   };
 }
 
 /** All that its Pod is made with. */
 export function labelsOfPod(cluster: Cluster, { metadata, spec }: Member): Record<string, string> {
   return {
-    ...marksOf(cluster).labels,
+    ...templateMetadataOf(cluster).labels,
     ...podLabels(cluster.metadata.name, metadata.name),
     [labels.clusterUid]: cluster.metadata.uid,
     [labels.slot]: String(spec.slot),

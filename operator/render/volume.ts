@@ -7,7 +7,7 @@ import type { Observation } from "../model/observation.ts";
 import { podLabels } from "./pod.ts";
 
 /** The volume claim of a member. Until it is latched there is nothing on it to be kept: it goes with the member. */
-export function volumeClaimOf({ cluster, members }: Observation, name: string): k8s.PersistentVolumeClaim {
+export function pvcOf({ cluster, members }: Observation, name: string): k8s.PersistentVolumeClaim {
   const { metadata: of, spec } = must(
     members.find((one) => one.metadata.name === name),
     "a volume is made for a member that exists",

@@ -18,7 +18,7 @@ export function registerArchiveMetrics(registry: Registry, read: () => readonly 
   const gauge = (
     name: string,
     help: string,
-    figureOf: (values: ArchiveMetricValues) => number | boolean | undefined,
+    select: (values: ArchiveMetricValues) => number | boolean | undefined,
   ) =>
     new Gauge({
       name: `etcdlike_cluster_archive_${name}`,
@@ -28,9 +28,9 @@ export function registerArchiveMetrics(registry: Registry, read: () => readonly 
       collect() {
         this.reset();
         for (const values of read()) {
-          const figure = figureOf(values);
-          if (figure !== undefined)
-            this.set({ namespace: values.namespace, cluster: values.name }, Number(figure));
+          const value = select(values);
+          if (value !== undefined)
+            this.set({ namespace: values.namespace, cluster: values.name }, Number(value));
         }
       },
     });

@@ -16,7 +16,7 @@ export interface ClusterMetricValues {
 export function registerClusterMetrics(registry: Registry, read: () => readonly ClusterMetricValues[]): void {
   const registers = [registry];
   const labelNames = ["namespace", "cluster"] as const;
-  const perCluster = (name: string, help: string, figureOf: (figures: ClusterMetricValues) => number) =>
+  const perCluster = (name: string, help: string, select: (values: ClusterMetricValues) => number) =>
     new Gauge({
       name,
       help,
@@ -24,8 +24,8 @@ export function registerClusterMetrics(registry: Registry, read: () => readonly 
       registers,
       collect() {
         this.reset();
-        for (const figures of read()) {
-          this.set({ namespace: figures.namespace, cluster: figures.name }, figureOf(figures));
+        for (const values of read()) {
+          this.set({ namespace: values.namespace, cluster: values.name }, select(values));
         }
       },
     });

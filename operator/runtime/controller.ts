@@ -13,10 +13,10 @@ export interface ControllerOptions {
    * Runs a pass over a key. Returns after how many milliseconds the key needs another pass; undefined waits for a
    * change.
    */
-  readonly pass: (key: string, signal: AbortSignal) => Promise<number | undefined>;
+  readonly reconcile: (key: string, signal: AbortSignal) => Promise<number | undefined>;
   /** Returns the fields by which log lines name the object of a key. */
   readonly fieldsOf?: (key: string) => LogFields;
-  readonly onPass?: (result: "success" | "requeue_after" | "error", durationMs: number) => void;
+  readonly onReconcile?: (result: "success" | "requeue_after" | "error", durationMs: number) => void;
 }
 
 /** Runs until the signal is aborted, and then waits for passes under way. It does not reject. */
@@ -28,16 +28,19 @@ export async function runController(options: ControllerOptions, signal: AbortSig
   signal.removeEventListener("abort", close);
 }
 
-async function work({ queue, clock, log, pass, fieldsOf, onPass }: ControllerOptions, signal: AbortSignal) {
+async function work(
+  { queue, clock, log, reconcile, fieldsOf, onReconcile }: ControllerOptions,
+  signal: AbortSignal,
+) {
   for (let key = await queue.take(); key !== undefined; key = await queue.take()) {
     const startedMs = clock.nowMs();
     try {
-      const againMs = await pass(key, signal);
+      const againMs = await reconcile(key, signal);
       queue.forget(key);
       if (againMs !== undefined) queue.addAfter(key, againMs);
-      onPass?.(againMs === undefined ? "success" : "requeue_after", clock.nowMs() - startedMs);
+      onReconcile?.(againMs === undefined ? "success" : "requeue_after", clock.nowMs() - startedMs);
     } catch (error) {
-      onPass?.("error", clock.nowMs() - startedMs);
+      onReconcile?.("error", clock.nowMs() - startedMs);
       if (!signal.aborted) {
         const delayMs = queue.addAfterFailure(key);
         // A conflict means that the cache was behind, which is routine.

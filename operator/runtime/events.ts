@@ -18,7 +18,7 @@ export interface EventRecorderOptions {
   readonly instance: string;
 }
 
-export interface EventToTell {
+export interface EventToRecord {
   readonly type: "Normal" | "Warning";
   readonly reason: string;
   readonly message: string;
@@ -28,7 +28,7 @@ export interface EventToTell {
 const defaultNamespace = "default";
 const seriesMax = 1_000;
 /** When the same event happens again within this time, it is counted but not written. */
-const quietMs = 30_000;
+const writeIntervalMs = 30_000;
 const messageLengthMax = 1_024;
 
 interface Series {
@@ -46,13 +46,13 @@ export class EventRecorder {
     this.#options = options;
   }
 
-  async tell(resource: Resource, about: KubeObject, event: EventToTell): Promise<void> {
+  async recordEvent(resource: Resource, about: KubeObject, event: EventToRecord): Promise<void> {
     const { clock, log } = this.#options;
     const key = JSON.stringify([about.metadata.uid, event.reason, event.message]);
     const known = this.#series.get(key);
     if (known !== undefined) {
       known.count++;
-      if (clock.nowMs() - known.writtenAtMs < quietMs) return;
+      if (clock.nowMs() - known.writtenAtMs < writeIntervalMs) return;
     }
     try {
       const isCounted = known !== undefined && (await this.#count(about, known));
@@ -93,19 +93,19 @@ export class EventRecorder {
     }
   }
 
-  async #create(resource: Resource, about: KubeObject, event: EventToTell): Promise<Series> {
+  async #create(resource: Resource, about: KubeObject, event: EventToRecord): Promise<Series> {
     const { client, clock, component, instance } = this.#options;
     const { name, namespace, uid, resourceVersion } = about.metadata;
     const eventName = `${name}.${clock.wallMs().toString(16)}${(this.#names++ % 4096).toString(16)}`;
     const now = secondTime(clock.wallMs());
-    const place = namespace ?? defaultNamespace;
+    const eventNamespace = namespace ?? defaultNamespace;
     await client.request({
       method: "POST",
-      path: resourcePath(kinds.event, { namespace: place }),
+      path: resourcePath(kinds.event, { namespace: eventNamespace }),
       body: {
         apiVersion: "v1",
         kind: "Event",
-        metadata: { name: eventName, namespace: place },
+        metadata: { name: eventName, namespace: eventNamespace },
         involvedObject: {
           apiVersion: resource.apiVersion,
           kind: resource.kind,

@@ -5,7 +5,7 @@ import type { Clock } from "../lib/clock.ts";
 
 /** The API server waits for admission webhooks one after the other, and each may take up to 30 s. This is longer. */
 const changeTimeoutMs = 45_000;
-const lookMs = 1_000;
+const pollIntervalMs = 1_000;
 
 export function fencedClient(
   client: KubeClient,
@@ -20,13 +20,13 @@ export function fencedClient(
       }
       const ended = new AbortController();
       let cancel = () => {};
-      const look = () => {
-        cancel = clock.after(lookMs, () => {
-          if (fence.mayAct) look();
+      const poll = () => {
+        cancel = clock.after(pollIntervalMs, () => {
+          if (fence.mayAct) poll();
           else ended.abort(new Error("the request was canceled: this operator may no longer be the leader"));
         });
       };
-      look();
+      poll();
       try {
         return await client.request({ ...request, timeoutMs: changeTimeoutMs, signal: ended.signal });
       } finally {

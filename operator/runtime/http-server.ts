@@ -53,9 +53,9 @@ function report(reply: FastifyReply, checks: readonly Check[]): FastifyReply {
   const lines = results.map(
     ({ name, problem }) => `[${problem === undefined ? "+" : "-"}]${name} ${problem ?? "ok"}\n`,
   );
-  const isWell = results.every(({ problem }) => problem === undefined);
+  const isHealthy = results.every(({ problem }) => problem === undefined);
   return reply
-    .code(isWell ? 200 : 503)
+    .code(isHealthy ? 200 : 503)
     .type("text/plain")
     .send(lines.join(""));
 }

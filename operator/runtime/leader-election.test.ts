@@ -7,7 +7,7 @@ import { LeaderElection } from "./leader-election.ts";
 import { LeaseApi } from "./testing/lease-api.ts";
 import { ManualClock, settled } from "./testing/manual-clock.ts";
 
-function candidate(api: LeaseApi, clock: ManualClock, identity: string, onBack?: () => void) {
+function candidate(api: LeaseApi, clock: ManualClock, identity: string, onReconnect?: () => void) {
   return new LeaderElection({
     client: api,
     clock,
@@ -15,7 +15,7 @@ function candidate(api: LeaseApi, clock: ManualClock, identity: string, onBack?:
     namespace: "default",
     name: "operator",
     identity,
-    ...(onBack === undefined ? {} : { onBack }),
+    ...(onReconnect === undefined ? {} : { onReconnect }),
   });
 }
 
@@ -92,8 +92,8 @@ test("a Lease that another clock says is old is not taken before its duration wa
 
 test("while the Lease cannot be renewed nothing is done, and then it goes on, as nobody else had it", async () => {
   const [api, clock] = [new LeaseApi(), new ManualClock()];
-  let backs = 0;
-  const election = candidate(api, clock, "first", () => backs++);
+  let reconnects = 0;
+  const election = candidate(api, clock, "first", () => reconnects++);
   await election.acquire(new AbortController().signal);
   let outcome: string | undefined;
   void election.keep(new AbortController().signal).then((result) => {
@@ -107,7 +107,7 @@ test("while the Lease cannot be renewed nothing is done, and then it goes on, as
     await clock.advance(3_000);
     assert.deepEqual([outcome, election.mayAct], [undefined, true]);
   }
-  assert.equal(backs, 2);
+  assert.equal(reconnects, 2);
   api.isDown = true;
   await clock.advance(20_000);
   const { metadata } = api.lease ?? assert.fail("there is a Lease");

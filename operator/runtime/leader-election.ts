@@ -20,7 +20,7 @@ export interface LeaderElectionOptions {
   /** The name of this process, which no other process has. */
   readonly identity: string;
   /** Called when the Lease was renewed after attempts that failed. */
-  readonly onBack?: () => void;
+  readonly onReconnect?: () => void;
 }
 
 const leaseDurationSeconds = 15;
@@ -70,14 +70,14 @@ export class LeaderElection {
 
   /** Renews the Lease until the signal is aborted ("stopped") or somebody else has held it ("lost"). */
   async keep(signal: AbortSignal): Promise<"stopped" | "lost"> {
-    const { clock, log, onBack } = this.#options;
+    const { clock, log, onReconnect } = this.#options;
     let failures = 0;
     for (;;) {
       await pause(clock, retryMs, signal);
       if (signal.aborted) return "stopped";
       const outcome = await this.#attempt("renew");
       if (outcome === "Held") {
-        if (failures > 0) onBack?.();
+        if (failures > 0) onReconnect?.();
         failures = 0;
         continue;
       }

@@ -4,7 +4,7 @@ import { Counter, collectDefaultMetrics, Gauge, Histogram, Registry } from "prom
 export interface OperatorMetrics {
   readonly registry: Registry;
   request(method: string, code: number): void;
-  pass(result: string, durationMs: number): void;
+  reconcile(result: string, durationMs: number): void;
   action(kind: string, result: "success" | "error"): void;
 }
 
@@ -121,13 +121,13 @@ export function createMetrics(sources: MetricSources): OperatorMetrics {
     labelNames: ["method", "code"],
     registers,
   });
-  const passes = new Counter({
+  const reconciles = new Counter({
     name: "controller_runtime_reconcile_total",
     help: "Total number of reconciles, by controller and result.",
     labelNames: ["controller", "result"],
     registers,
   });
-  const passSeconds = new Histogram({
+  const reconcileSeconds = new Histogram({
     name: "controller_runtime_reconcile_time_seconds",
     help: "Duration of reconciles in seconds, by controller.",
     labelNames: ["controller"],
@@ -144,9 +144,9 @@ export function createMetrics(sources: MetricSources): OperatorMetrics {
   return {
     registry,
     request: (method, code) => requests.inc({ method, code: String(code) }),
-    pass(result, durationMs) {
-      passes.inc({ controller, result });
-      passSeconds.observe({ controller }, durationMs / 1000);
+    reconcile(result, durationMs) {
+      reconciles.inc({ controller, result });
+      reconcileSeconds.observe({ controller }, durationMs / 1000);
     },
     action: (action, result) => actions.inc({ action, result }),
   };

@@ -23,12 +23,12 @@ class ScriptedApi implements KubeClient {
   readonly lists: ApiRequest[] = [];
   readonly watches: OpenWatch[] = [];
   /** Answers in turn; the last one stays. */
-  readonly answers: (() => unknown)[] = [];
+  readonly responses: (() => unknown)[] = [];
 
   async request(request: ApiRequest): Promise<unknown> {
     this.lists.push(request);
-    const answer = this.answers.length > 1 ? this.answers.shift() : this.answers[0];
-    return answer?.();
+    const response = this.responses.length > 1 ? this.responses.shift() : this.responses[0];
+    return response?.();
   }
 
   watch(request: WatchRequest): Promise<void> {
@@ -49,9 +49,9 @@ function list(resourceVersion: string, ...items: KubeObject[]) {
   return () => ({ metadata: { resourceVersion }, items });
 }
 
-async function reflecting(...answers: (() => unknown)[]) {
+async function reflecting(...responses: (() => unknown)[]) {
   const [api, clock, stop] = [new ScriptedApi(), new ManualClock(), new AbortController()];
-  api.answers.push(...answers);
+  api.responses.push(...responses);
   const changes: string[] = [];
   const reflector = new Reflector<KubeObject>({
     client: api,

@@ -28,7 +28,7 @@ const silenceMaxMs = 90_000;
 const relistAfterMs = 10 * 60_000;
 const healthyAfterMs = 30_000;
 const shortWatchMs = 1_000;
-const backoff = { firstMs: 500, mostMs: 30_000 };
+const backoff = { firstMs: 500, maxMs: 30_000 };
 
 export class Reflector<T extends KubeObject> {
   readonly #options: ReflectorOptions<T>;
@@ -38,7 +38,7 @@ export class Reflector<T extends KubeObject> {
   #listedAtMs = Number.NEGATIVE_INFINITY;
   #lastContactMs: number;
   #lists = 0;
-  #refusal: string | undefined;
+  #rejection: string | undefined;
   #wake = () => {};
 
   constructor(options: ReflectorOptions<T>) {
@@ -52,8 +52,8 @@ export class Reflector<T extends KubeObject> {
   }
 
   /** The API server's message while it forbids the list or the watch. The copy may be out of date then. */
-  get refusal(): string | undefined {
-    return this.#refusal;
+  get rejection(): string | undefined {
+    return this.#rejection;
   }
 
   /** Number of complete lists. */
@@ -101,12 +101,12 @@ export class Reflector<T extends KubeObject> {
         // The server has forgotten the point to resume from. Nothing went wrong, but a new list is needed. After a
         // refusal, a list shows when access is back.
         if (isStatus(error, 410, 403)) this.#resourceVersion = undefined;
-        const isStillForbidden = isStatus(error, 403) && this.#refusal !== undefined;
-        if (isStatus(error, 403)) this.#refusal = error.message;
+        const isStillForbidden = isStatus(error, 403) && this.#rejection !== undefined;
+        if (isStatus(error, 403)) this.#rejection = error.message;
         // A server that is starting gives these answers for some seconds. It can be reached again, so the pause is
         // short, however long the server was away.
-        const isThere = isStatus(error, 410, 429);
-        failures = isThere || clock.nowMs() - startedMs >= healthyAfterMs ? 1 : failures + 1;
+        const isReachable = isStatus(error, 410, 429);
+        failures = isReachable || clock.nowMs() - startedMs >= healthyAfterMs ? 1 : failures + 1;
         const delayMs = Math.max(backoffMs(failures, { ...backoff, random }), retryAfterMs(error));
         const level = isStatus(error, 410) ? "info" : "warn";
         const fields = { path, error: describeError(error), failures, delayMs };
@@ -152,7 +152,7 @@ export class Reflector<T extends KubeObject> {
       if (before?.metadata.resourceVersion !== now.metadata.resourceVersion) this.#put(key, before, now);
     }
     this.#hasSynced = true;
-    this.#refusal = undefined;
+    this.#rejection = undefined;
   }
 
   async #watch(signal: AbortSignal): Promise<void> {

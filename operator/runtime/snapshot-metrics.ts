@@ -15,7 +15,7 @@ export interface SnapshotMetricValues {
   readonly name: string;
   readonly cluster: string;
   /** True when a verification found the snapshot damaged or gone. */
-  readonly isRefuted: boolean;
+  readonly hasFailedVerification: boolean;
 }
 
 export function registerSnapshotMetrics(
@@ -24,7 +24,7 @@ export function registerSnapshotMetrics(
   snapshots: () => readonly SnapshotMetricValues[],
 ): void {
   const registers = [registry];
-  const perSchedule = (name: string, help: string, figureOf: (figures: ScheduleMetricValues) => number) =>
+  const perSchedule = (name: string, help: string, select: (values: ScheduleMetricValues) => number) =>
     new Gauge({
       name,
       help,
@@ -33,7 +33,7 @@ export function registerSnapshotMetrics(
       collect() {
         this.reset();
         for (const one of schedules()) {
-          this.set({ namespace: one.namespace, schedule: one.name, cluster: one.cluster }, figureOf(one));
+          this.set({ namespace: one.namespace, schedule: one.name, cluster: one.cluster }, select(one));
         }
       },
     });
@@ -54,8 +54,8 @@ export function registerSnapshotMetrics(
     registers,
     collect() {
       this.reset();
-      for (const { namespace, name, cluster, isRefuted } of snapshots()) {
-        this.set({ namespace, snapshot: name, cluster }, isRefuted ? 1 : 0);
+      for (const { namespace, name, cluster, hasFailedVerification } of snapshots()) {
+        this.set({ namespace, snapshot: name, cluster }, hasFailedVerification ? 1 : 0);
       }
     },
   });

@@ -61,16 +61,16 @@ test("delays double with failures in a row up to a minute, and start over after 
 test("a pass that throws neither ends its worker nor loses its key", async () => {
   const { queue, clock } = queueOn();
   const stop = new AbortController();
-  const passes: string[] = [];
+  const reconciles: string[] = [];
   const running = runController(
     {
       queue,
       workers: 2,
       clock,
       log: silentLogger,
-      pass: async (key) => {
-        passes.push(key);
-        if (passes.length === 1) throw new Error("planned");
+      reconcile: async (key) => {
+        reconciles.push(key);
+        if (reconciles.length === 1) throw new Error("planned");
         return undefined;
       },
     },
@@ -78,9 +78,9 @@ test("a pass that throws neither ends its worker nor loses its key", async () =>
   );
   queue.add("a");
   await clock.advance(0);
-  assert.deepEqual(passes, ["a"]);
+  assert.deepEqual(reconciles, ["a"]);
   await clock.advance(200);
-  assert.deepEqual(passes, ["a", "a"]);
+  assert.deepEqual(reconciles, ["a", "a"]);
   stop.abort();
   await running;
 });
@@ -89,21 +89,21 @@ test("no two workers ever hold the same key", async () => {
   const { queue, clock } = queueOn();
   const stop = new AbortController();
   const held = new Set<string>();
-  let passes = 0;
+  let reconciles = 0;
   const running = runController(
     {
       queue,
       workers: 4,
       clock,
       log: silentLogger,
-      pass: async (key) => {
+      reconcile: async (key) => {
         assert.ok(!held.has(key));
         held.add(key);
         queue.add(key === "a" ? "b" : "a");
-        if (passes++ < 200) queue.add(key);
+        if (reconciles++ < 200) queue.add(key);
         await new Promise((resolve) => setImmediate(resolve));
         held.delete(key);
-        if (passes > 400) stop.abort();
+        if (reconciles > 400) stop.abort();
         return undefined;
       },
     },
@@ -111,5 +111,5 @@ test("no two workers ever hold the same key", async () => {
   );
   queue.add("a");
   await running;
-  assert.ok(passes > 400);
+  assert.ok(reconciles > 400);
 });

@@ -8,7 +8,7 @@ export interface WorkQueueOptions {
   readonly random: Random;
 }
 
-const backoff = { firstMs: 200, mostMs: 60_000 };
+const backoff = { firstMs: 200, maxMs: 60_000 };
 
 export class WorkQueue {
   readonly #options: WorkQueueOptions;
@@ -17,7 +17,7 @@ export class WorkQueue {
   readonly #again = new Set<string>();
   readonly #delayed = new Map<string, { readonly atMs: number; readonly cancel: () => void }>();
   readonly #failures = new Map<string, number>();
-  readonly #takers: ((key: string | undefined) => void)[] = [];
+  readonly #consumers: ((key: string | undefined) => void)[] = [];
   #isClosed = false;
   adds = 0;
   retries = 0;
@@ -40,13 +40,13 @@ export class WorkQueue {
     }
     if (this.#waiting.has(key)) return;
     this.adds++;
-    const taker = this.#takers.shift();
-    if (taker === undefined) {
+    const consumer = this.#consumers.shift();
+    if (consumer === undefined) {
       this.#waiting.add(key);
       return;
     }
     this.#working.add(key);
-    taker(key);
+    consumer(key);
   }
 
   /** Adds a key after a delay. If an addition of the key is planned already, the earlier of the two counts. */
@@ -93,7 +93,7 @@ export class WorkQueue {
       this.#working.add(key);
       return Promise.resolve(key);
     }
-    return new Promise((resolve) => this.#takers.push(resolve));
+    return new Promise((resolve) => this.#consumers.push(resolve));
   }
 
   done(key: string): void {
@@ -107,7 +107,7 @@ export class WorkQueue {
     for (const key of [...this.#delayed.keys()]) this.#dropDelay(key);
     this.#waiting.clear();
     this.#again.clear();
-    for (const taker of this.#takers.splice(0)) taker(undefined);
+    for (const consumer of this.#consumers.splice(0)) consumer(undefined);
   }
 
   #dropDelay(key: string): void {

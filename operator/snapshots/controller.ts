@@ -11,11 +11,11 @@ import type { Cluster } from "../model/objects.ts";
 import { clusterOfArchiveLabel } from "../render/archive.ts";
 import { runController } from "../runtime/controller.ts";
 import { Reflector } from "../runtime/reflector.ts";
-import { unfollowedRetryMs, type Watched } from "../runtime/watched.ts";
+import { unsyncedRetryMs, type Watched } from "../runtime/watched.ts";
 import { WorkQueue } from "../runtime/work-queue.ts";
-import { archivePass, rememberedArchive } from "./archive-pass.ts";
-import { restorePass, schedulePass, snapshotPass } from "./pass.ts";
 import type { ArchiveMemory, SnapshotPorts } from "./ports.ts";
+import { reconcileRestore, reconcileSchedule, reconcileSnapshot } from "./reconcile.ts";
+import { reconcileArchive, rememberedArchive } from "./reconcile-archive.ts";
 
 const workers = 2;
 
@@ -29,14 +29,14 @@ export interface SnapshotControllerOptions {
   /** Returns the clusters. Others keep a copy of them already. */
   readonly clusters: () => Iterable<KubeObject>;
   /** Whether the copies of a namespace are complete. Objects in other namespaces wait. */
-  readonly isFollowed: (namespace: string) => boolean;
+  readonly isSynced: (namespace: string) => boolean;
 }
 
-const passes: Readonly<Record<string, typeof snapshotPass>> = {
-  [kinds.snapshot.plural]: snapshotPass,
-  [kinds.schedule.plural]: schedulePass,
-  [kinds.restore.plural]: restorePass,
-  [kinds.cluster.plural]: archivePass,
+const reconcilers: Readonly<Record<string, typeof reconcileSnapshot>> = {
+  [kinds.snapshot.plural]: reconcileSnapshot,
+  [kinds.schedule.plural]: reconcileSchedule,
+  [kinds.restore.plural]: reconcileRestore,
+  [kinds.cluster.plural]: reconcileArchive,
 };
 
 export class SnapshotController {
@@ -49,9 +49,9 @@ export class SnapshotController {
     const { clock, random, namespaces } = options;
     this.#options = options;
     this.#queue = new WorkQueue({ clock, random });
-    const places = namespaces.length === 0 ? [undefined] : namespaces;
+    const watchedNamespaces = namespaces.length === 0 ? [undefined] : namespaces;
     const resources = [kinds.snapshot, kinds.schedule, kinds.restore, kinds.job, kinds.pod];
-    this.watched = places.flatMap((namespace) =>
+    this.watched = watchedNamespaces.flatMap((namespace) =>
       resources.map((resource) => this.#watch(resource, namespace)),
     );
   }
@@ -72,13 +72,13 @@ export class SnapshotController {
   }
 
   /** Runs until the signal is aborted. The copies must be complete before. */
-  async run(ports: Omit<SnapshotPorts, "copies" | "clock" | "archives">, signal: AbortSignal): Promise<void> {
-    const { clock, log, clusters, isFollowed } = this.#options;
+  async run(ports: Omit<SnapshotPorts, "caches" | "clock" | "archives">, signal: AbortSignal): Promise<void> {
+    const { clock, log, clusters, isSynced } = this.#options;
     const all = (kind: Resource) => () =>
       this.watched
         .filter(({ resource }) => resource.kind === kind.kind)
         .flatMap(({ reflector }) => [...reflector.all()]);
-    const copies = {
+    const caches = {
       clusters,
       snapshots: all(kinds.snapshot),
       schedules: all(kinds.schedule),
@@ -86,7 +86,7 @@ export class SnapshotController {
       jobs: all(kinds.job),
       pods: all(kinds.pod),
     };
-    const given: SnapshotPorts = { ...ports, copies, clock, archives: this.#archives };
+    const given: SnapshotPorts = { ...ports, caches, clock, archives: this.#archives };
     await runController(
       {
         queue: this.#queue,
@@ -97,11 +97,11 @@ export class SnapshotController {
           const [kind, namespace, name] = key.split("/");
           return { kind, namespace, name };
         },
-        pass: async (key) => {
+        reconcile: async (key) => {
           const [kind = "", namespace = "", name = ""] = key.split("/");
-          if (!isFollowed(namespace)) return unfollowedRetryMs;
-          const pass = must(passes[kind], "a key begins with a kind that is worked on", { key });
-          return pass(given, namespace, name);
+          if (!isSynced(namespace)) return unsyncedRetryMs;
+          const reconcile = must(reconcilers[kind], "a key begins with a kind that is worked on", { key });
+          return reconcile(given, namespace, name);
         },
       },
       signal,

@@ -6,10 +6,10 @@ import { group, labels } from "../api/group.ts";
 import type { KubeClient } from "../kube/client.ts";
 import { type KubeObject, kinds, type Resource } from "../kube/objects.ts";
 import { findBrokenReference, type References } from "../kube/references.ts";
-import { refusalOfPod } from "../kube/refusal.ts";
+import { rejectionOfPod } from "../kube/rejection.ts";
 import { lastWarningOf } from "../kube/warnings.ts";
 import type { Clock } from "../lib/clock.ts";
-import { loginPlaceOf } from "../model/accounts.ts";
+import { loginRefOf } from "../model/accounts.ts";
 import type { Cluster } from "../model/objects.ts";
 import type { Settings } from "../model/observation.ts";
 import { isAtLeast030 } from "../model/releases.ts";
@@ -17,7 +17,7 @@ import type { JobFact } from "../model/snapshot-objects.ts";
 import { problemOfIdentity, referencesOf } from "../render/artifact.ts";
 import { problemOfImage } from "../render/image.ts";
 import type { Obstacle } from "./decide/decide-snapshot.ts";
-import { type At, type Copies, jobsOf } from "./read.ts";
+import { type At, type Caches, jobsOf } from "./read.ts";
 
 /** The last status of each archive, by NAMESPACE/NAME of its cluster. */
 export type ArchiveMemory = Map<string, { readonly uid: string; readonly status: ArchiveStatus }>;
@@ -25,13 +25,13 @@ export type ArchiveMemory = Map<string, { readonly uid: string; readonly status:
 export interface SnapshotPorts {
   /** This client refuses changes while this operator does not lead. */
   readonly client: KubeClient;
-  readonly copies: Copies;
+  readonly caches: Caches;
   readonly clock: Clock;
   readonly settings: Settings;
   readonly archives: ArchiveMemory;
   /** Gets a path from ADDRESS:PORT over HTTP. Resolves to undefined when that fails. */
   readonly fetchPage: (address: string, path: string) => Promise<string | undefined>;
-  readonly tell: (
+  readonly recordEvent: (
     resource: Resource,
     about: KubeObject,
     event: { readonly type: "Normal" | "Warning"; readonly reason: string; readonly message: string },
@@ -47,7 +47,10 @@ const silenceMaxMs = 15 * 60_000;
  * Tells whether another operator manages the cluster, and with it everything that concerns the cluster. This holds only
  * as long as the other operator shows that it is alive.
  */
-export function isAnothers({ clock, settings }: SnapshotPorts, cluster: Cluster | undefined): boolean {
+export function isManagedByOtherOperator(
+  { clock, settings }: SnapshotPorts,
+  cluster: Cluster | undefined,
+): boolean {
   const { operator, lastProbeTime = "" } = cluster?.status ?? {};
   if (operator === undefined || operator === settings.operator) return false;
   return clock.wallMs() - Date.parse(lastProbeTime) < silenceMaxMs;
@@ -68,45 +71,45 @@ export async function findObstacle(
   },
 ): Promise<Obstacle | undefined> {
   const image = problemOfImage(cluster, settings);
-  if (image !== undefined) return { reason: "ImageNotAllowed", message: image, mayCome: false };
+  if (image !== undefined) return { reason: "ImageNotAllowed", message: image, mayAppear: false };
   const identity = problemOfIdentity(source, settings);
   if (identity !== undefined)
-    return { reason: "ServiceAccountNotAllowed", message: identity, mayCome: false };
+    return { reason: "ServiceAccountNotAllowed", message: identity, mayAppear: false };
   // An older agent would ignore both fields.
   const version = cluster?.spec.version;
   if ((source.s3?.serverSideEncryption ?? source.s3?.proxyUrl) && version && !isAtLeast030(version)) {
     const message = `serverSideEncryption and proxyUrl need etcdlike 0.3.0 or newer, but spec.version is ${version}`;
-    return { reason: "VersionTooOld", message, mayCome: false };
+    return { reason: "VersionTooOld", message, mayAppear: false };
   }
-  const { secrets, claims } = referencesOf(source, identitySecretRef);
+  const { secrets, pvcs } = referencesOf(source, identitySecretRef);
   const need = await findBrokenReference(client, namespace, {
     secrets: [...secrets, ...loginReferenceOf(cluster)],
-    claims,
+    pvcs,
   });
   if (need === undefined) return undefined;
-  return { ...need, mayCome: need.reason === "SecretMissing" || need.reason === "ClaimMissing" };
+  return { ...need, mayAppear: need.reason === "SecretMissing" || need.reason === "ClaimMissing" };
 }
 
 /** Finds the Jobs. Why one gets no Pod stands in events alone. */
 export async function jobsFor(
-  { client, copies }: SnapshotPorts,
+  { client, caches }: SnapshotPorts,
   object: { readonly metadata: At },
 ): Promise<readonly JobFact[]> {
   const { namespace } = object.metadata;
   return Promise.all(
-    jobsOf(copies, object).map(async (job) => {
+    jobsOf(caches, object).map(async (job) => {
       if (job.outcome !== "Active" || job.isRunning || job.isTerminating) return job;
       const event = await lastWarningOf(client, kinds.job, { namespace, name: job.name, uid: job.uid });
-      return event === undefined ? job : { ...job, problem: refusalOfPod(event) };
+      return event === undefined ? job : { ...job, problem: rejectionOfPod(event) };
     }),
   );
 }
 
 /** The login to the cluster's members is no other cluster's. */
 function loginReferenceOf(cluster: Cluster | undefined): References["secrets"] {
-  const place = cluster === undefined ? undefined : loginPlaceOf(cluster);
-  if (cluster === undefined || place === undefined) return [];
+  const ref = cluster === undefined ? undefined : loginRefOf(cluster);
+  if (cluster === undefined || ref === undefined) return [];
   const { name, uid } = cluster.metadata;
   const onlyOf = { group, uid, label: { name: labels.cluster, value: name } };
-  return [{ name: place.secret, keys: [], isOptional: true, onlyOf }];
+  return [{ name: ref.secret, keys: [], isOptional: true, onlyOf }];
 }

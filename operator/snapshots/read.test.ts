@@ -14,8 +14,8 @@ function factOf(exitCode: number | undefined, others: readonly string[]) {
     metadata: { name: "one-take-x", ownerReferences: [owner] },
     status: { phase: "Running", containerStatuses },
   };
-  const { outcome, isHeldUp, result } = jobFactOf(job, [pod]);
-  return [outcome, isHeldUp, result?.artifact?.sizeBytes];
+  const { outcome, isBlockedBySidecar, result } = jobFactOf(job, [pod]);
+  return [outcome, isBlockedBySidecar, result?.artifact?.sizeBytes];
 }
 
 test("a Job is over with its agent, and held up by what runs beside it", () => {

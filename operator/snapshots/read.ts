@@ -17,11 +17,11 @@ import {
   type Snapshot,
 } from "../model/snapshot-objects.ts";
 import { agentContainer } from "../render/agent-job.ts";
-import { consentVariable } from "../render/archive.ts";
+import { adoptClusterVariable } from "../render/archive.ts";
 import type { ScheduleObservation } from "./decide/decide-schedule.ts";
 
 /** Functions that return the copies, each in no particular order. */
-export interface Copies {
+export interface Caches {
   readonly snapshots: () => Iterable<KubeObject>;
   readonly schedules: () => Iterable<KubeObject>;
   readonly restores: () => Iterable<KubeObject>;
@@ -44,8 +44,8 @@ export function findIn<T>(objects: Iterable<KubeObject>, { namespace, name }: At
   return undefined;
 }
 
-export function clusterOf(copies: Copies, { metadata, spec }: Snapshot): Cluster | undefined {
-  return findIn(copies.clusters(), { namespace: metadata.namespace, name: spec.clusterRef.name });
+export function clusterOf(caches: Caches, { metadata, spec }: Snapshot): Cluster | undefined {
+  return findIn(caches.clusters(), { namespace: metadata.namespace, name: spec.clusterRef.name });
 }
 
 /**
@@ -53,10 +53,10 @@ export function clusterOf(copies: Copies, { metadata, spec }: Snapshot): Cluster
  * before may have been for another cluster, whose snapshots do not count as this one's.
  */
 export function snapshotsOf(
-  copies: Copies,
+  caches: Caches,
   { metadata, spec }: Schedule,
 ): Pick<ScheduleObservation, "snapshots" | "otherNames"> {
-  const there = ([...copies.snapshots()] as unknown as Snapshot[]).filter(
+  const there = ([...caches.snapshots()] as unknown as Snapshot[]).filter(
     (one) => one.metadata.namespace === metadata.namespace,
   );
   const isOwn = (one: Snapshot) =>
@@ -106,9 +106,9 @@ function labeled(objects: Iterable<KubeObject>, { namespace, name }: At): readon
   );
 }
 
-export function jobsOf(copies: Copies, { metadata }: { readonly metadata: At }): readonly JobFact[] {
-  const pods = labeled(copies.pods(), metadata);
-  return labeled(copies.jobs(), metadata).map((job) => jobFactOf(job, pods));
+export function jobsOf(caches: Caches, { metadata }: { readonly metadata: At }): readonly JobFact[] {
+  const pods = labeled(caches.pods(), metadata);
+  return labeled(caches.jobs(), metadata).map((job) => jobFactOf(job, pods));
 }
 
 export function archiverFactOf({ metadata, spec, status }: Deployment): ArchiverFact {
@@ -116,14 +116,15 @@ export function archiverFactOf({ metadata, spec, status }: Deployment): Archiver
   return {
     ...{ name, uid, resourceVersion, hash: metadata.annotations?.[annotations.templateHash] },
     hasOneReplica: spec.replicas === 1,
-    consent: agentOf(spec.template.spec)?.env?.find((one) => one.name === consentVariable)?.value,
+    adoptableClusterId: agentOf(spec.template.spec)?.env?.find((one) => one.name === adoptClusterVariable)
+      ?.value,
     problem: status?.conditions?.find(({ type }) => type === "ReplicaFailure")?.message,
   };
 }
 
 /** `at.name` is the archive's label. */
-export function archiverPodsOf(copies: Copies, at: At): readonly ArchiverPod[] {
-  const pods: readonly AgentPod[] = labeled(copies.pods(), at);
+export function archiverPodsOf(caches: Caches, at: At): readonly ArchiverPod[] {
+  const pods: readonly AgentPod[] = labeled(caches.pods(), at);
   return pods
     .filter((pod) => isRunning(pod) && pod.metadata.labels?.[labels.task] !== "rehearse")
     .map((pod) => {
@@ -149,7 +150,9 @@ export function jobFactOf({ metadata, status }: Job, pods: readonly AgentPod[]):
     status?.conditions?.find((one) => one.type === type && one.status === "True");
   const failed = ended("Failed");
   const isOver = failed !== undefined || ended("Complete") !== undefined;
-  const heldUp = isOver ? undefined : own.map(heldUpEndOf).find((end) => end !== undefined);
+  const sidecarBlockedExit = isOver
+    ? undefined
+    : own.map(exitBeforeSidecarsOf).find((end) => end !== undefined);
   const problem = isOver ? undefined : own.filter(isRunning).map(problemOf).find(Boolean);
   return {
     name: metadata.name,
@@ -157,13 +160,13 @@ export function jobFactOf({ metadata, status }: Job, pods: readonly AgentPod[]):
     ownerUid: controllerOf({ metadata })?.uid ?? "",
     isTerminating: metadata.deletionTimestamp !== undefined,
     outcome:
-      ended("Complete") !== undefined || heldUp?.exitCode === 0
+      ended("Complete") !== undefined || sidecarBlockedExit?.exitCode === 0
         ? "Complete"
-        : failed !== undefined || heldUp !== undefined
+        : failed !== undefined || sidecarBlockedExit !== undefined
           ? "Failed"
           : "Active",
     message: failed?.message ?? "",
-    ...(heldUp === undefined ? {} : { isHeldUp: true }),
+    ...(sidecarBlockedExit === undefined ? {} : { isBlockedBySidecar: true }),
     isRunning: own.some(isRunning),
     ...(problem === undefined ? {} : { problem }),
     result: resultOf(own),
@@ -171,9 +174,8 @@ export function jobFactOf({ metadata, status }: Job, pods: readonly AgentPod[]):
 }
 
 function problemOf({ status }: AgentPod): JobFact["problem"] {
-  const words = unschedulableText(status?.conditions);
-  if (words !== undefined)
-    return { reason: "Unschedulable", message: `its Pod cannot be scheduled: ${words}` };
+  const text = unschedulableText(status?.conditions);
+  if (text !== undefined) return { reason: "Unschedulable", message: `its Pod cannot be scheduled: ${text}` };
   return problemOfContainer(status?.containerStatuses?.find(({ name }) => name === agentContainer));
 }
 
@@ -181,28 +183,28 @@ function isRunning({ status }: AgentPod): boolean {
   return status?.phase !== "Succeeded" && status?.phase !== "Failed";
 }
 
-function endOf({ status }: AgentPod) {
+function agentExitOf({ status }: AgentPod) {
   return status?.containerStatuses?.find(({ name }) => name === agentContainer)?.state?.terminated;
 }
 
 /** Returns how the agent ended in a Pod whose other containers go on running. */
-function heldUpEndOf(pod: AgentPod) {
+function exitBeforeSidecarsOf(pod: AgentPod) {
   const isAlone = (pod.status?.containerStatuses?.length ?? 0) < 2;
-  return isAlone || !isRunning(pod) ? undefined : endOf(pod);
+  return isAlone || !isRunning(pod) ? undefined : agentExitOf(pod);
 }
 
 /** Returns the result of the Pod that succeeded, or else of the last one that failed. */
 function resultOf(pods: readonly AgentPod[]): JobFact["result"] {
-  const words = pods
+  const results = pods
     .toSorted((a, b) =>
       (a.metadata.creationTimestamp ?? "").localeCompare(b.metadata.creationTimestamp ?? ""),
     )
     .flatMap((pod) => {
-      const end = endOf(pod);
+      const end = agentExitOf(pod);
       const result = end?.message === undefined ? undefined : agentResultOf(end.message);
       return result === undefined ? [] : [{ result, isSuccess: end?.exitCode === 0 }];
     });
-  return (words.find(({ isSuccess }) => isSuccess) ?? words.at(-1))?.result;
+  return (results.find(({ isSuccess }) => isSuccess) ?? results.at(-1))?.result;
 }
 
 function controllerOf({ metadata }: KubeObject): OwnerReference | undefined {

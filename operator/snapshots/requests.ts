@@ -10,7 +10,7 @@ import {
   type Resource,
   resourcePath,
 } from "../kube/objects.ts";
-import { nameTaken } from "../kube/refusal.ts";
+import { nameTaken } from "../kube/rejection.ts";
 import type * as k8s from "../lib/manifests.ts";
 import type { Restore, Snapshot, StoredMeta } from "../model/snapshot-objects.ts";
 
@@ -79,11 +79,14 @@ export async function remove(
   options: { readonly gracePeriodSeconds?: number } = {},
 ): Promise<void> {
   const body = { ...options, ...deleteOptionsOf(uid) };
-  await unless([404, 409], () => client.request({ method: "DELETE", path, body }));
+  await ignoreStatuses([404, 409], () => client.request({ method: "DELETE", path, body }));
 }
 
 /** Makes a request and ignores errors with these statuses. They mean that nothing is left to do here. */
-export async function unless(statuses: readonly number[], request: () => Promise<unknown>): Promise<void> {
+export async function ignoreStatuses(
+  statuses: readonly number[],
+  request: () => Promise<unknown>,
+): Promise<void> {
   try {
     await request();
   } catch (error) {

@@ -1,6 +1,6 @@
 // Generates the reference of the custom resources from the CRDs that the operator installs.
 
-import { customResourceDefinitions } from "../../operator/api/definitions.ts";
+import { customResourceDefinitions } from "../../operator/api/crds.ts";
 import { group, version } from "../../operator/api/group.ts";
 import { code, prose, table } from "./markdown.ts";
 import { type Page, page } from "./page.ts";

@@ -19,7 +19,7 @@ import { createTransport } from "../../operator/kube/transport.ts";
 import { silentLogger } from "../../operator/lib/testing/silent-logger.ts";
 import { EventRecorder } from "../../operator/runtime/events.ts";
 import { ManualClock } from "../../operator/runtime/testing/manual-clock.ts";
-import { SnapshotWorld } from "../../operator/snapshots/testing/world.ts";
+import { SnapshotSimulation } from "../../operator/snapshots/testing/simulation.ts";
 import { startInBackground } from "../tools/background.ts";
 import { bundledProgram } from "../tools/bundle.ts";
 import { type ControlPlane, startControlPlane } from "./support/control-plane.ts";
@@ -206,8 +206,8 @@ function verbsOf({ path, method, contentType }: ApiRequest): readonly string[] {
 /** The same of requests as passes over snapshots make them. */
 async function usedBySnapshots(): Promise<readonly string[]> {
   const used = new Set<string>();
-  const world = new SnapshotWorld({ cluster: observationOf({}).cluster });
-  world.onRequest = (request) => {
+  const sim = new SnapshotSimulation({ cluster: observationOf({}).cluster });
+  sim.onRequest = (request) => {
     for (const one of verbsOf(request)) used.add(one);
   };
   const template = {
@@ -216,27 +216,27 @@ async function usedBySnapshots(): Promise<readonly string[]> {
     activeDeadlineSeconds: 3_600,
   };
   const clusterRef = { name: "c" };
-  await world.create("etcdlikesnapshots", "one", { spec: { clusterRef, ...template } });
-  await world.until(() => world.names("jobs").length === 1);
-  world.api.edit("etcdlikesnapshots", "one", { metadata: { deletionTimestamp: "2026-03-10T02:59:31Z" } });
-  await world.until(() => world.names("etcdlikesnapshots").length === 0);
+  await sim.create("etcdlikesnapshots", "one", { spec: { clusterRef, ...template } });
+  await sim.until(() => sim.names("jobs").length === 1);
+  sim.api.edit("etcdlikesnapshots", "one", { metadata: { deletionTimestamp: "2026-03-10T02:59:31Z" } });
+  await sim.until(() => sim.names("etcdlikesnapshots").length === 0);
   const restore = { clusterRef, consent: "c", source: { pvc: { claimName: "backups", path: "a.db" } } };
-  await world.create("etcdlikerestores", "back", { spec: restore });
-  await world.until(() => world.status("etcdlikerestores", "back")["revision"] === 7);
+  await sim.create("etcdlikerestores", "back", { spec: restore });
+  await sim.until(() => sim.status("etcdlikerestores", "back")["revision"] === 7);
   const often = { schedule: "*/5 * * * *", timeZone: "Etc/UTC", suspend: false, concurrencyPolicy: "Forbid" };
   const spec = { clusterRef, ...often, template, retention: { keepLast: 1 } };
-  await world.create("etcdlikesnapshotschedules", "often", { spec });
-  await world.until(() => world.names("etcdlikesnapshots").length === 2);
-  await world.until(() => world.names("etcdlikesnapshots").length === 1);
+  await sim.create("etcdlikesnapshotschedules", "often", { spec });
+  await sim.until(() => sim.names("etcdlikesnapshots").length === 2);
+  await sim.until(() => sim.names("etcdlikesnapshots").length === 1);
   for (const window of ["7d", "1d", undefined]) {
     const continuous = window && {
       continuous: { destination: template.destination, window, baseInterval: "1d" },
     };
-    world.cluster = {
-      ...world.cluster,
-      spec: { ...world.cluster.spec, version: "0.2.0", backup: continuous || {} },
+    sim.cluster = {
+      ...sim.cluster,
+      spec: { ...sim.cluster.spec, version: "0.2.0", backup: continuous || {} },
     };
-    await world.reconcileArchive();
+    await sim.reconcileArchive();
   }
   return [...used];
 }
@@ -246,7 +246,7 @@ async function usedByMigration(): Promise<readonly string[]> {
   const used = new Set<string>();
   const run = new Run({ spec: {} });
   const old = new OldCluster(run);
-  const { api } = run.world;
+  const { api } = run.sim;
   const request = api.request.bind(api);
   api.request = (one) => {
     for (const verb of verbsOf(one)) used.add(verb);
@@ -263,8 +263,8 @@ async function usedByMigration(): Promise<readonly string[]> {
 async function usedByPasses(): Promise<Set<string>> {
   const used = new Set([...(await usedBySnapshots()), ...(await usedByMigration())]);
   const run = new Run({ spec: {} });
-  const change = run.world.api.beforeChange;
-  run.world.api.beforeChange = (request) => {
+  const change = run.sim.api.beforeChange;
+  run.sim.api.beforeChange = (request) => {
     for (const one of verbsOf(request)) used.add(one);
     change(request);
   };
@@ -273,32 +273,32 @@ async function usedByPasses(): Promise<Set<string>> {
   run.annotate({ "etcdlike.io/rotate-certificates": "1" });
   await run.until(() => [...run.certificates()].some(([name, text]) => certificates.get(name) !== text));
   run.set({ replicas: 1, options: { snapshotCount: 5_000 } });
-  await run.until(() => run.isReady() && run.world.entries.length === 1);
+  await run.until(() => run.isReady() && run.sim.entries.length === 1);
   run.set({ replicas: 3 });
-  await run.until(() => run.isReady() && run.world.entries.length === 3);
-  run.world.damage(run.world.podNames()[0] ?? "");
-  await run.until(() => run.isReady() && run.world.entries.length === 3);
+  await run.until(() => run.isReady() && run.sim.entries.length === 3);
+  run.sim.damage(run.sim.podNames()[0] ?? "");
+  await run.until(() => run.isReady() && run.sim.entries.length === 3);
   run.set({ binding: { deliverTo: [{ namespace: "other" }] } });
-  await run.passes();
+  await run.reconcileUntilIdle();
   run.set({ auth: { enabled: true }, binding: null });
   for (const kind of ["user", "role"]) {
-    await run.world.api.request({
+    await run.sim.api.request({
       method: "POST",
       path: `/apis/etcdlike.io/v1alpha1/namespaces/default/etcdlike${kind}s`,
       body: { metadata: { name: "shop" }, spec: { clusterRef: { name: "c" }, roles: [], permissions: [] } },
     });
     used.delete(`create etcdlike.io/etcdlike${kind}s`);
   }
-  await run.until(() => run.isReady() && run.world.accounts.users.has("shop"));
+  await run.until(() => run.isReady() && run.sim.accounts.users.has("shop"));
   const policy = { quotaUsageAbove: "80%", minReclaim: 1_000, minIntervalSeconds: 600 };
   run.set({ maintenance: { defrag: policy }, storage: { size: "2Gi" } });
-  const runs = () => run.world.api.all("etcdlikedefrags").length;
+  const runs = () => run.sim.api.all("etcdlikedefrags").length;
   await run.until(() => runs() === 1);
   await run.until(() => run.isReady());
-  run.world.nowMs += 86_400_000;
+  run.sim.nowMs += 86_400_000;
   await run.until(() => runs() === 0);
   run.set({ version: "0.3.0", backup: { continuous: { destination: { pvc: { claimName: "backups" } } } } });
-  await run.passes();
+  await run.reconcileUntilIdle();
   return used;
 }
 
@@ -341,9 +341,9 @@ test("every verb that is granted is used, and every verb that is used is granted
   });
   const about = JSON.parse(await kubectl("get", "elc", "first", "-n", "apps", "-o", "json"));
   const event = { type: "Normal", reason: "Told", message: "twice" } as const;
-  await recorder.tell(kinds.cluster, about, event);
+  await recorder.recordEvent(kinds.cluster, about, event);
   await clock.advance(60_000);
-  await recorder.tell(kinds.cluster, about, event);
+  await recorder.recordEvent(kinds.cluster, about, event);
   assert.match(
     await kubectl("get", "events", "-n", "apps", "-o", "jsonpath={range .items[*]}{.reason}={.count};{end}"),
     /Told=2;/,

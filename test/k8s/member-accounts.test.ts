@@ -44,7 +44,7 @@ for (const kind of ["etcd", "etcdlike"] satisfies readonly MemberKind[]) {
       [{ kind: "GrantRole", user: "shop", role: "orders" }],
     );
     const state = await members.readAuth(at);
-    assert.deepEqual([state.isEnabled, state.signedInAs], [true, "root"]);
+    assert.deepEqual([state.isEnabled, state.authenticatedAs], [true, "root"]);
     assert.deepEqual([...state.users].toSorted(), [
       ["certified", []],
       ["root", ["root"]],
@@ -64,9 +64,9 @@ for (const kind of ["etcd", "etcdlike"] satisfies readonly MemberKind[]) {
       [{ kind: "DeleteUser", user: "certified" }],
       [{ kind: "SetPassword", user: "root", secret: "s" }, "changed"],
     );
-    assert.equal((await members.readAuth(at)).signedInAs, own.name);
-    const { probe, roster } = await members.ask(at);
-    assert.ok(probe.isAnswered && roster?.members.length === 1);
+    assert.equal((await members.readAuth(at)).authenticatedAs, own.name);
+    const { probe, memberList } = await members.probeMember(at);
+    assert.ok(probe.hasResponded && memberList?.members.length === 1);
     await change([{ kind: "DeleteRole", role: "orders" }], [{ kind: "DeleteUser", user: "shop" }]);
     const later = await members.readAuth(at);
     assert.deepEqual(
@@ -75,12 +75,12 @@ for (const kind of ["etcd", "etcdlike"] satisfies readonly MemberKind[]) {
     );
 
     for (const logins of [[], [{ name: "root", password: "r" }]]) {
-      const refused = (await members.ask({ address: member.endpoint, logins })).probe;
-      assert.ok(!refused.isAnswered && refused.isLoginRefused === true, JSON.stringify(refused));
+      const refused = (await members.probeMember({ address: member.endpoint, logins })).probe;
+      assert.ok(!refused.hasResponded && refused.isLoginRejected === true, JSON.stringify(refused));
     }
     await change([{ kind: "Disable" }]);
     assert.deepEqual((await members.readAuth(at)).isEnabled, false);
-    assert.ok((await members.ask({ address: member.endpoint })).probe.isAnswered);
+    assert.ok((await members.probeMember({ address: member.endpoint })).probe.hasResponded);
   });
 }
 
@@ -102,12 +102,12 @@ for (const kind of ["etcd", "etcdlike"] satisfies readonly MemberKind[]) {
     await members.changeAuth(voter, { kind: "Enable" });
     const at = { address: learner.process?.endpoint ?? "", logins };
     await eventually("it needs a voter", async () => {
-      const { probe } = await members.ask(at);
-      return !probe.isAnswered && probe.needsVoter === true;
+      const { probe } = await members.probeMember(at);
+      return !probe.hasResponded && probe.needsVoter === true;
     });
     await eventually("it answers", async () => {
-      const { probe } = await members.ask({ ...at, loginAt: voter });
-      return probe.isAnswered && probe.isLearner;
+      const { probe } = await members.probeMember({ ...at, loginAt: voter });
+      return probe.hasResponded && probe.isLearner;
     });
   });
 }

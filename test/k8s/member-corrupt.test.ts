@@ -24,17 +24,17 @@ test("members compare their data and change places although nobody may write", a
     const put = () => post("kv/put", { key: base64("a"), value: base64("b") });
     await put();
     const at = { address: member.endpoint };
-    const { probe } = await members.ask(at);
-    assert.ok(probe.isAnswered);
+    const { probe } = await members.probeMember(at);
+    assert.ok(probe.hasResponded);
     const memberID = BigInt(`0x${probe.memberId}`).toString();
     await post("maintenance/alarm", { action: "ACTIVATE", memberID, alarm: "CORRUPT" });
     assert.match(await put(), /corrupt cluster/);
-    const { roster } = await members.ask(at);
-    assert.deepEqual(roster?.alarms, [{ memberId: probe.memberId, alarm: "CORRUPT" }]);
+    const { memberList } = await members.probeMember(at);
+    assert.deepEqual(memberList?.alarms, [{ memberId: probe.memberId, alarm: "CORRUPT" }]);
     hashes.push(await members.hashKv(at));
 
     const peerUrl = "http://127.0.0.1:1";
-    const listed = async () => (await members.ask(at)).roster?.members ?? [];
+    const listed = async () => (await members.probeMember(at)).memberList?.members ?? [];
     // etcd counts itself as connected only some seconds after its start.
     await eventually("the learner is taken", () =>
       members.addLearner(at, peerUrl).then(

@@ -21,16 +21,16 @@ for (const kind of ["etcd", "etcdlike"] satisfies readonly MemberKind[]) {
       await member.stop();
     });
     const at = { address: member.endpoint };
-    const { probe, roster } = await members.ask(at);
-    assert.ok(probe.isAnswered);
-    assert.ok(roster);
+    const { probe, memberList } = await members.probeMember(at);
+    assert.ok(probe.hasResponded);
+    assert.ok(memberList);
     assert.match(probe.version, /^3\.6\./);
     assert.deepEqual(
       [probe.leaderId, probe.isLearner, probe.isParticipating, probe.raftIndex > 0, probe.dbSizeBytes > 0],
       [probe.memberId, false, true, true, true],
     );
-    assert.equal(roster.clusterId, probe.clusterId);
-    assert.deepEqual(roster.members, [
+    assert.equal(memberList.clusterId, probe.clusterId);
+    assert.deepEqual(memberList.members, [
       {
         id: probe.memberId,
         name: "default",
@@ -51,14 +51,14 @@ for (const kind of ["etcd", "etcdlike"] satisfies readonly MemberKind[]) {
         throw error;
       }
     });
-    const added = (await members.ask(at)).roster?.members.find((one) => one.peerUrl === peerUrl);
+    const added = (await members.probeMember(at)).memberList?.members.find((one) => one.peerUrl === peerUrl);
     assert.deepEqual([added?.name, added?.isLearner], ["", true]);
     await assert.rejects(members.addLearner(at, peerUrl), { isDoneAlready: true });
     const id = added?.id ?? "";
     await assert.rejects(members.promote(at, id), { isNotInSync: true });
     await members.remove(at, id);
     await assert.rejects(members.remove(at, id), { isDoneAlready: true });
-    assert.equal((await members.ask(at)).roster?.members.length, 1);
+    assert.equal((await members.probeMember(at)).memberList?.members.length, 1);
 
     assert.ok(probe.dbQuotaBytes > probe.dbSizeBytes);
     assert.deepEqual(await members.defragment(at), { isOver: true });
@@ -71,10 +71,7 @@ for (const kind of ["etcd", "etcdlike"] satisfies readonly MemberKind[]) {
     const folder = scratchFolder(t);
     const pki = createPki();
     const validity = { notBeforeMs: Date.now() - 60_000, notAfterMs: Date.now() + 3_600_000 };
-    const [authority, other] = [
-      await pki.makeAuthority("one", validity),
-      await pki.makeAuthority("other", validity),
-    ];
+    const [authority, other] = [await pki.createCa("one", validity), await pki.createCa("other", validity)];
     // As in a Pod: the address that is dialled is in no certificate.
     const serverName = "c-0.c-peer.default.svc";
     const server = await pki.issue(authority, { commonName: "c-0", hosts: [serverName], ...validity });
@@ -102,14 +99,18 @@ for (const kind of ["etcd", "etcdlike"] satisfies readonly MemberKind[]) {
     });
     const ask = async (shown: typeof operator, caPem: string, name: string) => {
       const tls = { caPem, certPem: shown.certPem, keyPem: shown.keyPem, serverName: name };
-      return (await members.ask({ address: member.endpoint, tls })).probe.isAnswered;
+      return (await members.probeMember({ address: member.endpoint, tls })).probe.hasResponded;
     };
     assert.equal(await ask(operator, authority.certPem, serverName), true);
     assert.equal(await ask(operator, other.certPem + authority.certPem, serverName), true);
     assert.equal(await ask(operator, other.certPem, serverName), false, "another authority's server");
     assert.equal(await ask(operator, authority.certPem, "c-1.c-peer.default.svc"), false, "another name");
     assert.equal(await ask(stranger, authority.certPem, serverName), false, "another authority's client");
-    assert.equal((await members.ask({ address: member.endpoint })).probe.isAnswered, false, "clear text");
+    assert.equal(
+      (await members.probeMember({ address: member.endpoint })).probe.hasResponded,
+      false,
+      "clear text",
+    );
   });
 }
 
@@ -127,8 +128,11 @@ for (const [build, release] of [
       members.close();
       await member.stop();
     });
-    const { probe } = await members.ask({ address: member.endpoint, metricsAddress: member.endpoint });
-    assert.ok(probe.isAnswered);
+    const { probe } = await members.probeMember({
+      address: member.endpoint,
+      metricsAddress: member.endpoint,
+    });
+    assert.ok(probe.hasResponded);
     assert.equal(probe.release, release);
   });
 }

@@ -28,7 +28,7 @@ before(async () => {
   const { cluster } = observationOf({});
   const controller = new SnapshotController({
     ...{ client, namespaces: ["default"], clock: realClock, random: Math.random, log: silentLogger },
-    isFollowed: () => true,
+    isSynced: () => true,
     clusters: () => [cluster as never],
   });
   const reflecting = controller.watched.map(({ reflector }) => reflector.run(stop.signal));
@@ -37,7 +37,7 @@ before(async () => {
   );
   const settings = { memberImageRepository: "etcdlike", operator: "system/operator" };
   const passing = controller.run(
-    { client, settings, fetchPage: async () => undefined, tell: () => {} },
+    { client, settings, fetchPage: async () => undefined, recordEvent: () => {} },
     stop.signal,
   );
   running = Promise.all([...reflecting, passing]);

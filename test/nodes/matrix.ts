@@ -117,7 +117,7 @@ function specOf({ hasAuth, client, clientSource, peer, access, isSmall }: Row): 
 async function ownCertificates(subject: Subject, row: Row): Promise<() => Promise<void>> {
   const pki = createPki();
   const validity = { notBeforeMs: Date.now() - 3_600_000, notAfterMs: Date.now() + 30 * 86_400_000 };
-  const authority = await pki.makeAuthority("own", validity);
+  const authority = await pki.createCa("own", validity);
   const domain = `c-peer.${subject.namespace}.svc`;
   const issue = async () => {
     const hosts = [domain, `*.${domain}`];

@@ -377,7 +377,7 @@ test("a cluster with certificates that are not valid for 127.0.0.1 is reached, a
   const second = new Subject(namespace, "second");
   const pki = createPki();
   const validity = { notBeforeMs: Date.now() - 60 * minutes, notAfterMs: Date.now() + 600 * minutes };
-  const ca = await pki.makeAuthority("own", validity);
+  const ca = await pki.createCa("own", validity);
   const { certPem, keyPem } = await pki.issue(ca, {
     commonName: "given",
     hosts: [`*.second-peer.${namespace}.svc`],

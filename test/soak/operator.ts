@@ -94,7 +94,7 @@ const soak: Soak = {
     for (const slot of slots) await convergence(bed, slot);
     await deleteQuarantined(bed);
     const memberCount = slots.reduce((sum, { replicas }) => sum + replicas, 0);
-    for (const kind of ["pod", "member", "volumeClaim"] as const) {
+    for (const kind of ["pod", "member", "pvc"] as const) {
       await eventually(
         `only the current members have a ${kind}`,
         async () => (await list(bed, kind)).length === memberCount,
@@ -147,7 +147,7 @@ async function deleteOne(bed: OperatorBed, slot: Slot, kind: "pod" | "member"): 
 
 /** The PVC of a replaced member stays until its user deletes it. */
 function deleteQuarantined(bed: OperatorBed): Promise<unknown> {
-  const path = resourcePath(kinds.volumeClaim, { namespace });
+  const path = resourcePath(kinds.pvc, { namespace });
   return bed.client.request({ method: "DELETE", path, query: { labelSelector: "etcdlike.io/quarantined" } });
 }
 

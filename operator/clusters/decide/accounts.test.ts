@@ -10,7 +10,7 @@ const fact = (version: string): PasswordFact => ({ version, password: version })
 const own = { "etcdlike-operator@c-operator-login": fact("o1"), "root@c-root-login": fact("r1") };
 const liveOf = (more: Readonly<Record<string, readonly string[]>> = {}): AuthState => ({
   isEnabled: true,
-  signedInAs: "etcdlike-operator",
+  authenticatedAs: "etcdlike-operator",
   users: new Map(Object.entries({ root: ["root"], "etcdlike-operator": ["root"], ...more })),
   roles: new Map([["reader", []]]),
 });
@@ -51,9 +51,9 @@ function outcomeOf(situation: Situation) {
       action?.kind === "ChangeAccounts"
         ? action.changes.map(wordOf)
         : action?.kind === "MakePassword"
-          ? [`make ${action.place.secret}`]
+          ? [`make ${action.ref.secret}`]
           : [],
-    told: accounts.filter(({ kind }) => kind === "User").map(({ reason }) => reason),
+    reported: accounts.filter(({ kind }) => kind === "User").map(({ reason }) => reason),
     auth: status.conditions?.find(({ type }) => type === "AuthReady")?.reason,
     record: status.accounts?.users.map(({ name }) => name),
   };
@@ -85,7 +85,7 @@ test("a lost password is not made again, unless the user is declared anew", () =
   const before = { auth: liveOf({ shop: ["reader"] }) };
   const accounts = recordOf({ name: "shop", password: "s1", object: "uid-of-shop" });
   const lost = outcomeOf({ ...before, users: [userOf("shop")], status: { accounts } });
-  assert.deepEqual([lost.done, lost.told], [[], ["SecretMissing"]]);
+  assert.deepEqual([lost.done, lost.reported], [[], ["SecretMissing"]]);
   const anew = outcomeOf({ ...before, users: [userOf("shop", {}, "another")], status: { accounts } });
   assert.deepEqual(anew.done, ["make shop-login"]);
 });
@@ -94,7 +94,7 @@ test("a user that was there before is only changed on request, and never one wit
   const passwords = { ...own, "web@web-login": fact("w1") };
   const outcome = (adopt: boolean, roles: readonly string[]) =>
     outcomeOf({ users: [userOf("web", { adopt })], passwords, auth: liveOf({ web: roles }) });
-  assert.deepEqual([outcome(false, []).done, outcome(false, []).told], [[], ["NameTaken"]]);
+  assert.deepEqual([outcome(false, []).done, outcome(false, []).reported], [[], ["NameTaken"]]);
   assert.deepEqual(
     outcome(true, ["other"]).done,
     ["RevokeRole web other", "SetPassword web", "GrantRole web reader"],
@@ -105,7 +105,7 @@ test("a user that was there before is only changed on request, and never one wit
     auth: liveOf({ web: ["other"] }),
   });
   assert.deepEqual(withoutSecret.done, ["make web-login"]);
-  assert.deepEqual([outcome(true, ["root"]).done, outcome(true, ["root"]).told], [[], ["NameTaken"]]);
+  assert.deepEqual([outcome(true, ["root"]).done, outcome(true, ["root"]).reported], [[], ["NameTaken"]]);
 });
 
 test("users that get other names are never more than the record takes", () => {
@@ -118,10 +118,10 @@ test("users that get other names are never more than the record takes", () => {
     }),
   );
   const live = liveOf(Object.fromEntries(numbers.map((number) => [`old-${number}`, ["reader"]])));
-  const { told, record } = outcomeOf({ users, auth: live, status: { accounts } });
+  const { reported, record } = outcomeOf({ users, auth: live, status: { accounts } });
   assert.equal(record?.length, 1_000);
-  assert.equal(told.filter((reason) => reason === "TooMany").length, 2 + 1_190 - 1_000);
-  assert.equal(told.filter((reason) => reason === "Applied").length, 10, "those on record stay");
+  assert.equal(reported.filter((reason) => reason === "TooMany").length, 2 + 1_190 - 1_000);
+  assert.equal(reported.filter((reason) => reason === "Applied").length, 10, "those on record stay");
 });
 
 test("after a restore every password is set again, as those of the snapshot may be older", () => {
@@ -135,10 +135,10 @@ test("after a restore every password is set again, as those of the snapshot may 
 test("a Secret of one user's is nobody else's, whatever objects are called", () => {
   // Their Secrets would have the names of root's and the operator's.
   const users = [userOf("c-root"), userOf("c-operator")];
-  const { done, told, auth } = outcomeOf({ users });
-  assert.deepEqual([done, told, auth], [[], ["SecretUnfit", "SecretUnfit"], "Enabled"]);
+  const { done, reported, auth } = outcomeOf({ users });
+  assert.deepEqual([done, reported, auth], [[], ["SecretUnfit", "SecretUnfit"], "Enabled"]);
   const before = outcomeOf({ users, spec: {}, passwords: {}, status: { accounts: undefined } });
-  assert.deepEqual([before.done, before.told], [[], ["SecretUnfit", "SecretUnfit"]]);
+  assert.deepEqual([before.done, before.reported], [[], ["SecretUnfit", "SecretUnfit"]]);
 });
 
 test("keys, prefixes and ranges become ranges of bytes", () => {

@@ -6,19 +6,19 @@ import type { AccountReason } from "../../api/reasons.ts";
 import {
   type AuthChange,
   type AuthState,
-  operatorPlaceOf,
+  operatorPasswordRefOf,
   ownSecretNamesOf,
-  type PasswordPlace,
+  type PasswordRef,
   type Permission,
   passwordKeyOf,
-  placeOf,
-  rootPlaceOf,
+  passwordRefOf,
+  rootPasswordRefOf,
   rootUser,
   userNameOf,
 } from "../../model/accounts.ts";
 import type { Role, User } from "../../model/objects.ts";
 import type { Observation } from "../../model/observation.ts";
-import { accountNoteOf, recordsOf } from "../../model/volume-record.ts";
+import { accountHashOf, recordsOf } from "../../model/volume-record.ts";
 import { permissionsOf } from "./permissions.ts";
 import { compare } from "./view.ts";
 
@@ -34,7 +34,7 @@ export interface AccountReport {
 
 export interface AccountsPlan {
   /** The Secret that is made next. */
-  readonly missing: PasswordPlace | undefined;
+  readonly missing: PasswordRef | undefined;
   /** In this order. */
   readonly changes: readonly AuthChange[];
   /** The current record, with the names that are about to be taken. */
@@ -49,7 +49,7 @@ export interface AccountsPlan {
 export interface PasswordProblem {
   readonly reason: "SecretMissing" | "SecretUnfit";
   /** The operator is about to make the Secret. */
-  readonly isBeingMade?: true;
+  readonly isBeingCreated?: true;
   readonly message: string;
 }
 
@@ -68,7 +68,7 @@ export function accountsPlanOf(observation: Observation): AccountsPlan {
 /** A user that is wanted, by its name in the cluster. */
 interface Wanted {
   readonly name: string;
-  readonly place: PasswordPlace | undefined;
+  readonly ref: PasswordRef | undefined;
   /** Uid of the EtcdLikeUser. */
   readonly object?: string | undefined;
   readonly roles: readonly string[];
@@ -93,10 +93,10 @@ class Planner {
   /** Users whose object was replaced by one of the other authentication, as they are on record. */
   readonly #former = new Map<string, RecordedUser>();
   /** The notes of the users and roles that the volumes record as the operator's. */
-  readonly #noted: ReadonlySet<string>;
+  readonly #recordedHashes: ReadonlySet<string>;
   readonly #changes: AuthChange[] = [];
   readonly #reports: AccountReport[] = [];
-  #missing: PasswordPlace | undefined;
+  #missing: PasswordRef | undefined;
   #problem: PasswordProblem | undefined;
   /** As they are on record once the changes are made. */
   readonly #users = new Map<string, RecordedUser>();
@@ -104,7 +104,7 @@ class Planner {
 
   constructor(observation: Observation) {
     this.#observation = observation;
-    this.#noted = new Set(recordsOf(observation.volumes).flatMap(({ accounts }) => accounts));
+    this.#recordedHashes = new Set(recordsOf(observation.volumes).flatMap(({ accounts }) => accounts));
     const { accounts, clusterId = "" } = observation.cluster.status ?? {};
     const objects = new Map(
       observation.users.toSorted((a, b) => byAge(b, a)).map((user) => [userNameOf(user), user]),
@@ -114,7 +114,7 @@ class Planner {
       if (object === undefined || one.object === undefined || one.object === object.metadata.uid) return one;
       const { name, ...record } = one;
       const hadPassword = record.password !== undefined;
-      if (hadPassword !== (placeOf(object) !== undefined)) this.#former.set(name, record);
+      if (hadPassword !== (passwordRefOf(object) !== undefined)) this.#former.set(name, record);
       // Whoever declares a user anew gets a new password.
       return { name };
     });
@@ -122,8 +122,8 @@ class Planner {
       recorded.flatMap((one) => ("password" in one ? [[one.name, one.secret] as const] : [])),
     );
     // Of data that took the place of others only the names are known: their passwords are older.
-    const isOfNow = accounts?.clusterId === clusterId;
-    const users = recorded.map((one) => (isOfNow ? one : { name: one.name }));
+    const isCurrentCluster = accounts?.clusterId === clusterId;
+    const users = recorded.map((one) => (isCurrentCluster ? one : { name: one.name }));
     this.#before = { clusterId, users, roles: accounts?.roles ?? [] };
   }
 
@@ -140,13 +140,15 @@ class Planner {
     this.#planDeletions(live);
     if (enabled === false && live.isEnabled) this.#changes.unshift({ kind: "Disable" });
     const changes = this.#changes.slice(0, changesMax);
-    const isCut = changes.length < this.#changes.length;
+    const isTruncated = changes.length < this.#changes.length;
     return {
       missing: this.#missing,
       changes,
-      record: this.#recordOfNow(live),
+      record: this.#currentRecord(live),
       // The passwords that were left out are not known to be set.
-      recordAfter: isCut ? this.#recordOfNow(live, changes) : this.#recordOf(this.#users, this.#roles),
+      recordAfter: isTruncated
+        ? this.#currentRecord(live, changes)
+        : this.#recordOf(this.#users, this.#roles),
       reports: this.#reports,
       problem: this.#problem,
     };
@@ -161,8 +163,8 @@ class Planner {
     for (const object of roles) this.#report("Role", object, "Pending", message);
     for (const object of users) this.#report("User", object, "Pending", message);
     const record = cluster.status?.accounts;
-    const place = cluster.spec.auth?.enabled === true ? rootPlaceOf(cluster) : undefined;
-    if (place !== undefined) this.#problem = this.#problemOf(place);
+    const ref = cluster.spec.auth?.enabled === true ? rootPasswordRefOf(cluster) : undefined;
+    if (ref !== undefined) this.#problem = this.#problemOf(ref);
     const rest = { missing: undefined, changes: [], reports: this.#reports, problem: this.#problem };
     return { ...rest, record, recordAfter: record };
   }
@@ -178,7 +180,7 @@ class Planner {
       const found = live.roles.get(name);
       const isRecorded = this.#before.roles.includes(name) || this.#isMarked("Role", role, name);
       const isOurs = isRecorded || role.spec.adopt || found === undefined;
-      if (this.#refusesName("Role", role, name, names, isOurs)) continue;
+      if (this.#rejectsName("Role", role, name, names, isOurs)) continue;
       this.#roles.add(name);
       const count = this.#changes.length;
       if (found === undefined) this.#changes.push({ kind: "AddRole", role: name });
@@ -218,9 +220,9 @@ class Planner {
       const mayAdopt = user.spec.adopt && found?.includes(rootUser) !== true;
       const isRecorded = recorded.includes(name) || this.#isMarked("User", user, name);
       const isOurs = isRecorded || mayAdopt || found === undefined;
-      if (this.#refusesName("User", user, name, names, isOurs)) continue;
-      const place = placeOf(user);
-      const problem = place && this.#problemOf(place);
+      if (this.#rejectsName("User", user, name, names, isOurs)) continue;
+      const ref = passwordRefOf(user);
+      const problem = ref && this.#problemOf(ref);
       const count = this.#changes.length;
       const given = user.spec.roles.filter((role) => roles.has(role));
       const former = found === undefined ? undefined : this.#former.get(name);
@@ -229,7 +231,7 @@ class Planner {
         this.#changes.push({ kind: "DeleteUser", user: name });
         this.#users.set(name, {});
       } else if (problem === undefined || (found !== undefined && isRecorded)) {
-        this.#planUser(live, { name, place, object: user.metadata.uid, roles: given, isExact: true });
+        this.#planUser(live, { name, ref, object: user.metadata.uid, roles: given, isExact: true });
         if (former !== undefined) this.#users.set(name, former);
       } else if (recorded.includes(name)) {
         // Without its password a user is neither made nor taken over.
@@ -237,7 +239,7 @@ class Planner {
       }
       const missing = user.spec.roles.find((role) => !roles.has(role));
       if (problem !== undefined) {
-        const reason = problem.isBeingMade ? "Pending" : problem.reason;
+        const reason = problem.isBeingCreated ? "Pending" : problem.reason;
         this.#report("User", user, reason, problem.message);
       } else if (missing !== undefined) {
         const message = `no EtcdLikeRole of this cluster declares the role ${missing}`;
@@ -249,34 +251,35 @@ class Planner {
   /** Root and the operator's user; authentication is enabled only when both can sign in. */
   #planOwnUsers(live: AuthState): void {
     const { cluster } = this.#observation;
-    const [own, root] = [operatorPlaceOf(cluster), rootPlaceOf(cluster)];
+    const [own, root] = [operatorPasswordRefOf(cluster), rootPasswordRefOf(cluster)];
     const ownProblem = this.#problemOf(own);
     this.#problem = this.#problemOf(root) ?? ownProblem;
-    const areThere = this.#problem === undefined;
-    for (const place of [own, root]) {
-      const fact = this.#observation.passwords.get(passwordKeyOf(place));
+    const arePasswordsReady = this.#problem === undefined;
+    for (const ref of [own, root]) {
+      const fact = this.#observation.passwords.get(passwordKeyOf(ref));
       if (fact === undefined || fact.problem !== undefined) continue;
       const count = this.#changes.length;
       // Members may have taken another login because they refused this one.
-      const isRefused = place === own && live.signedInAs !== undefined && live.signedInAs !== own.user;
+      const isRejected =
+        ref === own && live.authenticatedAs !== undefined && live.authenticatedAs !== own.user;
       this.#planUser(live, {
-        ...{ name: place.user, place, roles: [rootUser], isExact: false },
+        ...{ name: ref.user, ref, roles: [rootUser], isExact: false },
       });
       const isSet = this.#changes
         .slice(count)
         .some(({ kind }) => kind === "AddUser" || kind === "SetPassword");
       // While everybody may do everything, somebody may have changed a password that is known as set.
-      if (!isSet && (isRefused || (areThere && !live.isEnabled))) {
-        this.#changes.push({ kind: "SetPassword", user: place.user, secret: place.secret });
+      if (!isSet && (isRejected || (arePasswordsReady && !live.isEnabled))) {
+        this.#changes.push({ kind: "SetPassword", user: ref.user, secret: ref.secret });
       }
     }
   }
 
-  #planUser(live: AuthState, { name, place, object, roles, isExact }: Wanted): void {
+  #planUser(live: AuthState, { name, ref, object, roles, isExact }: Wanted): void {
     const found = live.users.get(name);
-    const fact = place && this.#observation.passwords.get(passwordKeyOf(place));
+    const fact = ref && this.#observation.passwords.get(passwordKeyOf(ref));
     const before = this.#before.users.find((one) => one.name === name);
-    const isFit = fact !== undefined && fact.problem === undefined;
+    const isUsable = fact !== undefined && fact.problem === undefined;
     const granted = roles
       .filter((role) => found?.includes(role) !== true)
       .map((role) => ({ kind: "GrantRole", user: name, role }) as const);
@@ -284,14 +287,14 @@ class Planner {
       .filter((role) => !roles.includes(role))
       .map((role) => ({ kind: "RevokeRole", user: name, role }) as const);
     if (found === undefined) {
-      const secret = place && { secret: place.secret };
+      const secret = ref && { secret: ref.secret };
       this.#changes.push({ kind: "AddUser", user: name, ...secret }, ...granted);
-    } else if (place !== undefined && isFit && before?.password !== fact.version) {
+    } else if (ref !== undefined && isUsable && before?.password !== fact.version) {
       // Whoever has the new password never has the old rights, nor the other way round.
-      this.#changes.push(...revoked, { kind: "SetPassword", user: name, secret: place.secret }, ...granted);
+      this.#changes.push(...revoked, { kind: "SetPassword", user: name, secret: ref.secret }, ...granted);
     } else this.#changes.push(...granted, ...revoked);
-    const password = isFit ? fact.version : before?.password;
-    const secret = isFit ? givenSecretOf(place) : before?.secret;
+    const password = isUsable ? fact.version : before?.password;
+    const secret = isUsable ? namedSecretOf(ref) : before?.secret;
     this.#users.set(name, {
       ...(object === undefined ? {} : { object }),
       ...(password === undefined ? {} : { password }),
@@ -300,25 +303,25 @@ class Planner {
   }
 
   /** Why a password cannot be taken from its Secret. One that is missing is made, unless it was there before. */
-  #problemOf(place: PasswordPlace): PasswordProblem | undefined {
-    const { user, secret, isMade, owner } = place;
-    if (owner !== undefined && isMade && ownSecretNamesOf(this.#observation.cluster).includes(secret)) {
-      const cure = "rename this object, or set passwordSecretRef to another Secret";
+  #problemOf(ref: PasswordRef): PasswordProblem | undefined {
+    const { user, secret, isGenerated, owner } = ref;
+    if (owner !== undefined && isGenerated && ownSecretNamesOf(this.#observation.cluster).includes(secret)) {
+      const remedy = "rename this object, or set passwordSecretRef to another Secret";
       return {
         reason: "SecretUnfit",
-        message: `Secret ${secret} is reserved for the cluster's built-in users: ${cure}`,
+        message: `Secret ${secret} is reserved for the cluster's built-in users: ${remedy}`,
       };
     }
-    const fact = this.#observation.passwords.get(passwordKeyOf(place));
+    const fact = this.#observation.passwords.get(passwordKeyOf(ref));
     if (fact?.problem !== undefined) {
       return { reason: "SecretUnfit", message: `Secret ${secret}: ${fact.problem}` };
     }
     if (fact !== undefined) return undefined;
-    const isLost = this.#hadPassword.has(user) && this.#hadPassword.get(user) === givenSecretOf(place);
-    if (isMade && (!isLost || user === operatorUser)) {
-      this.#missing ??= place;
+    const isLost = this.#hadPassword.has(user) && this.#hadPassword.get(user) === namedSecretOf(ref);
+    if (isGenerated && (!isLost || user === operatorUser)) {
+      this.#missing ??= ref;
       const message = `Secret ${secret} is being created`;
-      return { reason: "SecretMissing", message, isBeingMade: true };
+      return { reason: "SecretMissing", message, isBeingCreated: true };
     }
     const rest = isLost
       ? `was deleted; the password of ${user} is unchanged. Recreate the Secret with the same password ` +
@@ -346,12 +349,12 @@ class Planner {
 
   /** The status of the cluster has no record after an older operator, or after a backup of the objects. */
   #isMarked(kind: "User" | "Role", { status }: User | Role, name: string): boolean {
-    if (this.#noted.has(accountNoteOf(kind, name))) return true;
+    if (this.#recordedHashes.has(accountHashOf(kind, name))) return true;
     return status?.clusterId === this.#before.clusterId && status.name === name;
   }
 
   /** Otherwise the object has the name from now on. */
-  #refusesName(
+  #rejectsName(
     kind: "User" | "Role",
     object: User | Role,
     name: string,
@@ -389,7 +392,7 @@ class Planner {
   }
 
   /** Names are on record before they are taken, and until they are free again. */
-  #recordOfNow(live: AuthState, changes: readonly AuthChange[] = []): AccountsRecord | undefined {
+  #currentRecord(live: AuthState, changes: readonly AuthChange[] = []): AccountsRecord | undefined {
     const users = new Map<string, RecordedUser>();
     for (const { name, ...record } of this.#before.users) {
       const former = live.users.has(name) ? this.#former.get(name) : undefined;
@@ -420,8 +423,8 @@ class Planner {
 }
 
 /** The name that is on record beside a password: of a Secret that spec names. */
-function givenSecretOf(place: PasswordPlace | undefined): string | undefined {
-  return place?.isMade === false ? place.secret : undefined;
+function namedSecretOf(ref: PasswordRef | undefined): string | undefined {
+  return ref?.isGenerated === false ? ref.secret : undefined;
 }
 
 /** Orders by age, because a name belongs to the object that declared it first. */

@@ -5,9 +5,9 @@ import type { AccountsRecord } from "../../api/cluster-status.ts";
 import type { DefragSpec, DefragStatus } from "../../api/defrag.ts";
 import type { MemberSpec } from "../../api/member.ts";
 import type * as k8s from "../../lib/manifests.ts";
-import type { AuthChange, PasswordPlace } from "../../model/accounts.ts";
-import type { BindingPlace } from "../../model/bindings.ts";
-import type { AuthorityPhase } from "../../model/certificates.ts";
+import type { AuthChange, PasswordRef } from "../../model/accounts.ts";
+import type { BindingRef } from "../../model/bindings.ts";
+import type { CaPhase } from "../../model/certificates.ts";
 import { type Plane, volumeNameOf } from "../../model/names.ts";
 import type { Orphan } from "../../model/observation.ts";
 import type { VolumeRecord } from "../../model/volume-record.ts";
@@ -94,14 +94,14 @@ export type Action = { readonly why: string } & (
   | { readonly kind: "DeleteDefrag"; readonly name: string }
   | { readonly kind: "DisarmCorrupt"; readonly id: string }
   /** Makes the Secret with a random password; never touches one that is there. */
-  | { readonly kind: "MakePassword"; readonly place: PasswordPlace }
+  | { readonly kind: "MakePassword"; readonly ref: PasswordRef }
   /** Writes the copy with this name from the observation, so that no action holds a password. */
   | { readonly kind: "CopySecret"; readonly name: string }
   /** Lets the Secret outlive the cluster, as it was seen at `resourceVersion`. */
   | { readonly kind: "KeepPassword"; readonly name: string; readonly resourceVersion: string }
   /** The entries are rendered when it is done, so that no action holds a password. */
-  | { readonly kind: "WriteBinding"; readonly place: BindingPlace }
-  | { readonly kind: "DeleteBinding"; readonly place: BindingPlace; readonly uid: string }
+  | { readonly kind: "WriteBinding"; readonly ref: BindingRef }
+  | { readonly kind: "DeleteBinding"; readonly ref: BindingRef; readonly uid: string }
   /** `record`: of the users and roles that are the operator's once all of them are made. */
   | {
       readonly kind: "ChangeAccounts";
@@ -118,7 +118,7 @@ export type CertificateAction =
   | {
       readonly kind: "RotateAuthority";
       readonly plane: Plane;
-      readonly to: AuthorityPhase;
+      readonly to: CaPhase;
       readonly resourceVersion: string;
       readonly request?: string;
     }
@@ -155,7 +155,7 @@ export function isAboutCertificates(action: Action): action is Action & Certific
 }
 
 /** Says whether the action runs beside all others, without a visible effect. */
-export function isQuiet(action: Action): boolean {
+export function isBackgroundAction(action: Action): boolean {
   const kinds: readonly Action["kind"][] = [
     "MakePassword",
     "CopySecret",
@@ -168,7 +168,7 @@ export function isQuiet(action: Action): boolean {
 }
 
 /** The same for the same thing done to the same object. */
-export function subjectOf(action: Action): string {
+export function actionKeyOf(action: Action): string {
   switch (action.kind) {
     case "CreateObject":
     case "ApplyObject":
@@ -190,10 +190,10 @@ export function subjectOf(action: Action): string {
     case "MoveLeader":
       return `${action.kind} ${action.from}`;
     case "MakePassword":
-      return `${action.kind} ${action.place.secret}`;
+      return `${action.kind} ${action.ref.secret}`;
     case "WriteBinding":
     case "DeleteBinding":
-      return `${action.kind} ${action.place.namespace}/${action.place.name}`;
+      return `${action.kind} ${action.ref.namespace}/${action.ref.name}`;
     case "DisarmCorrupt":
       return `${action.kind} ${action.id}`;
     case "DeletePods":
@@ -231,7 +231,7 @@ export function memberOf(action: Action): string | undefined {
 }
 
 /** Actions that take something away, change who votes or replace a record: decided again from a fresh reading before they are done. */
-export function isGrave(action: Action): boolean {
+export function isDestructive(action: Action): boolean {
   switch (action.kind) {
     case "OwnObject":
     case "ReleaseCluster":

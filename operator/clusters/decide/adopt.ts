@@ -24,15 +24,15 @@ export function stepBeforeAdopting(view: View): Step | undefined {
   const adoptFrom = observation.cluster.spec.bootstrap?.adoptFrom;
   if (adoptFrom === undefined) {
     if (kept.length === 0) return undefined;
-    const isGoing = ({ isTerminating, ownerUid }: VolumeFact) =>
+    const isBeingDeleted = ({ isTerminating, ownerUid }: VolumeFact) =>
       isTerminating || (ownerUid !== undefined && ownerUid !== observation.cluster.metadata.uid);
-    if (kept.every(isGoing)) {
+    if (kept.every(isBeingDeleted)) {
       return wait(`waiting for the PVCs of a previous cluster with this name to be deleted: ${listOf(kept)}`);
     }
-    const roster = observation.source?.roster;
-    const ofSource = sourceEntriesOf(observation.cluster, roster);
-    if (roster !== undefined && ofSource.length > 0) {
-      const left = roster.members
+    const memberList = observation.source?.memberList;
+    const ofSource = sourceEntriesOf(observation.cluster, memberList);
+    if (memberList !== undefined && ofSource.length > 0) {
+      const left = memberList.members
         .filter((one) => !ofSource.includes(one))
         .map(({ id }) => `etcdctl member remove ${id}`);
       return wait(
@@ -44,10 +44,10 @@ export function stepBeforeAdopting(view: View): Step | undefined {
     const ids = [...new Set(kept.flatMap(({ clusterId }) => clusterId ?? []))].filter(
       (id) => adoptableOf(observation, id).length > 0,
     );
-    const way = ids.map((id) => `spec.bootstrap.adoptFrom.clusterId: ${id}`).join(" or ");
+    const suggestion = ids.map((id) => `spec.bootstrap.adoptFrom.clusterId: ${id}`).join(" or ");
     return wait(
       `PVCs of a previous cluster with this name exist, and a new cluster must not reuse them: ${listOf(kept)}. ` +
-        `${way === "" ? "" : `Adopt them with ${way}, `}delete them, or use another name`,
+        `${suggestion === "" ? "" : `Adopt them with ${suggestion}, `}delete them, or use another name`,
       "VolumesExist",
     );
   }
@@ -90,11 +90,11 @@ export function stepOfAdopt(view: View, operation: Operation): Step {
     };
     return act({ kind: "CreateMember", name, spec, why });
   }
-  const stranger = adoptable.find(({ volume }) => volume.clusterUid !== cluster.metadata.uid);
-  if (stranger !== undefined) return act({ kind: "ClaimVolume", name: stranger.volume.name, why });
+  const unclaimed = adoptable.find(({ volume }) => volume.clusterUid !== cluster.metadata.uid);
+  if (unclaimed !== undefined) return act({ kind: "ClaimVolume", name: unclaimed.volume.name, why });
   if (cluster.status?.clusterId === undefined) {
     const clusterToken = adoptable[0]?.volume.clusterToken;
-    return { kind: "Latch", clusterId, ...(clusterToken === undefined ? {} : { clusterToken }) };
+    return { kind: "RecordClusterId", clusterId, ...(clusterToken === undefined ? {} : { clusterToken }) };
   }
   if (view.hasQuorum) return stepBeforeServing(view) ?? { kind: "Finish" };
   if (isOverdue(observation, operation)) return { kind: "Finish" };

@@ -1,11 +1,11 @@
 // The next change of users, roles and authentication, and what the cluster's status says of them.
-import type { ClusterVerdictOf } from "../../api/reasons.ts";
-import { credentialsRefOf, passwordKeyOf, rootPlaceOf, rootUser } from "../../model/accounts.ts";
+import type { ClusterConditionOf } from "../../api/reasons.ts";
+import { credentialsRefOf, passwordKeyOf, rootPasswordRefOf, rootUser } from "../../model/accounts.ts";
 import type { Observation } from "../../model/observation.ts";
 import { resetsRootPassword } from "../../model/restore-login.ts";
 import { accountsPlanOf } from "./accounts.ts";
 import { act, type Step, wait } from "./decision.ts";
-import { refusalOfStep } from "./refused.ts";
+import { rejectionOfStep } from "./rejected-steps.ts";
 import { memberTooOldOf } from "./versions.ts";
 import type { View } from "./view.ts";
 
@@ -28,7 +28,7 @@ function* stepsToChange(view: View): Generator<Step> {
     yield act({ kind: "ChangeAccounts", changes, record, why });
   }
   if (missing !== undefined) {
-    yield act({ kind: "MakePassword", place: missing, why: `${missing.user} has no password yet` });
+    yield act({ kind: "MakePassword", ref: missing, why: `${missing.user} has no password yet` });
   }
 }
 
@@ -37,7 +37,7 @@ export function stepBeforeServing(view: View): Step | undefined {
   const { cluster, auth } = view.observation;
   const isOpen = cluster.spec.auth?.enabled === true && auth?.isEnabled !== true;
   const steps = [...stepsToChange(view)];
-  const next = steps.find((step) => refusalOfStep(view, step) === undefined);
+  const next = steps.find((step) => rejectionOfStep(view, step) === undefined);
   // A user or a role that is refused keeps nobody else out. It is tried again once the cluster serves.
   if (next !== undefined || !isOpen || !view.hasQuorum) return next;
   if (steps.length > 0) return steps[0];
@@ -54,67 +54,69 @@ export function stepBeforeServing(view: View): Step | undefined {
 /** A restore gives root the password of this cluster's Secret, so the Secret has to exist before the first Pod. */
 export function stepToRootPassword({ observation: { cluster, passwords } }: View): Step | undefined {
   if (!resetsRootPassword(cluster)) return undefined;
-  const place = rootPlaceOf(cluster);
-  const fact = passwords.get(passwordKeyOf(place));
-  if (fact === undefined && place.isMade) {
-    return act({ kind: "MakePassword", place, why: "the restore sets a new root password" });
+  const ref = rootPasswordRefOf(cluster);
+  const fact = passwords.get(passwordKeyOf(ref));
+  if (fact === undefined && ref.isGenerated) {
+    return act({ kind: "MakePassword", ref, why: "the restore sets a new root password" });
   }
   const problem = fact === undefined ? "it does not exist" : fact.problem;
   if (problem === undefined) return undefined;
   return wait(
-    `the restore needs the new root password from Secret ${place.secret}: ${problem}`,
+    `the restore needs the new root password from Secret ${ref.secret}: ${problem}`,
     "CredentialsMissing",
   );
 }
 
 /** Why members answer, and tell the operator nothing. */
-export function lockOutOf({ probes, roster, cluster, passwords }: Observation): string | undefined {
-  if (roster !== undefined) return undefined;
-  const refused = Object.values(probes).find((probe) => !probe.isAnswered && probe.isLoginRefused === true);
-  if (refused === undefined || refused.isAnswered) return undefined;
+export function lockOutOf({ probes, memberList, cluster, passwords }: Observation): string | undefined {
+  if (memberList !== undefined) return undefined;
+  const rejected = Object.values(probes).find(
+    (probe) => !probe.hasResponded && probe.isLoginRejected === true,
+  );
+  if (rejected === undefined || rejected.hasResponded) return undefined;
   const { auth } = cluster.spec;
   const whose = auth?.enabled === true ? "root" : "a user with the root role";
-  const place = rootPlaceOf(cluster);
+  const ref = rootPasswordRefOf(cluster);
   const isNamed = auth !== undefined || credentialsRefOf(cluster) !== undefined;
-  const unfit = !isNamed ? undefined : passwords.get(passwordKeyOf(place))?.problem;
-  if (unfit !== undefined) {
+  const unusable = !isNamed ? undefined : passwords.get(passwordKeyOf(ref))?.problem;
+  if (unusable !== undefined) {
     return (
-      `the operator cannot authenticate to the members (${refused.error}), and Secret ` +
-      `${place.secret} is not usable: ${unfit}`
+      `the operator cannot authenticate to the members (${rejected.error}), and Secret ` +
+      `${ref.secret} is not usable: ${unusable}`
     );
   }
-  const cure = isNamed
-    ? `put the username and password of ${whose} into Secret ${place.secret}`
+  const remedy = isNamed
+    ? `put the username and password of ${whose} into Secret ${ref.secret}`
     : "set spec.auth.credentialsSecretRef to a Secret with a username and password";
-  return `the operator cannot authenticate to the members (${refused.error}): ${cure}`;
+  return `the operator cannot authenticate to the members (${rejected.error}): ${remedy}`;
 }
 
-export function authVerdict({ observation }: View): readonly ClusterVerdictOf<"AuthReady">[] {
+export function authConditionOf({ observation }: View): readonly ClusterConditionOf<"AuthReady">[] {
   const type = "AuthReady";
   const { cluster, auth } = observation;
   const { enabled } = cluster.spec.auth ?? {};
   const lockOut = lockOutOf(observation);
   if (cluster.spec.auth === undefined && lockOut === undefined) return [];
-  if (lockOut !== undefined) return [{ type, holds: false, reason: "LoginRefused", message: lockOut }];
+  if (lockOut !== undefined) return [{ type, isTrue: false, reason: "LoginRefused", message: lockOut }];
   const { problem, changes } = accountsPlanOf(observation);
   if (problem !== undefined) {
-    const reason = problem.isBeingMade ? "Changing" : problem.reason;
-    return [{ type, holds: false, reason, message: problem.message }];
+    const reason = problem.isBeingCreated ? "Changing" : problem.reason;
+    return [{ type, isTrue: false, reason, message: problem.message }];
   }
   if (auth === undefined) {
     const why = observation.authError === undefined ? "" : `: ${observation.authError}`;
-    return [{ type, holds: false, reason: "Unknown", message: `cannot list users on any member${why}` }];
+    return [{ type, isTrue: false, reason: "Unknown", message: `cannot list users on any member${why}` }];
   }
   if (enabled !== undefined && enabled !== auth.isEnabled) {
     const message = `authentication is being ${enabled ? "enabled" : "disabled"}`;
-    return [{ type, holds: false, reason: "Changing", message }];
+    return [{ type, isTrue: false, reason: "Changing", message }];
   }
   if (changes.some((change) => "user" in change && change.user === rootUser)) {
-    return [{ type, holds: false, reason: "Changing", message: "the root password is being set" }];
+    return [{ type, isTrue: false, reason: "Changing", message: "the root password is being set" }];
   }
   return [
     auth.isEnabled
-      ? { type, holds: true, reason: "Enabled", message: "clients must authenticate" }
-      : { type, holds: true, reason: "Disabled", message: "clients do not need to authenticate" },
+      ? { type, isTrue: true, reason: "Enabled", message: "clients must authenticate" }
+      : { type, isTrue: true, reason: "Disabled", message: "clients do not need to authenticate" },
   ];
 }

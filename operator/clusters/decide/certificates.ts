@@ -7,13 +7,13 @@ import type { PlaneStatus } from "../../api/tls-status.ts";
 import { plainLine } from "../../lib/plain-text.ts";
 import { secondTime } from "../../lib/time.ts";
 import { appliedUsersOf, userNameOf } from "../../model/accounts.ts";
-import { namesNoteOf, noteOf, type SecretFact } from "../../model/certificates.ts";
+import { namesHashOf, type SecretFact, shortHashOf } from "../../model/certificates.ts";
 import { migrationOf } from "../../model/migration.ts";
 import type { Plane } from "../../model/names.ts";
 import type { Cluster } from "../../model/objects.ts";
 import type { Observation } from "../../model/observation.ts";
 import {
-  authoritySecretNameOf,
+  caSecretNameOf,
   clientSecretNameOf,
   hasTls,
   isAuto,
@@ -29,7 +29,7 @@ import { act, type Step } from "./decision.ts";
 const dayMs = 24 * 3_600_000;
 /** Renewed long before, so that an operator that is away for weeks does no harm. */
 export const certificateValidityMs = 90 * dayMs;
-export const authorityValidityMs = 3_650 * dayMs;
+export const caValidityMs = 3_650 * dayMs;
 /** Kubelets bring a changed Secret into Pods within about two of their sync periods, a minute each by default. */
 const settleMs = 5 * 60_000;
 const hourMs = 3_600_000;
@@ -84,34 +84,30 @@ export function* stepsToCertificates(observation: Observation): Generator<Step> 
   for (const plane of planes) {
     if (!isAuto(cluster, plane)) continue;
     const leaves = leavesOf(observation, plane);
-    const authority = factOf(observation, authoritySecretNameOf(cluster, plane));
-    if (authority === undefined) {
+    const ca = factOf(observation, caSecretNameOf(cluster, plane));
+    if (ca === undefined) {
       // Another one would not be trusted by those who hold certificates of the one that is gone.
       if (leaves.some((one) => one.fact !== undefined)) continue;
       const why = `the ${plane} CA does not exist yet`;
       yield act({ kind: "CreateAuthority", plane, ...requestOf(cluster, "rotateAuthorities"), why });
       continue;
     }
-    if (authority.problem !== undefined) continue;
+    if (ca.problem !== undefined) continue;
     let isSettled = true;
-    for (const step of stepsToLeaves(observation, authority, leaves)) {
+    for (const step of stepsToLeaves(observation, ca, leaves)) {
       isSettled = false;
       yield step;
     }
-    const rotation = isSettled ? stepToRotate(observation, plane, authority) : undefined;
+    const rotation = isSettled ? stepToRotate(observation, plane, ca) : undefined;
     if (rotation !== undefined) yield rotation;
   }
 }
 
-function* stepsToLeaves(
-  observation: Observation,
-  authority: SecretFact,
-  leaves: readonly Leaf[],
-): Generator<Step> {
+function* stepsToLeaves(observation: Observation, ca: SecretFact, leaves: readonly Leaf[]): Generator<Step> {
   for (const leaf of leaves) {
     const { plane, name, fact } = leaf;
     if (fact?.problem !== undefined) continue;
-    const why = reasonToIssue(observation, authority, leaf);
+    const why = reasonToIssue(observation, ca, leaf);
     if (why !== undefined) {
       yield act({
         kind: "IssueCertificate",
@@ -126,49 +122,45 @@ function* stepsToLeaves(
         why: `${name}: ${why}`,
       });
     }
-    if (why === undefined && fact !== undefined && fact.trusted.join() !== authority.trusted.join()) {
+    if (why === undefined && fact !== undefined && fact.trusted.join() !== ca.trusted.join()) {
       const { resourceVersion } = fact;
       yield act({ kind: "UpdateTrust", plane, name, resourceVersion, why: `${name}: ca.crt has changed` });
     }
   }
 }
 
-function reasonToIssue(
-  { cluster, nowMs }: Observation,
-  authority: SecretFact,
-  leaf: Leaf,
-): string | undefined {
+function reasonToIssue({ cluster, nowMs }: Observation, ca: SecretFact, leaf: Leaf): string | undefined {
   const { fact } = leaf;
   if (fact?.certificate === undefined) return "the certificate does not exist";
-  if (fact.notes.hosts !== namesNoteOf(leaf)) return "the certificate's host names have changed";
-  if (isAskedFor(cluster, "rotateCertificates", fact)) return "a rotation was requested";
-  if (authority.certificate === undefined) return undefined;
-  if (fact.signer !== authority.certificate.fingerprint) return "the CA has changed";
+  if (fact.annotationSet.hosts !== namesHashOf(leaf)) return "the certificate's host names have changed";
+  if (isRotationRequested(cluster, "rotateCertificates", fact)) return "a rotation was requested";
+  if (ca.certificate === undefined) return undefined;
+  if (fact.signer !== ca.certificate.fingerprint) return "the CA has changed";
   const { notAfterMs } = fact.certificate;
   const isNear = notAfterMs - nowMs <= cluster.spec.tls.rotation.renewBeforeSeconds * 1_000;
   // No certificate outlives its authority.
-  const wouldLast = Math.min(nowMs + certificateValidityMs, authority.certificate.notAfterMs);
-  return isNear && wouldLast - notAfterMs > hourMs
+  const renewedNotAfterMs = Math.min(nowMs + certificateValidityMs, ca.certificate.notAfterMs);
+  return isNear && renewedNotAfterMs - notAfterMs > hourMs
     ? `the certificate expires at ${secondTime(notAfterMs)}`
     : undefined;
 }
 
 /** All certificates fit to the authority as it is: whether it goes on to its next phase. */
-function stepToRotate(observation: Observation, plane: Plane, authority: SecretFact): Step | undefined {
+function stepToRotate(observation: Observation, plane: Plane, ca: SecretFact): Step | undefined {
   const { cluster, nowMs } = observation;
-  const { resourceVersion } = authority;
-  if (phaseOf(authority) === "Steady") {
-    const leftMs = (authority.certificate?.notAfterMs ?? 0) - nowMs;
-    const isAsked = isAskedFor(cluster, "rotateAuthorities", authority);
-    if (!isAsked && leftMs > certificateValidityMs + 4 * overlapMsOf(cluster, plane)) return undefined;
-    const why = `rotating the ${plane} CA: ${isAsked ? "a rotation was requested" : "the current CA expires soon"}`;
+  const { resourceVersion } = ca;
+  if (phaseOf(ca) === "Steady") {
+    const leftMs = (ca.certificate?.notAfterMs ?? 0) - nowMs;
+    const isRequested = isRotationRequested(cluster, "rotateAuthorities", ca);
+    if (!isRequested && leftMs > certificateValidityMs + 4 * overlapMsOf(cluster, plane)) return undefined;
+    const why = `rotating the ${plane} CA: ${isRequested ? "a rotation was requested" : "the current CA expires soon"}`;
     const request = requestOf(cluster, "rotateAuthorities");
     return act({ kind: "RotateAuthority", plane, to: "Introducing", resourceVersion, ...request, why });
   }
   // What a member holds whose Secret is broken is not known.
   if (leavesOf(observation, plane).some((one) => one.fact?.problem !== undefined)) return undefined;
-  if (nowMs < phaseEndMsOf(observation, plane, authority)) return undefined;
-  return phaseOf(authority) === "Introducing"
+  if (nowMs < phaseEndMsOf(observation, plane, ca)) return undefined;
+  return phaseOf(ca) === "Introducing"
     ? act({
         kind: "RotateAuthority",
         plane,
@@ -185,14 +177,14 @@ function stepToRotate(observation: Observation, plane: Plane, authority: SecretF
       });
 }
 
-function phaseOf(authority: SecretFact) {
-  return authority.notes.phase ?? "Steady";
+function phaseOf(ca: SecretFact) {
+  return ca.annotationSet.phase ?? "Steady";
 }
 
 /** When everybody has had time for the phase: members read their files, clients are given what spec says. */
-function phaseEndMsOf(observation: Observation, plane: Plane, authority: SecretFact): number {
-  const written = leavesOf(observation, plane).map((one) => one.fact?.notes.writtenAtMs ?? 0);
-  const begunMs = authority.notes.writtenAtMs ?? 0;
+function phaseEndMsOf(observation: Observation, plane: Plane, ca: SecretFact): number {
+  const written = leavesOf(observation, plane).map((one) => one.fact?.annotationSet.writtenAtMs ?? 0);
+  const begunMs = ca.annotationSet.writtenAtMs ?? 0;
   return Math.max(
     begunMs + overlapMsOf(observation.cluster, plane),
     Math.max(begunMs, ...written) + settleMs,
@@ -207,12 +199,12 @@ type Request = "rotateCertificates" | "rotateAuthorities";
 
 function requestOf(cluster: Cluster, what: Request): { readonly request?: string } {
   const value = cluster.metadata.annotations?.[annotations[what]];
-  return value === undefined ? {} : { request: noteOf(value) };
+  return value === undefined ? {} : { request: shortHashOf(value) };
 }
 
-function isAskedFor(cluster: Cluster, what: Request, { notes }: SecretFact): boolean {
+function isRotationRequested(cluster: Cluster, what: Request, { annotationSet }: SecretFact): boolean {
   const { request } = requestOf(cluster, what);
-  return request !== undefined && request !== notes.request;
+  return request !== undefined && request !== annotationSet.request;
 }
 
 /** Why a member cannot be started: what its Pod mounts is not there, or would end it at once. */
@@ -260,43 +252,41 @@ export function certificatesReportOf(observation: Observation): CertificatesRepo
 
 function reportOf(observation: Observation, plane: Plane) {
   const { cluster } = observation;
-  const isMade = isAuto(cluster, plane);
-  const name = authoritySecretNameOf(cluster, plane);
-  const authority = isMade ? factOf(observation, name) : undefined;
+  const isIssued = isAuto(cluster, plane);
+  const name = caSecretNameOf(cluster, plane);
+  const ca = isIssued ? factOf(observation, name) : undefined;
   const given = cluster.spec.tls[plane].secretName ?? "";
-  const leaves: readonly Pick<Leaf, "name" | "fact">[] = isMade
+  const leaves: readonly Pick<Leaf, "name" | "fact">[] = isIssued
     ? leavesOf(observation, plane)
     : [{ name: given, fact: factOf(observation, given) }];
   const facts = leaves.flatMap(({ fact }) => (fact === undefined ? [] : [fact]));
   const problems = [
-    ...(isMade && authority === undefined && facts.length > 0
+    ...(isIssued && ca === undefined && facts.length > 0
       ? [`Secret ${name}, which held the CA's private key, is missing`]
       : []),
-    ...(authority?.problem === undefined ? [] : [`Secret ${name}: ${authority.problem}`]),
-    ...(isMade || facts.length > 0 ? [] : [`Secret ${given} does not exist`]),
+    ...(ca?.problem === undefined ? [] : [`Secret ${name}: ${ca.problem}`]),
+    ...(isIssued || facts.length > 0 ? [] : [`Secret ${given} does not exist`]),
     ...facts.flatMap((fact) => problemOf(fact, observation.nowMs)),
   ];
   const ends = facts.flatMap(({ certificate }) =>
     certificate === undefined ? [] : [certificate.notAfterMs],
   );
-  const phase = authority === undefined ? undefined : phaseOf(authority);
-  const isRotating = authority !== undefined && phase !== "Steady";
+  const phase = ca === undefined ? undefined : phaseOf(ca);
+  const isRotating = ca !== undefined && phase !== "Steady";
   const message =
     problems[0] ??
     (isRotating
       ? "this phase of the CA rotation lasts until at least " +
-        `${secondTime(phaseEndMsOf(observation, plane, authority))}`
+        `${secondTime(phaseEndMsOf(observation, plane, ca))}`
       : undefined);
   const status: PlaneStatus = {
     plane: plane === "peer" ? "Peer" : "Client",
     source: cluster.spec.tls[plane].source,
     ...(ends.length === 0 ? {} : { expiresAt: secondTime(Math.min(...ends)) }),
-    ...(authority?.certificate === undefined
-      ? {}
-      : { authorityExpiresAt: secondTime(authority.certificate.notAfterMs) }),
+    ...(ca?.certificate === undefined ? {} : { authorityExpiresAt: secondTime(ca.certificate.notAfterMs) }),
     ...(phase === undefined ? {} : { authorityPhase: phase }),
-    ...(isRotating && authority.notes.writtenAtMs !== undefined
-      ? { phaseSince: secondTime(authority.notes.writtenAtMs) }
+    ...(isRotating && ca.annotationSet.writtenAtMs !== undefined
+      ? { phaseSince: secondTime(ca.annotationSet.writtenAtMs) }
       : {}),
     ...(message === undefined ? {} : { message: plainLine(message).slice(0, 1_024) }),
   };

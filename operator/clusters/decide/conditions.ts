@@ -2,26 +2,26 @@
 
 import type { ClusterStatus } from "../../api/cluster-status.ts";
 import type { Condition } from "../../api/conditions.ts";
-import type { ClusterVerdict, ClusterVerdictOf } from "../../api/reasons.ts";
+import type { ClusterCondition, ClusterConditionOf } from "../../api/reasons.ts";
 import { plainLine } from "../../lib/plain-text.ts";
 import { secondTime } from "../../lib/time.ts";
 import { isHibernating, migrationOf } from "../../model/migration.ts";
 import { isOverdue } from "../../model/time-limits.ts";
-import { isQuiet } from "./action.ts";
-import { authVerdict, lockOutOf } from "./auth.ts";
-import { archiveVerdict } from "./backups.ts";
-import { bindingsVerdict } from "./bindings.ts";
+import { isBackgroundAction } from "./action.ts";
+import { authConditionOf, lockOutOf } from "./auth.ts";
+import { archiveConditionOf } from "./backups.ts";
+import { bindingsConditionOf } from "./bindings.ts";
 import type { CertificatesReport } from "./certificates.ts";
+import { accessConditionOf } from "./client-access.ts";
 import type { Step } from "./decision.ts";
-import { storageVerdict } from "./grow.ts";
-import { historyVerdict } from "./history.ts";
+import { historyConditionOf } from "./history.ts";
 import { needsTwoLearners } from "./joining.ts";
-import { objectsVerdict } from "./objects.ts";
-import { quotaVerdict } from "./quota.ts";
-import { reachVerdict } from "./reach.ts";
-import { refusalOfStep } from "./refused.ts";
+import { objectsConditionOf } from "./objects.ts";
+import { quotaConditionOf } from "./quota.ts";
+import { rejectionOfStep } from "./rejected-steps.ts";
 import { missingSecretOf } from "./secret-copies.ts";
-import { versionsVerdict } from "./versions.ts";
+import { storageConditionOf } from "./storage.ts";
+import { versionsConditionOf } from "./versions.ts";
 import { isHealthyVoter, lostQuorumText, type MemberView, type View } from "./view.ts";
 
 /** `step` is the one that the status tells about. */
@@ -32,12 +32,12 @@ export function conditionsOf(
   report: CertificatesReport,
 ): readonly Condition[] {
   const { cluster, nowMs } = view.observation;
-  return verdictsOf(view, step, status, report).map((one) =>
+  return conditionValuesOf(view, step, status, report).map((one) =>
     withTransition(one, cluster.status?.conditions ?? [], nowMs),
   );
 }
 
-function verdictsOf(
+function conditionValuesOf(
   view: View,
   step: Step,
   status: ClusterStatus,
@@ -55,41 +55,41 @@ function verdictsOf(
   const updated = updatedOf(view, status);
   // With OnDelete, and while paused, the user decides when members are updated.
   const isOutdated =
-    !updated.holds &&
+    !updated.isTrue &&
     view.members.length > 0 &&
     cluster.spec.updateStrategy.type !== "OnDelete" &&
     !cluster.spec.paused;
-  const objects = objectsVerdict(view);
-  const auth = authVerdict(view);
+  const objects = objectsConditionOf(view);
+  const auth = authConditionOf(view);
   // Who waits for Ready relies on passwords being asked for.
-  const isAuthMissing = cluster.spec.auth?.enabled !== undefined && auth.some(({ holds }) => !holds);
-  const versions = versionsVerdict(view);
+  const isAuthMissing = cluster.spec.auth?.enabled !== undefined && auth.some(({ isTrue }) => !isTrue);
+  const versions = versionsConditionOf(view);
   const isReady =
-    available.holds &&
-    versions.holds &&
-    !progressing.holds &&
-    !degraded.holds &&
-    (objects.holds || objects.reason === "Changed") &&
+    available.isTrue &&
+    versions.isTrue &&
+    !progressing.isTrue &&
+    !degraded.isTrue &&
+    (objects.isTrue || objects.reason === "Changed") &&
     !isAuthMissing &&
     !isOutdated &&
     (isComplete || cluster.spec.paused);
   const firstProblem = [
-    !versions.holds && versions,
-    migrationOf(cluster) !== undefined && (status.clusterId === undefined || available.holds) && progressing,
-    !available.holds && available,
-    progressing.holds && progressing,
-    degraded.holds && degraded,
-    !objects.holds && objects,
+    !versions.isTrue && versions,
+    migrationOf(cluster) !== undefined && (status.clusterId === undefined || available.isTrue) && progressing,
+    !available.isTrue && available,
+    progressing.isTrue && progressing,
+    degraded.isTrue && degraded,
+    !objects.isTrue && objects,
     isAuthMissing && auth[0],
     isOutdated && { ...updated, message: [updated.message, progressing.message].filter(Boolean).join(": ") },
-  ].find((verdict) => verdict !== false);
-  const verdicts: readonly ClusterVerdict[] = [
+  ].find((update) => update !== false);
+  const updates: readonly ClusterCondition[] = [
     available,
     progressing,
     degraded,
     {
       type: "Ready",
-      holds: isReady,
+      isTrue: isReady,
       reason: firstProblem?.reason ?? (isReady ? "Ready" : "Incomplete"),
       message: firstProblem?.message ?? (isReady ? "all members are healthy" : "members are missing"),
     },
@@ -97,68 +97,68 @@ function verdictsOf(
     versions,
     ...auth,
     ...certificatesReadyOf(report),
-    storageVerdict(view),
-    quotaVerdict(view),
-    reachVerdict(view),
+    storageConditionOf(view),
+    quotaConditionOf(view),
+    accessConditionOf(view),
     survivesDrainOf(view),
     objects,
-    bindingsVerdict(view),
-    ...historyVerdict(view),
-    ...archiveVerdict(view.observation, status),
+    bindingsConditionOf(view),
+    ...historyConditionOf(view),
+    ...archiveConditionOf(view.observation, status),
     {
       type: "Paused",
-      holds: cluster.spec.paused,
+      isTrue: cluster.spec.paused,
       reason: cluster.spec.paused ? "Paused" : "Active",
       message: cluster.spec.paused ? "spec.paused is set: the operator only updates the status" : "",
     },
   ];
-  return verdicts.map(({ type, holds, reason, message }) => ({
+  return updates.map(({ type, isTrue, reason, message }) => ({
     type,
-    status: holds === undefined ? "Unknown" : holds ? "True" : "False",
+    status: isTrue === undefined ? "Unknown" : isTrue ? "True" : "False",
     observedGeneration: cluster.metadata.generation ?? 0,
     reason,
     message: plainLine(message).slice(0, 4_096),
   }));
 }
 
-function availableOf(view: View, step: Step, status: ClusterStatus): ClusterVerdictOf<"Available"> {
+function availableOf(view: View, step: Step, status: ClusterStatus): ClusterConditionOf<"Available"> {
   const type = "Available";
   const { cluster } = view.observation;
   if (status.clusterId === undefined) {
     const problem = problemOf(view, step);
     const why = problem === undefined ? "" : `: ${problem.message}`;
-    return { type, holds: false, reason: "Bootstrapping", message: `the cluster is not formed yet${why}` };
+    return { type, isTrue: false, reason: "Bootstrapping", message: `the cluster is not formed yet${why}` };
   }
   if (isHibernating(cluster)) {
     return {
       type,
-      holds: false,
+      isTrue: false,
       reason: "Hibernated",
       message: "spec.replicas is 0: the cluster is hibernated",
     };
   }
-  for (const raised of view.observation.roster?.alarms ?? []) {
-    const reason = refusingAlarms.get(raised.alarm);
-    const message = `the cluster rejects writes: ${whoRaised(raised)} raised the ${raised.alarm} alarm`;
-    if (reason !== undefined) return { type, holds: false, reason, message };
+  for (const raised of view.observation.memberList?.alarms ?? []) {
+    const reason = writeBlockingAlarms.get(raised.alarm);
+    const message = `the cluster rejects writes: ${alarmSourceOf(raised)} raised the ${raised.alarm} alarm`;
+    if (reason !== undefined) return { type, isTrue: false, reason, message };
   }
   const lockOut = lockOutOf(view.observation);
-  if (lockOut !== undefined) return { type, holds: false, reason: "LoginRefused", message: lockOut };
+  if (lockOut !== undefined) return { type, isTrue: false, reason: "LoginRefused", message: lockOut };
   if (!view.hasQuorum) {
     return {
       type,
-      holds: false,
+      isTrue: false,
       reason: "QuorumLost",
       message: `${`quorum is lost; ${status.quorum ?? ""}`.trim()}: ${lostQuorumText(view)}`,
     };
   }
-  const isWhole = view.voters.every((entry) =>
+  const areVotersHealthy = view.voters.every((entry) =>
     [...view.members, ...view.sources].some((one) => one.entry === entry && isHealthyVoter(one)),
   );
   return {
     type,
-    holds: true,
-    reason: isWhole ? "QuorumHealthy" : "QuorumDegraded",
+    isTrue: true,
+    reason: areVotersHealthy ? "QuorumHealthy" : "QuorumDegraded",
     message: `healthy voters: ${status.quorum ?? ""}`,
   };
 }
@@ -175,48 +175,48 @@ const operationReasons = {
   Fence: "Fencing",
 } as const;
 
-function progressingOf(view: View, step: Step, status: ClusterStatus): ClusterVerdictOf<"Progressing"> {
+function progressingOf(view: View, step: Step, status: ClusterStatus): ClusterConditionOf<"Progressing"> {
   const type = "Progressing";
   const { operation } = status;
   const problem = problemOf(view, step);
-  if (problem !== undefined) return { type, holds: false, ...problem };
+  if (problem !== undefined) return { type, isTrue: false, ...problem };
   if (operation !== undefined) {
     const message = `${operation.type} ${operation.member}: ${operation.message ?? operation.reason}`;
     // A run's members have a time limit of their own.
     if (isOverdue(view.observation, operation) && operation.type !== "Defragment")
-      return { type, holds: false, reason: "DeadlineExceeded", message };
-    return { type, holds: true, reason: operationReasons[operation.type], message };
+      return { type, isTrue: false, reason: "DeadlineExceeded", message };
+    return { type, isTrue: true, reason: operationReasons[operation.type], message };
   }
   if (step.kind === "Migrate") {
     return {
       type,
-      holds: true,
+      isTrue: true,
       reason: "Migrating",
       message: `the migration is in phase ${step.migration.phase}`,
     };
   }
   if (step.kind === "Wait" && step.reason === "Waiting") {
     const reason = migrationOf(view.observation.cluster) === undefined ? "Waiting" : "Migrating";
-    return { type, holds: true, reason, message: step.message };
+    return { type, isTrue: true, reason, message: step.message };
   }
   // The next reconcile follows at once, and may begin the next operation.
   if (step.kind === "Finish")
-    return { type, holds: true, reason: "Acting", message: "an operation has finished" };
-  if (step.kind === "Act" && isQuiet(step.action)) {
-    return { type, holds: false, reason: "Idle", message: step.action.why };
+    return { type, isTrue: true, reason: "Acting", message: "an operation has finished" };
+  if (step.kind === "Act" && isBackgroundAction(step.action)) {
+    return { type, isTrue: false, reason: "Idle", message: step.action.why };
   }
-  if (step.kind === "Act") return { type, holds: true, reason: "Acting", message: step.action.why };
-  return { type, holds: false, reason: "Idle", message: "" };
+  if (step.kind === "Act") return { type, isTrue: true, reason: "Acting", message: step.action.why };
+  return { type, isTrue: false, reason: "Idle", message: "" };
 }
 
 /** Returns the problem that a person has to solve. */
 function problemOf(
   view: View,
   step: Step,
-): Pick<ClusterVerdictOf<"Progressing">, "reason" | "message"> | undefined {
-  const refused = refusalOfStep(view, step);
-  if (step.kind === "Act" && refused !== undefined) {
-    return { reason: refused.reason, message: `${step.action.why}: ${refused.message}` };
+): Pick<ClusterConditionOf<"Progressing">, "reason" | "message"> | undefined {
+  const rejected = rejectionOfStep(view, step);
+  if (step.kind === "Act" && rejected !== undefined) {
+    return { reason: rejected.reason, message: `${step.action.why}: ${rejected.message}` };
   }
   if (step.kind !== "Wait" || step.reason === "Paused") return undefined;
   if (step.reason === "MigrationPaused") return { reason: step.reason, message: step.message };
@@ -227,80 +227,85 @@ function problemOf(
 }
 
 /** While one of these is raised, members refuse writes. */
-const refusingAlarms = new Map([
+const writeBlockingAlarms = new Map([
   ["NOSPACE", "AlarmNoSpace"],
   ["CORRUPT", "AlarmCorrupt"],
 ] as const) as ReadonlyMap<string, "AlarmNoSpace" | "AlarmCorrupt">;
 
 /** Member 0 stands for nobody in particular. */
-function whoRaised({ memberId }: { readonly memberId: string }): string {
+function alarmSourceOf({ memberId }: { readonly memberId: string }): string {
   return memberId === "0" ? "members" : `member ${memberId}`;
 }
 
-function degradedOf(view: View, { problems }: CertificatesReport): ClusterVerdictOf<"Degraded"> {
+function degradedOf(view: View, { problems }: CertificatesReport): ClusterConditionOf<"Degraded"> {
   const type = "Degraded";
-  const alarm = view.observation.roster?.alarms[0];
+  const alarm = view.observation.memberList?.alarms[0];
   if (alarm !== undefined) {
-    const reason = refusingAlarms.get(alarm.alarm) ?? "Alarm";
-    return { type, holds: true, reason, message: `${whoRaised(alarm)} raised ${alarm.alarm}` };
+    const reason = writeBlockingAlarms.get(alarm.alarm) ?? "Alarm";
+    return { type, isTrue: true, reason, message: `${alarmSourceOf(alarm)} raised ${alarm.alarm}` };
   }
   const missing = missingSecretOf(view.observation);
-  if (missing !== undefined) return { type, holds: true, reason: "SecretMissing", message: missing };
-  const ill = isHibernating(view.observation.cluster)
+  if (missing !== undefined) return { type, isTrue: true, reason: "SecretMissing", message: missing };
+  const unhealthy = isHibernating(view.observation.cluster)
     ? []
-    : view.members.filter((one) => one.health !== "Healthy" && !isBeingMade(view, one));
-  const [first] = ill;
+    : view.members.filter((one) => one.health !== "Healthy" && !isStartingUp(view, one));
+  const [first] = unhealthy;
   if (first === undefined && problems.length > 0) {
-    return { type, holds: true, reason: "CertificateProblem", message: problems.join("; ") };
+    return { type, isTrue: true, reason: "CertificateProblem", message: problems.join("; ") };
   }
-  if (first === undefined) return { type, holds: false, reason: "AllHealthy", message: "" };
-  const list = ill.map((one) => `${one.name} is ${one.health} (${one.reason})`).join(", ");
-  return { type, holds: true, reason: "MemberUnhealthy", message: list };
+  if (first === undefined) return { type, isTrue: false, reason: "AllHealthy", message: "" };
+  const list = unhealthy.map((one) => `${one.name} is ${one.health} (${one.reason})`).join(", ");
+  return { type, isTrue: true, reason: "MemberUnhealthy", message: list };
 }
 
 /** A member that starts for the first time takes nothing away, unless something keeps it from it. */
-function isBeingMade(view: View, { name, entry, problem, exitReason }: MemberView): boolean {
+function isStartingUp(view: View, { name, entry, problem, exitReason }: MemberView): boolean {
   if (problem !== undefined || exitReason !== undefined) return false;
   // The first of two learners starts during the operation of the second.
   if (entry?.isLearner === true && needsTwoLearners(view)) return true;
   const { operation } = view.observation.cluster.status ?? {};
   const isNew = name === (operation?.type === "Replace" ? operation.replacement : operation?.member);
   const hasVoted = entry !== undefined && !entry.isLearner;
-  const isAboutNew = operation !== undefined && ["Bootstrap", "Add", "Replace"].includes(operation.type);
-  return isAboutNew && isNew && !hasVoted;
+  const isAddingMember = operation !== undefined && ["Bootstrap", "Add", "Replace"].includes(operation.type);
+  return isAddingMember && isNew && !hasVoted;
 }
 
 function certificatesReadyOf({
   certificates,
   problems,
   isComplete,
-}: CertificatesReport): readonly ClusterVerdictOf<"CertificatesReady">[] {
+}: CertificatesReport): readonly ClusterConditionOf<"CertificatesReady">[] {
   const type = "CertificatesReady";
   if (certificates === undefined) return [];
-  if (problems.length > 0) return [{ type, holds: false, reason: "Problem", message: problems.join("; ") }];
+  if (problems.length > 0) return [{ type, isTrue: false, reason: "Problem", message: problems.join("; ") }];
   if (!isComplete)
-    return [{ type, holds: false, reason: "Issuing", message: "certificates are being issued" }];
-  return [{ type, holds: true, reason: "Valid", message: "all certificates exist and are valid" }];
+    return [{ type, isTrue: false, reason: "Issuing", message: "certificates are being issued" }];
+  return [{ type, isTrue: true, reason: "Valid", message: "all certificates exist and are valid" }];
 }
 
 /** The disruption budget of a single member lets it go: a node that could never be drained would be worse. */
-function survivesDrainOf({ observation, voters }: View): ClusterVerdictOf<"SurvivesDrain"> {
+function survivesDrainOf({ observation, voters }: View): ClusterConditionOf<"SurvivesDrain"> {
   const type = "SurvivesDrain";
   const count = Math.max(voters.length, observation.cluster.spec.replicas);
   if (count !== 1)
-    return { type, holds: true, reason: "SeveralMembers", message: "node drains evict one member at a time" };
+    return {
+      type,
+      isTrue: true,
+      reason: "SeveralMembers",
+      message: "node drains evict one member at a time",
+    };
   const message =
     "draining the node of the only member makes the cluster unavailable until the member runs on " +
     "another node; a cluster of three members stays available";
-  return { type, holds: false, reason: "OneMember", message };
+  return { type, isTrue: false, reason: "OneMember", message };
 }
 
-function updatedOf(view: View, status: ClusterStatus): ClusterVerdictOf<"AllMembersUpdated"> {
+function updatedOf(view: View, status: ClusterStatus): ClusterConditionOf<"AllMembersUpdated"> {
   const type = "AllMembersUpdated";
   const isUpdated = status.updatedReplicas === view.members.length && view.members.length > 0;
   return {
     type,
-    holds: isUpdated,
+    isTrue: isUpdated,
     reason: isUpdated ? "Updated" : "Outdated",
     message: `${status.updatedReplicas} of ${view.members.length} members are up to date`,
   };

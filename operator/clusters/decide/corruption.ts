@@ -5,7 +5,7 @@ import { act, type Step, wait } from "./decision.ts";
 import type { MemberView, View } from "./view.ts";
 
 /** The hash that a quorum of voters agrees on; undefined without one. */
-function agreedHashOf({ observation, members, voters }: View): string | undefined {
+function majorityHashOf({ observation, members, voters }: View): string | undefined {
   const votes = new Map<string, number>();
   for (const { name, entry } of members) {
     const hash = observation.hashes?.get(name);
@@ -16,23 +16,23 @@ function agreedHashOf({ observation, members, voters }: View): string | undefine
 }
 
 /** Whether its data are known to be wrong. */
-export function isOutvoted(view: View, { name, isCorrupt }: MemberView): boolean {
+export function differsFromMajority(view: View, { name, isCorrupt }: MemberView): boolean {
   const hash = view.observation.hashes?.get(name);
-  const agreed = agreedHashOf(view);
-  return isCorrupt && agreed !== undefined && hash !== undefined && hash !== agreed;
+  const majorityHash = majorityHashOf(view);
+  return isCorrupt && majorityHash !== undefined && hash !== undefined && hash !== majorityHash;
 }
 
 /** Whether a quorum of voters holds the same data. */
-export function hasAgreement(view: View): boolean {
-  return agreedHashOf(view) !== undefined;
+export function hasMajorityHash(view: View): boolean {
+  return majorityHashOf(view) !== undefined;
 }
 
 /** Whether a new member may get its data from this one. */
 export function mayBeCopied(view: View, { name, member, isCorrupt }: MemberView): boolean {
-  const { roster, hashes } = view.observation;
-  if (roster?.alarms.some(({ alarm }) => alarm === "CORRUPT") !== true) return true;
-  const agreed = agreedHashOf(view);
-  if (agreed !== undefined) return hashes?.get(name) === agreed;
+  const { memberList, hashes } = view.observation;
+  if (memberList?.alarms.some(({ alarm }) => alarm === "CORRUPT") !== true) return true;
+  const majorityHash = majorityHashOf(view);
+  if (majorityHash !== undefined) return hashes?.get(name) === majorityHash;
   // Nobody knows who is right, but whoever deletes a member gives its data up.
   return !isCorrupt && member?.metadata.deletionTimestamp === undefined;
 }
@@ -42,15 +42,15 @@ export function mayBeCopied(view: View, { name, member, isCorrupt }: MemberView)
  * it harder to tell who is right.
  */
 export function stepToDisarm(view: View): Step | undefined {
-  const { roster, hashes } = view.observation;
-  const left = roster?.alarms.find(
+  const { memberList, hashes } = view.observation;
+  const left = memberList?.alarms.find(
     ({ alarm, memberId }) =>
-      alarm === "CORRUPT" && memberId !== nobody && !roster.members.some(({ id }) => id === memberId),
+      alarm === "CORRUPT" && memberId !== noMemberId && !memberList.members.some(({ id }) => id === memberId),
   );
   if (left === undefined) return undefined;
-  const agreed = agreedHashOf(view);
-  const isSame = view.members.every((one) => !isCompared(one) || hashes?.get(one.name) === agreed);
-  if (agreed === undefined || !isSame) return undefined;
+  const majorityHash = majorityHashOf(view);
+  const isSame = view.members.every((one) => !isCompared(one) || hashes?.get(one.name) === majorityHash);
+  if (majorityHash === undefined || !isSame) return undefined;
   const why = "the member that raised CORRUPT has left the cluster";
   return act({ kind: "DisarmCorrupt", id: left.memberId, why });
 }
@@ -61,24 +61,25 @@ function isCompared({ entry, probe }: MemberView): boolean {
 }
 
 /** Members raise the alarm in nobody's name when they cannot tell who is wrong. */
-const nobody = "0";
+const noMemberId = "0";
 
 export function stepAtCorruption(view: View): Step | undefined {
-  const { roster, hashes } = view.observation;
-  if (roster?.alarms.some(({ alarm }) => alarm === "CORRUPT") !== true) return undefined;
-  const agreed = agreedHashOf(view);
-  const other = view.members.find(({ name }) => (hashes?.get(name) ?? agreed) !== agreed);
-  if (agreed !== undefined && other !== undefined) {
-    const cure =
+  const { memberList, hashes } = view.observation;
+  if (memberList?.alarms.some(({ alarm }) => alarm === "CORRUPT") !== true) return undefined;
+  const majorityHash = majorityHashOf(view);
+  const other = view.members.find(({ name }) => (hashes?.get(name) ?? majorityHash) !== majorityHash);
+  if (majorityHash !== undefined && other !== undefined) {
+    const remedy =
       `the data of ${other.name} differs from the quorum's, but the alarm does not name it: delete ` +
       "its EtcdLikeMember to replace it";
-    return wait(`CORRUPT alarm is active; ${cure}`, "NotSafe");
+    return wait(`CORRUPT alarm is active; ${remedy}`, "NotSafe");
   }
-  const silent = view.members.find((one) => isCompared(one) && !hashes?.has(one.name));
-  if (silent !== undefined) return wait(`CORRUPT alarm is active; waiting for the KV hash of ${silent.name}`);
-  if (agreed !== undefined) {
-    const cure = "all responding members have the same KV hash: disarm it with etcdctl alarm disarm";
-    return wait(`CORRUPT alarm is active; ${cure}`, "NotSafe");
+  const unreachable = view.members.find((one) => isCompared(one) && !hashes?.has(one.name));
+  if (unreachable !== undefined)
+    return wait(`CORRUPT alarm is active; waiting for the KV hash of ${unreachable.name}`);
+  if (majorityHash !== undefined) {
+    const remedy = "all responding members have the same KV hash: disarm it with etcdctl alarm disarm";
+    return wait(`CORRUPT alarm is active; ${remedy}`, "NotSafe");
   }
   const message = "the members' KV hashes differ and no quorum agrees on one, so no member is replaced";
   return wait(message, "MajorityUnclear");

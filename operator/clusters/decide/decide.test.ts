@@ -51,7 +51,7 @@ test("quorum, and what a cluster stands", () => {
 });
 
 test("a healthy cluster of the right size rests, and says it is Ready", () => {
-  assert.equal(next({}), "Rest");
+  assert.equal(next({}), "Idle");
   const { status } = decide(observationOf({}));
   assert.equal(status.conditions?.find((one) => one.type === "Ready")?.status, "True");
   assert.equal(status.quorum, "3/2 (+1)");
@@ -61,13 +61,13 @@ const byExit: Readonly<Record<(typeof exitReasons)[number], string>> = {
   WAL_DAMAGED: "Begin Replace c-1",
   STORE_DAMAGED: "Begin Replace c-1",
   DATA_LOST: "Begin Replace c-1",
-  REMOVED: "Rest",
-  DISK_FULL: "Rest",
-  IO_ERROR: "Rest",
-  CLUSTER_MISMATCH: "Rest",
-  UNKNOWN_ENTRY: "Rest",
-  LOCKED: "Rest",
-  ADDRESS_SPACE_FULL: "Rest",
+  REMOVED: "Idle",
+  DISK_FULL: "Idle",
+  IO_ERROR: "Idle",
+  CLUSTER_MISMATCH: "Idle",
+  UNKNOWN_ENTRY: "Idle",
+  LOCKED: "Idle",
+  ADDRESS_SPACE_FULL: "Idle",
 };
 
 for (const reason of exitReasons) {
@@ -88,36 +88,36 @@ test("what only a person can cure is never replaced, however long it lasts", () 
     "LOCKED",
     "ADDRESS_SPACE_FULL",
   ] as const) {
-    assert.equal(next({ exits: { "c-1": { reason, restarts: 99 } }, awaySeconds: 86_400 }), "Rest");
+    assert.equal(next({ exits: { "c-1": { reason, restarts: 99 } }, unhealthySeconds: 86_400 }), "Idle");
   }
 });
 
 test("a member that is away without a reason is given time, then replaced", () => {
-  assert.equal(next({ silent: ["c-1"], awaySeconds: 899 }), "Rest");
-  assert.equal(next({ silent: ["c-1"], awaySeconds: 900 }), "Begin Replace c-1");
+  assert.equal(next({ unreachable: ["c-1"], unhealthySeconds: 899 }), "Idle");
+  assert.equal(next({ unreachable: ["c-1"], unhealthySeconds: 900 }), "Begin Replace c-1");
 });
 
 test("a member without a node is waited for longer while one is cordoned", () => {
   const full = "0/3 nodes are available: 3 Insufficient memory.";
   const cordoned =
     "0/3 nodes are available: 1 node(s) were unschedulable, 2 node(s) didn't match PersistentVolume's node affinity.";
-  const away = (message: string, awaySeconds: number) =>
-    next({ silent: ["c-1"], unschedulable: { "c-1": message }, awaySeconds });
+  const away = (message: string, unhealthySeconds: number) =>
+    next({ unreachable: ["c-1"], unschedulable: { "c-1": message }, unhealthySeconds });
   assert.equal(away(full, 900), "Begin Replace c-1");
-  assert.equal(away(cordoned, 14_399), "Rest");
+  assert.equal(away(cordoned, 14_399), "Idle");
   assert.equal(away(cordoned, 14_400), "Begin Replace c-1");
   // Never sooner than without a cordon.
   const spec = { healing: { replaceAfterSeconds: 900, maintenanceSeconds: 10, maxReplacementsPerHour: 2 } };
-  const impatient = { silent: ["c-1"], unschedulable: { "c-1": cordoned }, spec };
-  assert.equal(next({ ...impatient, awaySeconds: 899 }), "Rest");
-  assert.equal(next({ ...impatient, awaySeconds: 900 }), "Begin Replace c-1");
+  const impatient = { unreachable: ["c-1"], unschedulable: { "c-1": cordoned }, spec };
+  assert.equal(next({ ...impatient, unhealthySeconds: 899 }), "Idle");
+  assert.equal(next({ ...impatient, unhealthySeconds: 900 }), "Begin Replace c-1");
 });
 
 test("a learner without a node blocks, is given up in time, and says why", () => {
   const message = "0/3 nodes are available: 3 node(s) didn't match pod anti-affinity rules.";
   const adding = (startedAt: string): Situation => ({
     replicas: 4,
-    silent: ["c-3"],
+    unreachable: ["c-3"],
     unschedulable: { "c-3": message },
     status: { operation: { type: "Add", member: "c-3", reason: "r", startedAt, holder: "h" } },
     learners: ["c-3"],
@@ -128,7 +128,7 @@ test("a learner without a node blocks, is given up in time, and says why", () =>
   );
   assert.equal(progressing?.reason, "Blocked");
   assert.ok(progressing?.message.includes(message), progressing?.message);
-  assert.equal(next(adding("2026-01-01T11:49:00Z")), "Amend");
+  assert.equal(next(adding("2026-01-01T11:49:00Z")), "UpdateOperation");
   const waitMsSince = (startedAt: string) => decide(observationOf(adding(startedAt))).requeueAfterMs;
   assert.deepEqual(["2026-01-01T11:59:30Z", "2026-01-01T11:58:00Z"].map(waitMsSince), [400, 2_000]);
 });
@@ -136,7 +136,10 @@ test("a learner without a node blocks, is given up in time, and says why", () =>
 test("nothing is taken away while the rest would have no quorum", () => {
   const damaged = { reason: "WAL_DAMAGED", restarts: 1 } as const;
   assert.equal(next({ replicas: 5, exits: { "c-1": damaged, "c-2": damaged } }), "Begin Replace c-1");
-  assert.equal(next({ exits: { "c-1": damaged }, silent: ["c-2"], hasQuorum: false }), "Wait QuorumLost");
+  assert.equal(
+    next({ exits: { "c-1": damaged }, unreachable: ["c-2"], hasQuorum: false }),
+    "Wait QuorumLost",
+  );
   assert.equal(next({ replicas: 1, exits: { "c-0": damaged }, hasQuorum: false }), "Wait QuorumLost");
 });
 
@@ -162,7 +165,7 @@ test("no cluster is formed where volumes or members of one exist", () => {
   assert.equal(next({ ...unformed, spec: adopting, volumes: ["data-c-7-left"] }), "Wait VolumesExist");
   assert.equal(next({ ...unformed, foreignMembers: ["c-0-gone"] }), "Wait Waiting");
   // The status was lost, and the members remember.
-  assert.equal(next({ status: { clusterId: undefined } }), "Latch");
+  assert.equal(next({ status: { clusterId: undefined } }), "RecordClusterId");
 });
 
 test("a missing Pod comes first, and only on a volume that is there", () => {
@@ -174,9 +177,9 @@ test("changes of the Pods go to followers first and the leader last, one at a ti
   assert.equal(next({ outdated: ["c-0", "c-1", "c-2"], leader: "c-0" }), "Begin Update c-1");
   assert.equal(next({ outdated: ["c-0", "c-2"], leader: "c-0" }), "Begin Update c-2");
   assert.equal(next({ outdated: ["c-0"], leader: "c-0" }), "Begin Update c-0");
-  assert.equal(next({ outdated: ["c-0", "c-1"], silent: ["c-2"] }), "Wait Waiting");
-  assert.equal(next({ outdated: ["c-1", "c-2"], silent: ["c-2"] }), "Begin Update c-2");
-  assert.equal(next({ outdated: ["c-1"], spec: { updateStrategy: { type: "OnDelete" } } }), "Rest");
+  assert.equal(next({ outdated: ["c-0", "c-1"], unreachable: ["c-2"] }), "Wait Waiting");
+  assert.equal(next({ outdated: ["c-1", "c-2"], unreachable: ["c-2"] }), "Begin Update c-2");
+  assert.equal(next({ outdated: ["c-1"], spec: { updateStrategy: { type: "OnDelete" } } }), "Idle");
   assert.equal(
     next({ outdated: ["c-1"], exits: { "c-2": { reason: "UNKNOWN_ENTRY", restarts: 1 } } }),
     "Wait NotSafe",
@@ -197,7 +200,7 @@ test("the leader hands over before its Pod goes", () => {
 });
 
 test("an update whose Pod was refused is tried without an operation, once another member leads", () => {
-  const refusals = [
+  const rejections = [
     { action: "ReplacePod c-0", reason: "QuotaExceeded", message: "exceeded quota" },
   ] as const;
   const record = {
@@ -208,7 +211,7 @@ test("an update whose Pod was refused is tried without an operation, once anothe
     holder: "h",
   } as const;
   const led = (leader: string, status?: Situation["status"]) =>
-    next({ outdated: ["c-0"], leader, ...(status === undefined ? {} : { status }) }, { refusals });
+    next({ outdated: ["c-0"], leader, ...(status === undefined ? {} : { status }) }, { rejections });
   assert.equal(led("c-0"), "Begin Update c-0");
   assert.equal(led("c-0", { operation: record }), "MoveLeader");
   assert.equal(led("c-1", { operation: record }), "Finish");
@@ -236,17 +239,17 @@ test("who leaves first: the ill, then the highest slot, the leader last", () => 
   const target = { replicas: 5, spec: { replicas: 3 } };
   assert.equal(next({ ...target, leader: "c-0" }), "Begin Remove c-4");
   assert.equal(next({ ...target, leader: "c-4" }), "Begin Remove c-3");
-  assert.equal(next({ ...target, silent: ["c-1"] }), "Begin Remove c-1");
+  assert.equal(next({ ...target, unreachable: ["c-1"] }), "Begin Remove c-1");
 });
 
 test("hibernation stops the leader last and takes nothing else", () => {
   assert.equal(next({ spec: { replicas: 0 }, leader: "c-0" }), "DeletePod c-1");
   assert.equal(next({ spec: { replicas: 0 }, leader: "c-0", withoutPod: ["c-1", "c-2"] }), "DeletePod c-0");
-  assert.equal(next({ spec: { replicas: 0 }, withoutPod: ["c-0", "c-1", "c-2"], hasQuorum: false }), "Rest");
+  assert.equal(next({ spec: { replicas: 0 }, withoutPod: ["c-0", "c-1", "c-2"], hasQuorum: false }), "Idle");
 });
 
 test("a lost quorum is told, and only Pods are brought back", () => {
-  const situation: Situation = { silent: ["c-1", "c-2"], hasQuorum: false, awaySeconds: 86_400 };
+  const situation: Situation = { unreachable: ["c-1", "c-2"], hasQuorum: false, unhealthySeconds: 86_400 };
   assert.equal(next(situation), "Wait QuorumLost");
   const { status } = decide(observationOf(situation));
   const available = status.conditions?.find((one) => one.type === "Available");
@@ -256,7 +259,7 @@ test("a lost quorum is told, and only Pods are brought back", () => {
 
 test("what somebody else put into the member list is taken out or replaced", () => {
   const learner = { id: "ff", name: "", peerUrl: "http://elsewhere:2380", isLearner: true };
-  assert.equal(next({ strays: [learner] }), "Begin Remove id-ff");
+  assert.equal(next({ unknownEntries: [learner] }), "Begin Remove id-ff");
 });
 
 test("a member that answers for another cluster is not believed", () => {
@@ -267,7 +270,7 @@ test("a member that answers for another cluster is not believed", () => {
 });
 
 test("the same observation gives the same decision", () => {
-  const observation: Observation = observationOf({ outdated: ["c-1"], silent: ["c-2"] });
+  const observation: Observation = observationOf({ outdated: ["c-1"], unreachable: ["c-2"] });
   assert.deepEqual(decide(observation), decide(structuredClone(observation)));
 });
 

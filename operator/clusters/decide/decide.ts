@@ -9,40 +9,46 @@ import { holdsDeletion, isHibernating, migrationOf } from "../../model/migration
 import { initialClusterOf, memberOfPeerUrl, schemeOf } from "../../model/names.ts";
 import type { Observation } from "../../model/observation.ts";
 import { withLastCreation } from "../../model/restore-order.ts";
-import { jwtPlaceOf } from "../../model/secret-copies.ts";
+import { jwtKeyRefOf } from "../../model/secret-copies.ts";
 import { isUsable } from "../../model/volumes.ts";
 import { templateHashOf } from "../../render/pod.ts";
 import { originOf } from "../../render/restore-source.ts";
 import { stepBeforeAdopting } from "./adopt.ts";
 import { lockOutOf, stepsToAccounts } from "./auth.ts";
-import { stepToBind, stepToOwnBinding } from "./bindings.ts";
+import { stepToOwnBinding, stepToWriteBinding } from "./bindings.ts";
 import { stepsToCertificates } from "./certificates.ts";
 import { stepAtCorruption, stepToDisarm } from "./corruption.ts";
 import { act, begin, type Decision, type Step, wait } from "./decision.ts";
 import { stepToDefragment } from "./defragment.ts";
 import { stepAtIgnoredFence, stepToFence } from "./fence.ts";
-import { stepToGrow } from "./grow.ts";
 import { reasonToReplace } from "./healing.ts";
 import { learnersOf, newName } from "./joining.ts";
-import { holdsRestores, stepOfDeletion, stepOfMigration, stepToTurn } from "./migration.ts";
+import { holdsRestores, stepOfDeletion, stepOfMigration, stepToChangePhase } from "./migration.ts";
 import { stepBeforeJoining } from "./migration-start.ts";
-import { selectsByOther, stepBeforePeerService, stepsToObjects } from "./objects.ts";
+import { selectsPreviousCluster, stepBeforePeerService, stepsToObjects } from "./objects.ts";
 import { stepOf } from "./operations.ts";
-import { stepsToOwn } from "./orphans.ts";
+import { stepsToOwnership } from "./orphans.ts";
 import { obstacleToPod, withPodPreconditions } from "./pod-preconditions.ts";
 import { stepBeforeLargerQuota, stepBeforeQuota } from "./quota.ts";
 import { stepsToRecord, withRestored } from "./record.ts";
-import { Postponed, refusalOfStep } from "./refused.ts";
-import { stepToLatchAgain, stepToRestore } from "./restore.ts";
-import { stepToChangeClass, stepToFree, stepToScale, stepToTidy, stepToWaitForRetry } from "./scaling.ts";
+import { Postponed, rejectionOfStep } from "./rejected-steps.ts";
+import { stepToRecoverClusterId, stepToRestore } from "./restore.ts";
+import {
+  stepToChangeClass,
+  stepToCleanUp,
+  stepToRemoveUnwantedLearner,
+  stepToScale,
+  stepToWaitForRetry,
+} from "./scaling.ts";
 import { stepsToCopy } from "./secret-copies.ts";
 import { statusOf } from "./status.ts";
+import { stepToExpandVolume } from "./storage.ts";
 import {
   lostQuorumText,
   type MemberView,
   mayRemove,
   mayRestart,
-  mustHandOver,
+  mustTransferLeadership,
   type View,
   viewOf,
 } from "./view.ts";
@@ -62,10 +68,12 @@ export function decide(observed: Observation): Decision {
   // Members are healed first, even if users cannot be changed.
   const isFree = postponed.isFree(step) && !cluster.spec.paused && !holdsDeletion(cluster);
   const accounts = isFree ? postponed.firstOf(stepsToAccounts(view)) : undefined;
-  const { tried, told } = postponed.turnOf(accounts ?? step);
+  const { tried, reported } = postponed.nextAttempt(accounts ?? step);
   const binding =
-    isFree && accounts === undefined ? stepToBind(view, { isResting: tried.kind === "Rest" }) : undefined;
-  return statusOf(view, binding ?? tried, { told, templateHash });
+    isFree && accounts === undefined
+      ? stepToWriteBinding(view, { isClusterIdle: tried.kind === "Idle" })
+      : undefined;
+  return statusOf(view, binding ?? tried, { reported, templateHash });
 }
 
 interface Rendered {
@@ -81,16 +89,18 @@ function nextStep(view: View, rendered: Rendered, postponed: Postponed): Step {
     // Members are kept running while the deletion is on hold, unless the garbage collector is deleting them.
     const members = view.members.filter(({ member }) => member?.metadata.deletionTimestamp === undefined);
     const isOnHold = step.kind === "Wait" && step.reason !== "Waiting";
-    return (isOnHold ? postponed.firstOf([stepToPods({ ...view, members }, undefined)]) : undefined) ?? step;
+    return (
+      (isOnHold ? postponed.firstOf([stepToRecreatePod({ ...view, members }, undefined)]) : undefined) ?? step
+    );
   }
   const mismatch = schemeMismatch(view);
   if (mismatch !== undefined) return wait(mismatch, "NotSafe");
-  return postponed.firstOf(stepsBeside(view)) ?? mainStep(view, rendered, postponed);
+  return postponed.firstOf(stepsToDependencies(view)) ?? mainStep(view, rendered, postponed);
 }
 
 /** Yields the steps for the objects that members need, and for those that lead clients to them. */
-function* stepsBeside(view: View): Generator<Step | undefined> {
-  yield* stepsToOwn(view);
+function* stepsToDependencies(view: View): Generator<Step | undefined> {
+  yield* stepsToOwnership(view);
   yield* stepsToCopy(view.observation);
   yield stepToLabel(view);
   yield* stepsToObjects(view);
@@ -102,9 +112,9 @@ function* stepsBeside(view: View): Generator<Step | undefined> {
 function mainStep(view: View, rendered: Rendered, postponed: Postponed): Step {
   const { observation } = view;
   const { status = {} } = observation.cluster;
-  const turned = stepToTurn(view);
-  if (turned !== undefined) return turned;
-  const corrected = postponed.firstOf(stepsToCorrect(view, rendered));
+  const phaseChange = stepToChangePhase(view);
+  if (phaseChange !== undefined) return phaseChange;
+  const corrected = postponed.firstOf(stepsToReplaceBrokenPods(view, rendered));
   if (corrected !== undefined) return corrected;
 
   const operation = status.operation;
@@ -120,12 +130,12 @@ function mainStep(view: View, rendered: Rendered, postponed: Postponed): Step {
     if (operation !== undefined) return stepOf(view, operation, rendered);
     return stepBeforeBootstrap(view);
   }
-  const grown = postponed.firstOf([stepToGrow(view)]);
+  const grown = postponed.firstOf([stepToExpandVolume(view)]);
   if (grown !== undefined) return grown;
   if (isHibernating(observation.cluster)) return stepToHibernate(view);
 
   // A member without a Pod is not there whatever else is planned.
-  const missing = stepToPods(view, operation);
+  const missing = stepToRecreatePod(view, operation);
   if (missing !== undefined) return missing;
   const disarmed = stepToDisarm(view);
   if (disarmed !== undefined) return disarmed;
@@ -135,14 +145,14 @@ function mainStep(view: View, rendered: Rendered, postponed: Postponed): Step {
   if (!view.hasQuorum)
     return wait(`cannot make changes without quorum: ${lostQuorumText(view)}`, "QuorumLost");
   const migration = migrationOf(observation.cluster);
-  if (migration !== undefined) return stepToMark(view) ?? stepOfMigration(view, migration);
+  if (migration !== undefined) return stepToSyncPodMetadata(view) ?? stepOfMigration(view, migration);
   return (
-    stepToMark(view) ??
+    stepToSyncPodMetadata(view) ??
     stepToFence(view) ??
-    stepToFree(view) ??
+    stepToRemoveUnwantedLearner(view) ??
     stepToHeal(view) ??
-    stepToTidy(view) ??
-    postponed.firstToDo(stepsOfHealthy(view, rendered)) ?? { kind: "Rest" }
+    stepToCleanUp(view) ??
+    postponed.firstToDo(stepsOfHealthy(view, rendered)) ?? { kind: "Idle" }
   );
 }
 
@@ -160,10 +170,10 @@ function* stepsOfHealthy(view: View, rendered: Rendered): Generator<Step | undef
 }
 
 /** Members are known by peer URLs: under another scheme than spec's nothing the operator made would find another. */
-function schemeMismatch({ observation: { cluster, roster } }: View): string | undefined {
+function schemeMismatch({ observation: { cluster, memberList } }: View): string | undefined {
   if (migrationOf(cluster) !== undefined) return undefined;
   const scheme = schemeOf(cluster, "peer");
-  const other = roster?.members.find(
+  const other = memberList?.members.find(
     ({ peerUrl }) => memberOfPeerUrl(cluster, peerUrl) !== undefined && !peerUrl.startsWith(`${scheme}://`),
   );
   if (other === undefined) return undefined;
@@ -174,8 +184,8 @@ function schemeMismatch({ observation: { cluster, roster } }: View): string | un
 function stepBeforeBootstrap(view: View): Step {
   const { observation } = view;
   const { members, foreignMembers, cluster } = observation;
-  const latched = stepToLatchAgain(view);
-  if (latched !== undefined) return latched;
+  const recovered = stepToRecoverClusterId(view);
+  if (recovered !== undefined) return recovered;
   if (foreignMembers.length > 0) {
     return wait(
       `waiting for the members of a previous cluster with this name to be deleted: ${foreignMembers.join(", ")}`,
@@ -190,7 +200,7 @@ function stepBeforeBootstrap(view: View): Step {
   if (kept !== undefined) return kept;
   const { migrateFrom } = cluster.spec.bootstrap ?? {};
   if (migrateFrom !== undefined) return stepBeforeJoining(observation, migrateFrom);
-  if (seed === undefined && cluster.spec.replicas === 0) return { kind: "Rest" };
+  if (seed === undefined && cluster.spec.replicas === 0) return { kind: "Idle" };
   const found = originOf(observation);
   if (seed === undefined && !found.ok) return wait(found.message, "RestoreRefused");
   return begin(observation, {
@@ -201,7 +211,10 @@ function stepBeforeBootstrap(view: View): Step {
 }
 
 /** Pods that cannot run are not waited for once spec says something else: the mistake may be cured by it. */
-function* stepsToCorrect({ observation, members }: View, { templateHash }: Rendered): Generator<Step> {
+function* stepsToReplaceBrokenPods(
+  { observation, members }: View,
+  { templateHash }: Rendered,
+): Generator<Step> {
   const { spec, status } = observation.cluster;
   if (spec.updateStrategy.type === "OnDelete" && status?.clusterId !== undefined) return;
   for (const { name, member, pod } of members) {
@@ -209,7 +222,7 @@ function* stepsToCorrect({ observation, members }: View, { templateHash }: Rende
     // A Pod from before the JWT key was copied cannot start again once the original is gone.
     const isCurrent =
       pod.templateHash === templateHash(name) &&
-      pod.jwtSecret === jwtPlaceOf(observation.cluster)?.secretName;
+      pod.jwtSecret === jwtKeyRefOf(observation.cluster)?.secretName;
     if (isCurrent || obstacleToPod(observation, name) !== undefined) continue;
     const why = "its Pod is not running and does not match the spec";
     yield act({ kind: "DeletePod", name, uid: pod.uid, isReplaced: true, why });
@@ -227,23 +240,23 @@ function stepToHibernate(view: View): Step {
       why: "spec.replicas is 0: stopping all members",
     });
   }
-  return { kind: "Rest" };
+  return { kind: "Idle" };
 }
 
 /** Members whose Pod is missing or has ended for good get another on the same volume; that alone heals most. */
-function stepToPods(view: View, operation: Operation | undefined): Step | undefined {
+function stepToRecreatePod(view: View, operation: Operation | undefined): Step | undefined {
   for (const one of view.members) {
     // Also one that is to go: until it has left the list, its vote counts.
     if (one.member === undefined || one.isFenced) continue;
     // Without a quorum nobody knows who still counts, so everybody gets the Pod that may bring it back.
-    if (view.hasQuorum && operation !== undefined && isCaredFor(operation, one.name)) continue;
+    if (view.hasQuorum && operation !== undefined && isManagedByOperation(operation, one.name)) continue;
     const { pod, volume } = one;
     if (pod !== undefined && !pod.isTerminating && (pod.phase === "Failed" || pod.phase === "Succeeded")) {
       const why = `its Pod terminated with phase ${pod.phase}`;
       return act({ kind: "DeletePod", name: one.name, uid: pod.uid, why });
     }
-    const isOut = view.hasQuorum && one.entry === undefined;
-    if (pod === undefined && isUsable(volume) && !isOut && one.member.spec.initialCluster !== undefined) {
+    const isRemoved = view.hasQuorum && one.entry === undefined;
+    if (pod === undefined && isUsable(volume) && !isRemoved && one.member.spec.initialCluster !== undefined) {
       const why = "the member has no Pod";
       return act({ kind: "CreatePod", member: one.name, initialClusterState: "existing", why });
     }
@@ -258,14 +271,14 @@ function stepWhilePreparing(view: View, operation: Operation, step: Step): Step 
   if ((operation.isPreparing !== true && !isStopping) || view.observation.cluster.spec.replicas === 0)
     return undefined;
   const next = withPodPreconditions(view, step);
-  const needsSomebody = next.kind === "Wait" && next.reason !== "Waiting";
-  if (!needsSomebody && refusalOfStep(view, next) === undefined) return undefined;
+  const needsUser = next.kind === "Wait" && next.reason !== "Waiting";
+  if (!needsUser && rejectionOfStep(view, next) === undefined) return undefined;
   const members = view.members.filter(({ name }) => name !== operation.member);
-  return stepToPods({ ...view, members }, undefined);
+  return stepToRecreatePod({ ...view, members }, undefined);
 }
 
 /** Whether the operation itself decides about this member's Pod. One that is being replaced may still come back. */
-function isCaredFor(operation: Operation, name: string): boolean {
+function isManagedByOperation(operation: Operation, name: string): boolean {
   if (operation.type === "Defragment" || operation.type === "Adopt") return false;
   return name === (operation.type === "Replace" ? operation.replacement : operation.member);
 }
@@ -286,16 +299,16 @@ function stepToLabel(view: View): Step | undefined {
       member !== undefined && pod !== undefined && !pod.isTerminating && pod.clusterUid !== uid,
   );
   // Services that look for the uid of a cluster before would find no Pod.
-  if (other === undefined || selectsByOther(view)) return undefined;
+  if (other === undefined || selectsPreviousCluster(view)) return undefined;
   const why = `its label ${labels.clusterUid} was ${other.pod?.clusterUid ?? "missing"}`;
   return act({ kind: "UpdatePod", name: other.name, clusterUid: uid, why });
 }
 
 /** Voters, and only they, stand behind the client Service; and every Pod knows the members of now. */
-function stepToMark(view: View): Step | undefined {
-  const { cluster, roster } = view.observation;
-  if (roster === undefined) return undefined;
-  const initialCluster = initialClusterOf(cluster, roster.members);
+function stepToSyncPodMetadata(view: View): Step | undefined {
+  const { cluster, memberList } = view.observation;
+  if (memberList === undefined) return undefined;
+  const initialCluster = initialClusterOf(cluster, memberList.members);
   for (const { name, pod, entry } of view.members) {
     if (pod === undefined || entry === undefined || pod.isTerminating) continue;
     const role = entry.isLearner ? "learner" : "voter";
@@ -334,8 +347,8 @@ function stepToHeal(view: View): Step | undefined {
     return wait(`cannot replace ${one.name} without losing quorum: ${reason}`, "NotSafe");
   }
   const count = (cluster.status?.replacedAt ?? []).filter((at) => isWithin(hourMs, at, nowMs)).length;
-  const isAsked = one.member?.metadata.deletionTimestamp !== undefined;
-  if (!isAsked && count >= cluster.spec.healing.maxReplacementsPerHour) {
+  const isRequested = one.member?.metadata.deletionTimestamp !== undefined;
+  if (!isRequested && count >= cluster.spec.healing.maxReplacementsPerHour) {
     return wait(
       `not replacing ${one.name}: ${count} ${count === 1 ? "member was" : "members were"} replaced in the last hour (healing.maxReplacementsPerHour)`,
       "RateLimited",
@@ -370,9 +383,9 @@ function stepToUpdate(view: View, { templateHash }: Rendered): Step | undefined 
   if (stopper !== undefined && stopper.name !== outdated.name) {
     return wait(`rolling update is stopped: ${stopper.name} exited with UNKNOWN_ENTRY`, "NotSafe");
   }
-  const ill = view.members.find((one) => one.health !== "Healthy" && one.name !== outdated.name);
-  if (ill !== undefined)
-    return wait(`not updating ${outdated.name} while ${ill.name} is not healthy: ${ill.reason}`);
+  const unhealthy = view.members.find((one) => one.health !== "Healthy" && one.name !== outdated.name);
+  if (unhealthy !== undefined)
+    return wait(`not updating ${outdated.name} while ${unhealthy.name} is not healthy: ${unhealthy.reason}`);
   const obstacle = obstacleToPod(view.observation, outdated.name);
   if (obstacle !== undefined) {
     return wait(`not updating ${outdated.name}: ${obstacle.message}`, obstacle.reason);
@@ -384,6 +397,7 @@ function stepToUpdate(view: View, { templateHash }: Rendered): Step | undefined 
   const reason = "its Pod does not match the spec";
   const replaced = act({ kind: "DeletePod", name, uid: pod.uid, isReplaced: true, why: reason });
   // An operation would be begun and given up again each time. Only one that leads needs it, to hand over before.
-  const isTriedAlone = refusalOfStep(view, replaced) !== undefined && !mustHandOver(view, outdated);
-  return isTriedAlone ? replaced : begin(view.observation, { type: "Update", member: name, reason });
+  const skipsOperation =
+    rejectionOfStep(view, replaced) !== undefined && !mustTransferLeadership(view, outdated);
+  return skipsOperation ? replaced : begin(view.observation, { type: "Update", member: name, reason });
 }

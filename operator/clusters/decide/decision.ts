@@ -34,13 +34,13 @@ type StepKind =
    */
   | { readonly kind: "Finish"; readonly retryAfterMs?: number; readonly isUndone?: true }
   /** The recorded operation goes on under this record. */
-  | { readonly kind: "Amend"; readonly operation: Operation }
+  | { readonly kind: "UpdateOperation"; readonly operation: Operation }
   /** Latch the id of the formed cluster. */
-  | { readonly kind: "Latch"; readonly clusterId: string; readonly clusterToken?: string }
+  | { readonly kind: "RecordClusterId"; readonly clusterId: string; readonly clusterToken?: string }
   /** The migration goes on under this record. Its phase says whether the source's cluster ID is latched. */
   | { readonly kind: "Migrate"; readonly migration: Migration }
   /** This restore is never begun. */
-  | { readonly kind: "RefuseRestore"; readonly name: string; readonly uid: string; readonly message: string }
+  | { readonly kind: "RejectRestore"; readonly name: string; readonly uid: string; readonly message: string }
   /** Nothing can be done now. `needsComparison`: decide again with the KV hashes of all members. */
   | {
       readonly kind: "Wait";
@@ -49,7 +49,7 @@ type StepKind =
       readonly needsComparison?: true;
     }
   /** Nothing has to be done. */
-  | { readonly kind: "Rest" };
+  | { readonly kind: "Idle" };
 
 /** `Waiting` passes by itself; the others need somebody. */
 export type WaitReason =

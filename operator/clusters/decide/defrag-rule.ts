@@ -18,9 +18,9 @@ export function reasonToSkip(rule: DefragRule, sizes: StoreSizes): string | unde
     rule.quotaUsageAbove !== undefined &&
     sizes.dbQuotaBytes > 0 &&
     sizes.dbSizeBytes * 100 >= sizes.dbQuotaBytes * Number.parseInt(rule.quotaUsageAbove, 10);
-  const figures = `${freeBytes} of ${sizes.dbSizeBytes} bytes are free, and the quota is ${sizes.dbQuotaBytes} bytes`;
-  if (!exceedsFreeSpace && !isFull) return `the member is below the rule's thresholds: ${figures}`;
+  const details = `${freeBytes} of ${sizes.dbSizeBytes} bytes are free, and the quota is ${sizes.dbQuotaBytes} bytes`;
+  if (!exceedsFreeSpace && !isFull) return `the member is below the rule's thresholds: ${details}`;
   if (freeBytes < amountOf(rule.minReclaim))
-    return `defragmentation would reclaim less than ${rule.minReclaim}: ${figures}`;
+    return `defragmentation would reclaim less than ${rule.minReclaim}: ${details}`;
   return undefined;
 }

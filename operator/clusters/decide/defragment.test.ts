@@ -121,10 +121,10 @@ test("one member after the other, the leader last", () => {
 
 test("nothing is defragmented while a member is ill or something else is to be done", () => {
   const run = runOf(outcomes("Pending", "Pending", "Pending"));
-  const told = written({ defrags: [run], silent: ["c-2"] });
-  assert.match(told.status.message ?? "", /while c-2 is not healthy: connection refused/);
-  assert.equal(stepOf({ defrags: [{ ...run, status: told.status }], silent: ["c-2"] }).kind, "Wait");
-  assert.equal(begun({ defrags: [run], silent: ["c-2"], awaySeconds: 900 }), "Replace c-2");
+  const reported = written({ defrags: [run], unreachable: ["c-2"] });
+  assert.match(reported.status.message ?? "", /while c-2 is not healthy: connection refused/);
+  assert.equal(stepOf({ defrags: [{ ...run, status: reported.status }], unreachable: ["c-2"] }).kind, "Wait");
+  assert.equal(begun({ defrags: [run], unreachable: ["c-2"], unhealthySeconds: 900 }), "Replace c-2");
   assert.equal(begun({ defrags: [run], outdated: ["c-2"] }), "Update c-2");
   assert.equal(begun({ defrags: [run], replicas: 3, spec: { replicas: 5 } }).startsWith("Add"), true);
   assert.equal(stepOf({ defrags: [run], spec: { paused: true } }).kind, "Wait");
@@ -139,8 +139,8 @@ test("the member in turn is marked, then defragmented; its turn ends early when 
   const running = outcomes("Pending", "Running", "Pending");
   const doing = with_(running);
   assert.ok(doing.kind === "Act" && doing.action.kind === "Defragment");
-  assert.equal(with_(running, { silent: ["c-2"] }).kind, "Finish");
-  assert.equal(with_(running, { silent: ["c-1", "c-2"], hasQuorum: false }).kind, "Finish");
+  assert.equal(with_(running, { unreachable: ["c-2"] }).kind, "Finish");
+  assert.equal(with_(running, { unreachable: ["c-1", "c-2"], hasQuorum: false }).kind, "Finish");
   assert.equal(with_(outcomes("Pending", "Defragmented", "Pending")).kind, "Finish");
   assert.equal(stepOf({ defrags: [], status: { operation: inFlight } }).kind, "Finish");
 });
@@ -179,8 +179,8 @@ test("a run that is over is deleted after its time, and not without one", () => 
       { ...outcomes("Defragmented"), phase: "Succeeded", completedAt },
       ttl === undefined ? {} : { ttlSecondsAfterFinished: ttl },
     );
-  assert.equal(stepOf({ defrags: [over()] }).kind, "Rest");
-  assert.equal(stepOf({ defrags: [over(61)] }).kind, "Rest");
+  assert.equal(stepOf({ defrags: [over()] }).kind, "Idle");
+  assert.equal(stepOf({ defrags: [over(61)] }).kind, "Idle");
   const step = stepOf({ defrags: [over(60)] });
   assert.ok(step.kind === "Act" && step.action.kind === "DeleteDefrag");
 });
@@ -205,9 +205,9 @@ test("the policy makes a run where a member is above it, not more often than its
   assert.ok(step.kind === "Act" && step.action.kind === "CreateDefrag", JSON.stringify(step));
   assert.deepEqual(step.action.spec.rule, { all: false, quotaUsageAbove: "80%", minReclaim: 10 });
   assert.match(step.action.name, /^c-policy-/);
-  assert.equal(stepOf({ ...full, sizes: [79, 50, 100] }).kind, "Rest");
-  assert.equal(stepOf({ ...full, status: { defragmentedAt: "2026-01-01T11:00:01Z" } }).kind, "Rest");
+  assert.equal(stepOf({ ...full, sizes: [79, 50, 100] }).kind, "Idle");
+  assert.equal(stepOf({ ...full, status: { defragmentedAt: "2026-01-01T11:00:01Z" } }).kind, "Idle");
   assert.equal(stepOf({ ...full, status: { defragmentedAt: "2026-01-01T11:00:00Z" } }).kind, "Act");
-  assert.equal(stepOf({ ...full, silent: ["c-1"] }).kind, "Rest");
+  assert.equal(stepOf({ ...full, unreachable: ["c-1"] }).kind, "Idle");
   assert.equal(begun({ ...full, defrags: [runOf(outcomes("Pending"))] }), "Defragment c-0");
 });

@@ -72,9 +72,12 @@ export function statusWithoutCluster(run: Defrag): DefragStatus | undefined {
 }
 
 function stepOfRun(view: View, run: Defrag): Step {
-  const ill = view.members.find((one) => one.health !== "Healthy" || one.probe === undefined);
-  if (ill !== undefined) {
-    return told(run, `not defragmenting any member while ${ill.name} is not healthy: ${ill.reason}`);
+  const unhealthy = view.members.find((one) => one.health !== "Healthy" || one.probe === undefined);
+  if (unhealthy !== undefined) {
+    return reportWaiting(
+      run,
+      `not defragmenting any member while ${unhealthy.name} is not healthy: ${unhealthy.reason}`,
+    );
   }
   const { status } = run;
   if (status?.members === undefined)
@@ -89,7 +92,7 @@ function stepOfRun(view: View, run: Defrag): Step {
     return record(run, next.entry.name, { outcome: "Skipped", reason: "it is no longer a member" });
   }
   const obstacle = obstacleOf(view, next.member);
-  if (obstacle !== undefined) return told(run, obstacle);
+  if (obstacle !== undefined) return reportWaiting(run, obstacle);
   return begin(view.observation, {
     type: "Defragment",
     member: next.entry.name,
@@ -99,8 +102,8 @@ function stepOfRun(view: View, run: Defrag): Step {
 }
 
 function obstacleOf(view: View, member: MemberView): string | undefined {
-  const ill = view.members.find((one) => one.health !== "Healthy");
-  if (ill !== undefined) return `${ill.name} is not healthy: ${ill.reason}`;
+  const unhealthy = view.members.find((one) => one.health !== "Healthy");
+  if (unhealthy !== undefined) return `${unhealthy.name} is not healthy: ${unhealthy.reason}`;
   // While a store is rewritten its disk is busy, and should it fail, the rest has to go on.
   return mayRestart(view, member) ? undefined : `the cluster would have no quorum without ${member.name}`;
 }
@@ -121,17 +124,17 @@ function plannedStatus(view: View, { spec }: Defrag): DefragStatus {
 }
 
 function stepToFinish(view: View, run: Defrag, { message: _, ...status }: DefragStatus): Step {
-  const { nowMs, roster } = view.observation;
+  const { nowMs, memberList } = view.observation;
   const members = status.members ?? [];
   const failed = members.filter((one) => one.outcome === "Failed");
   const done = members.filter((one) => one.outcome === "Defragmented");
   const phase = failed.length === 0 ? "Succeeded" : done.length === 0 ? "Failed" : "PartiallySucceeded";
   const message = failed.map((one) => `${one.name}: ${one.reason ?? ""}`).join(", ");
-  const full = (roster?.alarms ?? []).filter(({ alarm }) => alarm === "NOSPACE");
-  const hasRoom = view.members.every(({ probe }) => {
+  const full = (memberList?.alarms ?? []).filter(({ alarm }) => alarm === "NOSPACE");
+  const hasFreeSpace = view.members.every(({ probe }) => {
     return probe !== undefined && probe.dbSizeBytes < probe.dbQuotaBytes * disarmBelow;
   });
-  const disarm = done.length > 0 && hasRoom ? full.map(({ memberId }) => memberId) : [];
+  const disarm = done.length > 0 && hasFreeSpace ? full.map(({ memberId }) => memberId) : [];
   const completedAt = secondTime(nowMs);
   const finished: DefragStatus = {
     ...status,
@@ -187,7 +190,7 @@ function stepOfPolicy(view: View): Step | undefined {
 }
 
 /** Says in the run what it waits for, once. Its status has no room for every word of a scheduler. */
-function told(run: Defrag, why: string): Step {
+function reportWaiting(run: Defrag, why: string): Step {
   const message = plainLine(why).slice(0, 1_024);
   if (run.status?.message === message) return wait(message);
   const phase = run.status?.phase ?? "Pending";

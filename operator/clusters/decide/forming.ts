@@ -19,7 +19,7 @@ export function stepToForm(
   if (!isFormed) {
     if (seed.probe?.isParticipating !== true) return stepToWaitFor(seed);
     const { clusterToken } = must(seed.member, "the seed has an object").spec;
-    return { kind: "Latch", clusterId: seed.probe.clusterId, clusterToken };
+    return { kind: "RecordClusterId", clusterId: seed.probe.clusterId, clusterToken };
   }
   if (seed.pod.role === "voter") return undefined;
   const clusterId = must(
@@ -27,7 +27,7 @@ export function stepToForm(
     "the id of a formed cluster is on record",
   );
   return (
-    stepToLatch(view, seed, clusterId) ??
+    stepToRecordClusterId(view, seed, clusterId) ??
     stepBeforeServing(view) ??
     act({ kind: "UpdatePod", name, role: "voter", why: "the cluster is formed and its ID is recorded" })
   );
@@ -41,7 +41,7 @@ function stepToWaitFor(seed: MemberView): Step {
 }
 
 /** The cluster's id goes onto the member, its volume and its Pod, so that none of them can form another. */
-function stepToLatch(view: View, seed: MemberView, clusterId: string): Step | undefined {
+function stepToRecordClusterId(view: View, seed: MemberView, clusterId: string): Step | undefined {
   const why = "recording the cluster ID so that the member cannot bootstrap a second cluster";
   const member = must(seed.member, "the seed has an object");
   if (member.spec.clusterId === undefined) {

@@ -15,8 +15,14 @@ function withStatus(observation: Observation, status: Partial<ClusterStatus>): O
 }
 
 test("a member is replaced however much the scheduler has to say, as the status keeps 256 characters of it", () => {
-  const words = "0/9 nodes are available: 9 node(s) had volume node affinity conflict. ".repeat(20);
-  const situation = { silent: ["c-1"], awaySeconds: 1_000, unschedulable: { "c-1": words } };
+  const schedulerMessage = "0/9 nodes are available: 9 node(s) had volume node affinity conflict. ".repeat(
+    20,
+  );
+  const situation = {
+    unreachable: ["c-1"],
+    unhealthySeconds: 1_000,
+    unschedulable: { "c-1": schedulerMessage },
+  };
   const { step, status } = decide(observationOf(situation));
   assert.equal(step.kind, "Begin");
   assert.match(
@@ -27,7 +33,12 @@ test("a member is replaced however much the scheduler has to say, as the status 
 });
 
 test("why a member cannot be replaced is the same text from pass to pass, so it is one event", () => {
-  const observation = observationOf({ replicas: 1, silent: ["c-0"], awaySeconds: 1_000, leader: "c-0" });
+  const observation = observationOf({
+    replicas: 1,
+    unreachable: ["c-0"],
+    unhealthySeconds: 1_000,
+    leader: "c-0",
+  });
   const first = decide(observation);
   assert.equal(first.step.kind === "Wait" && first.step.reason, "DataLost");
   const later = decide({ ...withStatus(observation, first.status), nowMs: observation.nowMs + 10_000 });
@@ -39,7 +50,7 @@ test("why a member cannot be replaced is the same text from pass to pass, so it 
 
 test("times that a clock ahead of ours wrote hold up nothing", () => {
   const tomorrow = "2026-01-02T12:00:00Z";
-  const observation = observationOf({ silent: ["c-1"], awaySeconds: -86_400 });
+  const observation = observationOf({ unreachable: ["c-1"], unhealthySeconds: -86_400 });
   const ahead = { lastProbeTime: tomorrow, retryAfter: tomorrow, replacedAt: [tomorrow, tomorrow] };
   const { status } = decide(withStatus(observation, ahead));
   // Another operator would take the cluster over if this time did not move on.

@@ -7,7 +7,7 @@ import { nowMs, observationOf, type Situation } from "./testing/situation.ts";
 function reasonFor(history: History | undefined, situation: Situation = {}): string | undefined {
   const observation = observationOf(situation);
   const leader = observation.probes["c-0"];
-  assert.ok(leader?.isAnswered);
+  assert.ok(leader?.hasResponded);
   const probes = { ...observation.probes, "c-0": { ...leader, ...(history && { history }) } };
   const { status } = decide({ ...observation, probes });
   return status.conditions?.find(({ type }) => type === "HistoryCompacted")?.reason;

@@ -1,6 +1,6 @@
 // Warns when nobody compacts the history of a cluster. It then grows until the quota stops all writes.
 import type { ClusterStatus } from "../../api/cluster-status.ts";
-import { type ClusterVerdictOf, clusterReasons } from "../../api/reasons.ts";
+import { type ClusterConditionOf, clusterReasons } from "../../api/reasons.ts";
 import { secondTime } from "../../lib/time.ts";
 import type { View } from "./view.ts";
 
@@ -21,23 +21,23 @@ export function compactionRecordOf({ observation, leader }: View): Pick<ClusterS
   };
 }
 
-export function historyVerdict(view: View): readonly ClusterVerdictOf<"HistoryCompacted">[] {
+export function historyConditionOf(view: View): readonly ClusterConditionOf<"HistoryCompacted">[] {
   const type = "HistoryCompacted";
   const { cluster, nowMs } = view.observation;
   if (cluster.spec.options.autoCompaction !== undefined) {
-    return [{ type, holds: true, reason: "Automatic", message: "spec.options.autoCompaction is set" }];
+    return [{ type, isTrue: true, reason: "Automatic", message: "spec.options.autoCompaction is set" }];
   }
   const probe = view.leader?.probe;
   const { compaction } = compactionRecordOf(view);
-  if (probe?.history === undefined || compaction === undefined) return lastVerdictOf(view);
+  if (probe?.history === undefined || compaction === undefined) return lastConditionOf(view);
   const { revision, compactRevision, keyCount } = probe.history;
   const isHalfFull = probe.dbQuotaBytes > 0 && probe.dbInUseBytes > probe.dbQuotaBytes / 2;
   if (revision - compactRevision - keyCount < (isHalfFull ? someRevisions : manyRevisions)) {
-    return [{ type, holds: true, reason: "Small", message: "there is little history to compact" }];
+    return [{ type, isTrue: true, reason: "Small", message: "there is little history to compact" }];
   }
   if (compactRevision > 0 && nowMs - Date.parse(compaction.since) < compactionOverdueMs) {
     return [
-      { type, holds: true, reason: "Compacted", message: "the history was compacted within the last hour" },
+      { type, isTrue: true, reason: "Compacted", message: "the history was compacted within the last hour" },
     ];
   }
   const when =
@@ -45,14 +45,14 @@ export function historyVerdict(view: View): readonly ClusterVerdictOf<"HistoryCo
   const message =
     `the history ${when}, and will grow until the storage quota blocks all writes: set ` +
     "spec.options.autoCompaction";
-  return [{ type, holds: false, reason: "NotCompacted", message }];
+  return [{ type, isTrue: false, reason: "NotCompacted", message }];
 }
 
 /** Without a leader the condition stays as it is. */
-function lastVerdictOf({ observation }: View): readonly ClusterVerdictOf<"HistoryCompacted">[] {
+function lastConditionOf({ observation }: View): readonly ClusterConditionOf<"HistoryCompacted">[] {
   const type = "HistoryCompacted";
   const last = observation.cluster.status?.conditions?.find((one) => one.type === type);
   const reason = clusterReasons[type].find((one) => one === last?.reason && one !== "Automatic");
   if (last === undefined || reason === undefined) return [];
-  return [{ type, holds: last.status === "True", reason, message: last.message }];
+  return [{ type, isTrue: last.status === "True", reason, message: last.message }];
 }

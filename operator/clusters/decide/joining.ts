@@ -18,14 +18,14 @@ import { releaseOf } from "./versions.ts";
 import type { MemberView, View } from "./view.ts";
 
 /** Steps until the learner answers; undefined once it does. */
-export function stepToLearner(view: View, name: string, slot: number, why: string): Step | undefined {
+export function stepToAddLearner(view: View, name: string, slot: number, why: string): Step | undefined {
   const { observation } = view;
-  const { cluster, roster } = observation;
+  const { cluster, memberList } = observation;
   const joiner = view.members.find((one) => one.name === name);
   if (joiner?.member === undefined) {
     return act({ kind: "CreateMember", name, spec: memberSpecOf(observation, name, slot, "Joiner"), why });
   }
-  if (roster === undefined) return wait("adding a member requires quorum", "QuorumLost");
+  if (memberList === undefined) return wait("adding a member requires quorum", "QuorumLost");
   const peerUrl = joinUrlOf(cluster, name);
   if (joiner.entry === undefined) {
     const other = view.learners[needsTwoLearners(view) ? 1 : 0];
@@ -33,7 +33,7 @@ export function stepToLearner(view: View, name: string, slot: number, why: strin
     return act({ kind: "AddLearner", member: name, peerUrl, why });
   }
   // As long as it has not started, it has to know the members of now.
-  const initialCluster = initialClusterOf(cluster, roster.members);
+  const initialCluster = initialClusterOf(cluster, memberList.members);
   const hasStarted = joiner.entry.name !== "";
   if (!hasStarted && joiner.member.spec.initialCluster !== initialCluster) {
     return act({
@@ -44,7 +44,10 @@ export function stepToLearner(view: View, name: string, slot: number, why: strin
     });
   }
   if (!hasStarted && hasOtherSize(joiner)) {
-    const step = stepToClear(joiner, "its PVC is not bound yet and requests a different size than the spec");
+    const step = stepToDeletePodAndVolume(
+      joiner,
+      "its PVC is not bound yet and requests a different size than the spec",
+    );
     if (step !== undefined) return step;
   }
   if (joiner.volume === undefined) {
@@ -100,7 +103,7 @@ function hasOtherSize({ member, volume }: MemberView): boolean {
 }
 
 /** Takes Pod and volume of a member away that never started; undefined when both are gone. */
-export function stepToClear({ name, pod, volume }: MemberView, why: string): Step | undefined {
+export function stepToDeletePodAndVolume({ name, pod, volume }: MemberView, why: string): Step | undefined {
   if (pod !== undefined && !pod.isTerminating) return act({ kind: "DeletePod", name, uid: pod.uid, why });
   if (pod !== undefined) return wait(`the Pod of ${name} is being deleted`);
   if (volume !== undefined && !volume.isTerminating)
@@ -110,7 +113,7 @@ export function stepToClear({ name, pod, volume }: MemberView, why: string): Ste
 }
 
 /** The last steps: the vote, and a place behind the client Service; undefined when all is done. */
-export function stepToVoter(joiner: MemberView, why: string): Step | undefined {
+export function stepToPromote(joiner: MemberView, why: string): Step | undefined {
   if (joiner.entry === undefined) return wait(`${joiner.name} is not in the member list`);
   if (joiner.entry.isLearner) {
     return act({ kind: "PromoteMember", member: joiner.name, id: joiner.entry.id, why });
@@ -123,7 +126,7 @@ export function stepToVoter(joiner: MemberView, why: string): Step | undefined {
 }
 
 /** Steps that take a member that was joining back; undefined when nothing of it is left. */
-export function stepBack(view: View, name: string, why: string): Step | undefined {
+export function stepToRollBackJoin(view: View, name: string, why: string): Step | undefined {
   const joiner = view.members.find((one) => one.name === name);
   if (!view.hasQuorum) return wait("removing a member requires quorum", "QuorumLost");
   if (joiner === undefined) return undefined;
@@ -180,9 +183,9 @@ export function freeSlot(view: View): number {
 
 /** A name never given out before, nor in use by anything that is left of one. */
 export function newName(view: View, slot: number): string {
-  const { cluster, members, heldNames, volumes, pods } = view.observation;
+  const { cluster, members, finalizedMemberNames, volumes, pods } = view.observation;
   const used = new Set([
-    ...heldNames.map(volumeNameOf),
+    ...finalizedMemberNames.map(volumeNameOf),
     ...[...members.map((one) => one.metadata.name), ...view.members.map((one) => one.name)].map(volumeNameOf),
     ...pods.map((one) => volumeNameOf(one.name)),
     ...volumes.map((one) => one.name),

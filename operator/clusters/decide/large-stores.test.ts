@@ -25,10 +25,10 @@ test("a new member gets 10 minutes for every 8 GiB, and at least 10", () => {
       startedAt,
       holder: "one",
     } as const;
-    const joining = { replicas: 4, learners: ["c-3"], silent: ["c-3"] };
+    const joining = { replicas: 4, learners: ["c-3"], unreachable: ["c-3"] };
     const { step, status } = decide(withStore(gibibytes, { ...joining, status: { operation } }));
     return [
-      step.kind === "Amend" ? "abandoned" : "continued",
+      step.kind === "UpdateOperation" ? "abandoned" : "continued",
       status.conditions?.find(({ type }) => type === "Progressing")?.status,
     ];
   };

@@ -17,7 +17,7 @@ export function stepAtLostSeed(view: View, operation: Operation): Step | undefin
   if (replaced !== undefined)
     return act({ kind: "DeleteMember", name: replaced.name, why: operation.reason });
   const [seed] = unformed;
-  if (seed === undefined || !isOutOfReach(view, seed)) return undefined;
+  if (seed === undefined || !isUnrecoverable(view, seed)) return undefined;
   const { type, run, runUid, runCreatedAt, survivor } = operation;
   return begin(view.observation, {
     type,
@@ -37,7 +37,7 @@ function isUnformedSeed({ observation }: View, { member }: MemberView, { type, r
   return member.spec.clusterToken.endsWith(`-${runUid}`) && member.spec.clusterToken !== clusterToken;
 }
 
-function isOutOfReach(view: View, seed: MemberView): boolean {
+function isUnrecoverable(view: View, seed: MemberView): boolean {
   if (isStuck(view, seed)) return true;
   const { member, pod, volume } = seed;
   // With a second volume, that one may be the obstacle, and it would be for every first member.

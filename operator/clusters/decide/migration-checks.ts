@@ -5,11 +5,11 @@ import type { MigrationSpec } from "../../api/migration-spec.ts";
 import { type MigrationCheck, sourceMembersMax } from "../../api/migration-status.ts";
 import { plainLine } from "../../lib/plain-text.ts";
 import { amountOf } from "../../lib/quantity.ts";
-import { credentialsRefOf, passwordKeyOf, rootPlaceOf } from "../../model/accounts.ts";
+import { credentialsRefOf, passwordKeyOf, rootPasswordRefOf } from "../../model/accounts.ts";
 import { quotaBytesFor } from "../../model/disk-space.ts";
 import { checkPodNameOf, isEndpointUrl, migrationSchemeOf, sourceEntriesOf } from "../../model/migration.ts";
-import { ordinalNamesOf, unnamedOf } from "../../model/names.ts";
-import type { HookFact, Observation, Probe, RosterEntry } from "../../model/observation.ts";
+import { externalMemberNameOf, ordinalNamesOf } from "../../model/names.ts";
+import type { HookFact, MemberListEntry, Observation, Probe } from "../../model/observation.ts";
 import { quorumOf } from "../../model/quorum.ts";
 import { isAtLeast020 } from "../../model/releases.ts";
 import { hasTls } from "../../model/tls-names.ts";
@@ -29,24 +29,24 @@ const mebibyte = 2 ** 20;
 /** Returns all checks but that of the peer connections. Without a connection there is only that one. */
 export function sourceChecksOf(observation: Observation, spec: MigrationSpec): readonly MigrationCheck[] {
   const { cluster, source, probes } = observation;
-  if (source?.roster === undefined) {
+  if (source?.memberList === undefined) {
     return [checkOf("Connection", failed(loginProblemOf(observation) ?? source?.problem ?? "no response"))];
   }
-  const entries = sourceEntriesOf(cluster, source.roster);
-  const answers = entries.flatMap(({ id }) => {
-    const probe = probes[unnamedOf(id)];
-    return probe?.isAnswered === true ? [probe] : [];
+  const entries = sourceEntriesOf(cluster, source.memberList);
+  const results = entries.flatMap(({ id }) => {
+    const probe = probes[externalMemberNameOf(id)];
+    return probe?.hasResponded === true ? [probe] : [];
   });
-  const alarms = [...new Set(source.roster.alarms.map(({ alarm }) => alarm))];
+  const alarms = [...new Set(source.memberList.alarms.map(({ alarm }) => alarm))];
   return [
-    checkOf("Connection", passed(`the source is cluster ${source.roster.clusterId}`)),
-    checkOf("Versions", versionsOf(observation, answers)),
+    checkOf("Connection", passed(`the source is cluster ${source.memberList.clusterId}`)),
+    checkOf("Versions", versionsOf(observation, results)),
     checkOf("Health", healthOf(observation, entries)),
     checkOf(
       "Alarms",
       alarms.length === 0 ? passed("no alarm is active") : failed(`active alarms: ${alarms.join(", ")}`),
     ),
-    checkOf("Size", sizeOf(observation, answers)),
+    checkOf("Size", sizeOf(observation, results)),
     checkOf("FaultTolerance", toleranceCheckOf(observation, toleranceOf(entries.length))),
     checkOf("Authentication", authenticationOf(observation)),
     checkOf("HandOver", handOverOf(observation, spec, entries)),
@@ -56,10 +56,10 @@ export function sourceChecksOf(observation: Observation, spec: MigrationSpec): r
 
 /** Returns the checks that are repeated before the first member of the source is removed, because the spec may have changed. */
 export function finalChecksOf(observation: Observation, spec: MigrationSpec): readonly MigrationCheck[] {
-  const { cluster, roster } = observation;
+  const { cluster, memberList } = observation;
   return [
     checkOf("FaultTolerance", toleranceCheckOf(observation, cluster.status?.migration?.faultTolerance ?? 0)),
-    checkOf("HandOver", handOverOf(observation, spec, sourceEntriesOf(cluster, roster))),
+    checkOf("HandOver", handOverOf(observation, spec, sourceEntriesOf(cluster, memberList))),
   ];
 }
 
@@ -74,26 +74,26 @@ export function toleranceOf(voters: number): number {
 
 function loginProblemOf({ cluster, passwords }: Observation): string | undefined {
   if (credentialsRefOf(cluster) === undefined) return undefined;
-  const place = rootPlaceOf(cluster);
-  const fact = passwords.get(passwordKeyOf(place));
-  if (fact === undefined) return `Secret ${place.secret} does not exist`;
-  return fact.problem === undefined ? undefined : `Secret ${place.secret}: ${fact.problem}`;
+  const ref = rootPasswordRefOf(cluster);
+  const fact = passwords.get(passwordKeyOf(ref));
+  if (fact === undefined) return `Secret ${ref.secret} does not exist`;
+  return fact.problem === undefined ? undefined : `Secret ${ref.secret}: ${fact.problem}`;
 }
 
-type Answered = Probe & { readonly isAnswered: true };
+type Responded = Probe & { readonly hasResponded: true };
 
-function versionsOf({ cluster: { spec } }: Observation, answers: readonly Answered[]): Result {
+function versionsOf({ cluster: { spec } }: Observation, results: readonly Responded[]): Result {
   if (!isAtLeast020(spec.version))
     return failed(`a migration needs spec.version 0.2.0 or newer, not ${spec.version}`);
-  const versions = [...new Set(answers.map(({ version }) => version))].toSorted();
+  const versions = [...new Set(results.map(({ version }) => version))].toSorted();
   const text = `the source runs etcd ${versions.join(" and ")}`;
   const minors = new Set(versions.map((version) => /^3\.[5-7](?=\.)/.exec(version)?.[0]));
   if (minors.has(undefined)) return failed(`${text}, but only 3.5, 3.6 and 3.7 are supported`);
   return minors.size > 1 ? failed(`${text}: finish its upgrade first`) : passed(text);
 }
 
-function healthOf({ source, probes }: Observation, entries: readonly RosterEntry[]): Result {
-  if (entries.length < (source?.roster?.members.length ?? 0)) {
+function healthOf({ source, probes }: Observation, entries: readonly MemberListEntry[]): Result {
+  if (entries.length < (source?.memberList?.members.length ?? 0)) {
     return failed(
       "the source still lists members of an earlier attempt: remove them with etcdctl member remove",
     );
@@ -102,10 +102,10 @@ function healthOf({ source, probes }: Observation, entries: readonly RosterEntry
     return failed(`the source has ${entries.length} members, but at most ${sourceMembersMax} are supported`);
   }
   for (const { id, name, peerUrl, isLearner } of entries) {
-    const probe = probes[unnamedOf(id)];
+    const probe = probes[externalMemberNameOf(id)];
     const who = `member ${name || peerUrl}`;
     if (isLearner) return failed(`${who} is a learner: promote or remove it`);
-    if (probe?.isAnswered !== true) {
+    if (probe?.hasResponded !== true) {
       return failed(
         `${who} does not respond: repair it, or add a URL at which the operator reaches it to endpoints`,
       );
@@ -115,11 +115,11 @@ function healthOf({ source, probes }: Observation, entries: readonly RosterEntry
   return passed(`all ${entries.length} members are healthy`);
 }
 
-function sizeOf({ cluster: { spec } }: Observation, answers: readonly Answered[]): Result {
+function sizeOf({ cluster: { spec } }: Observation, results: readonly Responded[]): Result {
   const quotaBytes = spec.options.quotaBackendBytes ?? quotaBytesFor(amountOf(spec.storage.size));
   const neededBytes = Math.max(
     0,
-    ...answers.flatMap((one) => [one.dbSizeBytes, sizeFactor * one.dbInUseBytes]),
+    ...results.flatMap((one) => [one.dbSizeBytes, sizeFactor * one.dbInUseBytes]),
   );
   // Rounded up to a power of two, so that writes to the source rarely change the message.
   const neededMib = 2 ** Math.ceil(Math.log2(Math.max(1, neededBytes / mebibyte)));
@@ -167,7 +167,11 @@ function authenticationOf(observation: Observation): Result {
   }
 }
 
-function handOverOf(observation: Observation, spec: MigrationSpec, entries: readonly RosterEntry[]): Result {
+function handOverOf(
+  observation: Observation,
+  spec: MigrationSpec,
+  entries: readonly MemberListEntry[],
+): Result {
   const { statefulSet, services = [] } = spec.takeOver ?? {};
   const problem =
     (statefulSet === undefined ? undefined : statefulSetProblemOf(observation, statefulSet, entries)) ??
@@ -217,7 +221,7 @@ export function ordinalOf(statefulSet: string, name: string): number | undefined
 function statefulSetProblemOf(
   { source }: Observation,
   name: string,
-  entries: readonly RosterEntry[],
+  entries: readonly MemberListEntry[],
 ): string | undefined {
   const found = source?.statefulSet;
   if (typeof found !== "object") return found;
@@ -234,7 +238,7 @@ function statefulSetProblemOf(
 function servicesProblemOf(
   { cluster, objects }: Observation,
   { takeOver, tls }: MigrationSpec,
-  entries: readonly RosterEntry[],
+  entries: readonly MemberListEntry[],
 ): string | undefined {
   const { aliases = [] } = cluster.spec.services;
   const named = takeOver?.services ?? [];
@@ -270,10 +274,12 @@ function servicesProblemOf(
 export function obstacleToPeerCheck(observation: Observation): string | undefined {
   const { cluster, source, settings } = observation;
   const scheme = migrationSchemeOf(cluster);
-  const lists = sourceEntriesOf(cluster, source?.roster).map(({ peerUrl, peerUrls = [peerUrl] }) => peerUrls);
-  const odd = lists.find((urls) => urls.length > 4 || !urls.every(isEndpointUrl));
-  if (odd !== undefined)
-    return `a member must have at most 4 peer URLs of the form SCHEME://HOST:PORT, not ${odd.join()}`;
+  const lists = sourceEntriesOf(cluster, source?.memberList).map(
+    ({ peerUrl, peerUrls = [peerUrl] }) => peerUrls,
+  );
+  const invalid = lists.find((urls) => urls.length > 4 || !urls.every(isEndpointUrl));
+  if (invalid !== undefined)
+    return `a member must have at most 4 peer URLs of the form SCHEME://HOST:PORT, not ${invalid.join()}`;
   const other = lists.flat().find((url) => !url.startsWith(`${scheme}://`));
   if (other !== undefined)
     return `the source has the peer URL ${other}: set migrateFrom.peerTls for https, and only then`;

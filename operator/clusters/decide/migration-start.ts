@@ -5,7 +5,7 @@ import { takeoverRevision } from "../../api/group.ts";
 import type { MigrationSpec } from "../../api/migration-spec.ts";
 import { type Migration, type MigrationCheck, sourceMembersMax } from "../../api/migration-status.ts";
 import { secondTime } from "../../lib/time.ts";
-import { noteOf } from "../../model/certificates.ts";
+import { shortHashOf } from "../../model/certificates.ts";
 import {
   checkPodNameOf,
   isEndpointUrl,
@@ -14,8 +14,8 @@ import {
   migrationOf,
   sourceEntriesOf,
 } from "../../model/migration.ts";
-import { unnamedOf } from "../../model/names.ts";
-import type { Observation, Roster } from "../../model/observation.ts";
+import { externalMemberNameOf } from "../../model/names.ts";
+import type { MemberList, Observation } from "../../model/observation.ts";
 import { checkPodOf } from "../../render/migration.ts";
 import { act, type Step, wait } from "./decision.ts";
 import { obstacleToPeerCheck, peerCheckOf, sourceChecksOf, toleranceOf } from "./migration-checks.ts";
@@ -37,11 +37,11 @@ export function enter(
 
 export function sourceRecordOf(
   { cluster, source }: Observation,
-  roster: Roster | undefined,
+  memberList: MemberList | undefined,
 ): Required<Pick<Migration, "faultTolerance" | "members">> {
-  const entries = sourceEntriesOf(cluster, roster).slice(0, 2 * sourceMembersMax);
+  const entries = sourceEntriesOf(cluster, memberList).slice(0, 2 * sourceMembersMax);
   const members = entries.map(({ id, name, peerUrl, peerUrls = [peerUrl] }) => {
-    const clientUrl = source?.clientUrls[unnamedOf(id)];
+    const clientUrl = source?.clientUrls[externalMemberNameOf(id)];
     return {
       name: name.slice(0, 253),
       peerUrls: peerUrls.filter(isEndpointUrl).slice(0, 4),
@@ -61,7 +61,7 @@ export function stepBeforeJoining(observation: Observation, spec: MigrationSpec)
       "the migration is aborted: delete this cluster, or set spec.bootstrap.migrateFrom.goal to start again";
     return stepToDeleteCheckPod(observation) ?? wait(message, "MigrationPaused");
   }
-  const isOther = source?.roster !== undefined && source.roster.clusterId !== clusterId;
+  const isOther = source?.memberList !== undefined && source.memberList.clusterId !== clusterId;
   const isSnapshotting = phase === "Snapshotting" && spec.goal !== "Check" && !isOther;
   if (!isSnapshotting && phase !== "Checking" && phase !== "Checked") return enter(observation, "Checking");
   const failed = sourceChecksOf(observation, spec).find(({ passed }) => !passed);
@@ -69,11 +69,11 @@ export function stepBeforeJoining(observation: Observation, spec: MigrationSpec)
   const unfinished = failed === undefined ? stepToCheckPeers(observation) : stepAtFailure(failed);
   if (unfinished !== undefined) return phase === "Checked" ? enter(observation, "Checking") : unfinished;
   if (spec.goal !== "Check") {
-    const snapshot = `${cluster.metadata.name}-${noteOf(`${cluster.metadata.uid}/${nowMs}`).slice(0, 8)}`;
+    const snapshot = `${cluster.metadata.name}-${shortHashOf(`${cluster.metadata.uid}/${nowMs}`).slice(0, 8)}`;
     const record = {
       snapshot,
-      clusterId: source?.roster?.clusterId ?? "",
-      ...sourceRecordOf(observation, source?.roster),
+      clusterId: source?.memberList?.clusterId ?? "",
+      ...sourceRecordOf(observation, source?.memberList),
     };
     return enter(observation, "Snapshotting", { ...record, checks: checksOf(observation, spec) });
   }
@@ -120,7 +120,7 @@ function stepOfSnapshot(observation: Observation): Step {
   const { phase, conditions = [], clusterId: takenOf = clusterId } = found.status ?? {};
   const verified = conditions.find(({ type }) => type === "Verified");
   if (phase === "Succeeded" && verified?.status === "True" && takenOf === clusterId) {
-    return enter(observation, "Joining", sourceRecordOf(observation, source?.roster));
+    return enter(observation, "Joining", sourceRecordOf(observation, source?.memberList));
   }
   const message = (verified ?? conditions[0])?.message ?? "it has not started";
   return phase === "Failed" || phase === "Succeeded"
@@ -133,7 +133,7 @@ function stepOfSnapshot(observation: Observation): Step {
 
 function checksOf(observation: Observation, spec: MigrationSpec): readonly MigrationCheck[] {
   const checks = sourceChecksOf(observation, spec);
-  const peers = observation.source?.roster === undefined ? undefined : peerCheckOf(observation);
+  const peers = observation.source?.memberList === undefined ? undefined : peerCheckOf(observation);
   return peers === undefined ? checks : [...checks, peers];
 }
 

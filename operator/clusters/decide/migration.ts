@@ -14,12 +14,12 @@ import { quorumOf } from "../../model/quorum.ts";
 import { awaitsHandOver } from "../../render/aliases.ts";
 import { act, begin, type Step, wait } from "./decision.ts";
 import { reasonToReplace } from "./healing.ts";
-import { holdsPromotion, learnersOf, stepBack } from "./joining.ts";
+import { holdsPromotion, learnersOf, stepToRollBackJoin } from "./joining.ts";
 import { finalChecksOf, ordinalOf } from "./migration-checks.ts";
 import { hashCheckOf } from "./migration-hashes.ts";
 import { enter, sourceRecordOf, stepAtFailure, stepToDeleteCheckPod } from "./migration-start.ts";
 import { stepToMoveLeader } from "./operations.ts";
-import { stepToAdd, stepToTidy, withRemovalWarning } from "./scaling.ts";
+import { stepToAdd, stepToCleanUp, withRemovalWarning } from "./scaling.ts";
 import { hasLeft, isHealthyVoter, knownNameOf, type MemberView, mayRemove, type View } from "./view.ts";
 
 /** kube-proxy needs a moment to follow a Service that was taken over. */
@@ -27,13 +27,13 @@ const serviceSettleMs = 5_000;
 /** Clients may cache the address of a member's host name this long. They can use the other names meanwhile. */
 const nameSettleMs = 30_000;
 /** A deletion waits this long for a quorum when no new member has a Pod any more, as in a namespace that is being deleted. */
-const deletionPatienceMs = 120_000;
+const deletionTimeoutMs = 120_000;
 const hourMs = 3_600_000;
 
 /** Returns a change of the record that precedes everything else, also an operation in progress. */
-export function stepToTurn(view: View): Step | undefined {
+export function stepToChangePhase(view: View): Step | undefined {
   const { observation, sources, members, hasQuorum } = view;
-  const { cluster, roster } = observation;
+  const { cluster, memberList } = observation;
   const spec = migrationOf(cluster);
   const { clusterId, migration, operation } = cluster.status ?? {};
   if (spec === undefined || clusterId === undefined) return undefined;
@@ -43,7 +43,7 @@ export function stepToTurn(view: View): Step | undefined {
     const isOver = sources.length === 0 && members.every((one) => !hasMigrationUrl(view, one));
     return enter(observation, isOver ? "Completed" : "Joining", {
       clusterId,
-      ...sourceRecordOf(observation, roster),
+      ...sourceRecordOf(observation, memberList),
     });
   }
   // A restore has formed another cluster.
@@ -61,7 +61,7 @@ export function stepOfDeletion(view: View): Step {
   const { name, deletionTimestamp = "" } = cluster.metadata;
   const release = (why: string) => act({ kind: "ReleaseCluster", name, why });
   if (orphans.some(({ kind }) => kind === resources.member.kind)) return release("its members were orphaned");
-  if (!hasQuorum && pods.length === 0 && !isWithin(deletionPatienceMs, deletionTimestamp, nowMs)) {
+  if (!hasQuorum && pods.length === 0 && !isWithin(deletionTimeoutMs, deletionTimestamp, nowMs)) {
     const message = "the migration was not aborted: the new members are gone, and the source has no quorum";
     return { ...release(message), warning: { reason: "MigrationNotAborted", message } };
   }
@@ -115,7 +115,7 @@ function stepOfJoining(view: View, spec: MigrationSpec, { phase }: Migration): S
     const message = "the new members have joined: set spec.bootstrap.migrateFrom.goal to Complete or Abort";
     return joining ?? wait(message, "MigrationPaused");
   }
-  const leading = members.some(isHealthyVoter) ? stepToLead(view) : undefined;
+  const leading = members.some(isHealthyVoter) ? stepToTakeLeadership(view) : undefined;
   const next = joining ?? leading;
   if (next !== undefined) return next;
   const failed = isConfirmed ? finalChecksOf(observation, spec).find(({ passed }) => !passed) : undefined;
@@ -132,30 +132,32 @@ function stepOfJoining(view: View, spec: MigrationSpec, { phase }: Migration): S
   if (!hashes.passed) return stepAtFailure(hashes);
   if (!isConfirmed) return enter(observation, "Paused");
   // The source may have gained or replaced members since the start.
-  return enter(observation, "Removing", { members: sourceRecordOf(observation, observation.roster).members });
+  return enter(observation, "Removing", {
+    members: sourceRecordOf(observation, observation.memberList).members,
+  });
 }
 
 /** Steps until there are spec.replicas healthy new members, of which as many vote as may. */
 function stepToJoin(view: View): Step | undefined {
   const { observation, members, sources } = view;
-  const { cluster, nowMs, roster } = observation;
-  const broken = stepToDrop(view);
+  const { cluster, nowMs, memberList } = observation;
+  const broken = stepToRemoveFailedMember(view);
   if (broken !== undefined) return broken;
   const [learner] = learnersOf(view);
   const isHeld = learner?.health === "Healthy" && holdsPromotion(view);
   const unfinished =
-    isHeld && members.every(({ entry }) => entry !== undefined) ? undefined : stepToTidy(view);
+    isHeld && members.every(({ entry }) => entry !== undefined) ? undefined : stepToCleanUp(view);
   if (unfinished !== undefined && (!isHeld || members.some(hasLeft))) return unfinished;
-  const ill = members.find(({ health, entry }) => entry !== undefined && health !== "Healthy");
-  if (ill !== undefined) return wait(`${ill.name} is not healthy: ${ill.reason}`);
+  const unhealthy = members.find(({ health, entry }) => entry !== undefined && health !== "Healthy");
+  if (unhealthy !== undefined) return wait(`${unhealthy.name} is not healthy: ${unhealthy.reason}`);
   if (isHeld || members.length >= cluster.spec.replicas) return undefined;
-  const alarm = roster?.alarms[0]?.alarm;
+  const alarm = memberList?.alarms[0]?.alarm;
   if (alarm !== undefined)
     return wait(`not adding a member while the ${alarm} alarm is active`, "MigrationBlocked");
-  const silent = sources.find((one) => !isHealthyVoter(one));
-  if (silent !== undefined) {
+  const unreachable = sources.find((one) => !isHealthyVoter(one));
+  if (unreachable !== undefined) {
     return wait(
-      `not adding a member while ${knownNameOf(silent)} of the source is not a healthy voter`,
+      `not adding a member while ${knownNameOf(unreachable)} of the source is not a healthy voter`,
       "MigrationBlocked",
     );
   }
@@ -170,7 +172,7 @@ function stepToJoin(view: View): Step | undefined {
 }
 
 /** A new member that is past healing leaves at once, because it lowers the fault tolerance. Another joins afterwards. */
-function stepToDrop(view: View): Step | undefined {
+function stepToRemoveFailedMember(view: View): Step | undefined {
   for (const one of view.members) {
     const reason = one.entry === undefined ? undefined : reasonToReplace(view, one);
     if (reason === undefined || !mayRemove(view, one)) continue;
@@ -179,7 +181,7 @@ function stepToDrop(view: View): Step | undefined {
   return undefined;
 }
 
-function stepToLead(view: View): Step | undefined {
+function stepToTakeLeadership(view: View): Step | undefined {
   const leader = view.sources.find(({ isLeader }) => isLeader);
   return leader && stepToMoveLeader(view, leader, "the new members take over the leadership", view.members);
 }
@@ -192,7 +194,7 @@ function stepOfAborting(view: View, why: string): Step {
   if (leader !== undefined)
     return must(stepToMoveLeader(view, leader, why, view.sources), "the source has voters");
   if (!mayRemove(view, next)) return wait(`removing ${next.name} would lose quorum`, "NotSafe");
-  return must(stepBack(view, next.name, why), "a member that is listed has something to remove");
+  return must(stepToRollBackJoin(view, next.name, why), "a member that is listed has something to remove");
 }
 
 function stepOfRemoving(view: View, spec: MigrationSpec, migration: Migration): Step {
@@ -204,10 +206,10 @@ function stepOfRemoving(view: View, spec: MigrationSpec, migration: Migration): 
     stepToScaleDown(view, spec, migration);
   if (handOver !== undefined) return handOver;
   // The last Pod of a StatefulSet leaves first. One that is down, or that has added itself again, only lowers the fault tolerance.
-  const placeOf = ({ entry }: MemberView) =>
+  const rankOf = ({ entry }: MemberView) =>
     ordinalOf(spec.takeOver?.statefulSet ?? "", entry?.name ?? "") ?? 0;
   const [next] = sources.toSorted(
-    (a, b) => Number(isHealthyVoter(a)) - Number(isHealthyVoter(b)) || placeOf(b) - placeOf(a),
+    (a, b) => Number(isHealthyVoter(a)) - Number(isHealthyVoter(b)) || rankOf(b) - rankOf(a),
   );
   if (next === undefined) return enter(observation, "Securing");
   const id = must(next.entry, "a member of the source is in the member list").id;
@@ -218,7 +220,7 @@ function stepOfRemoving(view: View, spec: MigrationSpec, migration: Migration): 
     why: `${knownNameOf(next)} leaves: ${why}`,
   });
   if (!isHealthyVoter(next)) return removal;
-  const joining = stepToJoin(view) ?? stepToLead(view);
+  const joining = stepToJoin(view) ?? stepToTakeLeadership(view);
   if (joining !== undefined) return joining;
   if (view.healthyVoters - 1 - quorumOf(view.voters.length - 1) < (migration.faultTolerance ?? 0)) {
     return wait(

@@ -71,8 +71,11 @@ test("budget and policy of a cluster that has them under its own name keep it", 
   const observation = observationOf({});
   const kinds = ["PodDisruptionBudget", "NetworkPolicy"];
   const renamed = Object.entries(observation.objects).map(([key, fact]) => {
-    const isRule = kinds.some((kind) => key === `${kind}/c-etcdlike`);
-    return [isRule ? key.replace("-etcdlike", "") : key, isRule ? { ...fact, hash: "old" } : fact] as const;
+    const isPolicy = kinds.some((kind) => key === `${kind}/c-etcdlike`);
+    return [
+      isPolicy ? key.replace("-etcdlike", "") : key,
+      isPolicy ? { ...fact, hash: "old" } : fact,
+    ] as const;
   });
   const { action } = decide({ ...observation, objects: Object.fromEntries(renamed) });
   assert.equal(action?.kind, "ApplyObject");
@@ -106,8 +109,8 @@ test("a Service that is no longer an alias is deleted, if it is the cluster's ow
   const observation = observationOf({});
   const fact = observation.objects[client];
   assert.ok(fact);
-  const actionFor = (owner: ObjectFact["owner"], notes: Record<string, string>) => {
-    const content = { metadata: { name: "old", annotations: notes } };
+  const actionFor = (owner: ObjectFact["owner"], annotationSet: Record<string, string>) => {
+    const content = { metadata: { name: "old", annotations: annotationSet } };
     const objects = { ...observation.objects, "Service/old": { ...fact, uid: "u", owner, content } };
     return decide({ ...observation, objects }).action;
   };

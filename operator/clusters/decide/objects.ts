@@ -3,7 +3,7 @@
 
 import type { ClusterStatus } from "../../api/cluster-status.ts";
 import { annotations, labels, takeoverRevision } from "../../api/group.ts";
-import type { ClusterVerdictOf } from "../../api/reasons.ts";
+import type { ClusterConditionOf } from "../../api/reasons.ts";
 import type { Json } from "../../api/schema.ts";
 import { canonical } from "../../lib/canonical.ts";
 import type * as k8s from "../../lib/manifests.ts";
@@ -11,7 +11,7 @@ import type { ObjectFact } from "../../model/observation.ts";
 import { aliasStatusOf } from "../../render/aliases.ts";
 import { objectKey, peerServiceKey, renderedObjects } from "../../render/objects.ts";
 import { act, type Step, wait } from "./decision.ts";
-import { refusalOfStep } from "./refused.ts";
+import { rejectionOfStep } from "./rejected-steps.ts";
 import type { View } from "./view.ts";
 
 /** An object that is changed back within this time is reported instead of corrected again. */
@@ -83,8 +83,8 @@ export function aliasRecordOf({ observation }: View): Pick<ClusterStatus, "alias
 function* stepsToDeleteAliases({ observation: { cluster, objects } }: View): Generator<Step> {
   for (const [key, { uid, owner, content }] of Object.entries(objects)) {
     if (owner !== "Ours" || !key.startsWith("Service/")) continue;
-    const { name = "", annotations: notes, deletionTimestamp } = content.metadata ?? {};
-    if (notes?.[annotations.alias] === undefined || deletionTimestamp !== undefined) continue;
+    const { name = "", annotations: annotationSet, deletionTimestamp } = content.metadata ?? {};
+    if (annotationSet?.[annotations.alias] === undefined || deletionTimestamp !== undefined) continue;
     if (cluster.spec.services.aliases?.some((alias) => alias.name === name) === true) continue;
     yield act({ kind: "DeleteAlias", name, uid, why: `spec.services.aliases does not list Service ${name}` });
   }
@@ -99,7 +99,7 @@ function hasOtherSelector(object: k8s.AppliedObject, { content }: ObjectFact): b
 }
 
 /** Whether a Service of the cluster still selects Pods by the uid of one before. */
-export function selectsByOther({ observation: { cluster, objects } }: View): boolean {
+export function selectsPreviousCluster({ observation: { cluster, objects } }: View): boolean {
   return Object.entries(objects).some(([key, { owner, content }]) => {
     if (owner !== "Ours" || !key.startsWith("Service/")) return false;
     const uid = content.spec?.selector?.[labels.clusterUid];
@@ -120,28 +120,28 @@ function takenText(key: string, { owner }: ObjectFact): string {
   return `${key} already exists and does not belong to this cluster, so it is left unchanged`;
 }
 
-export function objectsVerdict(view: View): ClusterVerdictOf<"ObjectsReady"> {
+export function objectsConditionOf(view: View): ClusterConditionOf<"ObjectsReady"> {
   const type = "ObjectsReady";
   const all = compared(view);
   const taken = all.flatMap(({ key, fact }) => (fact?.owner === "Other" ? [takenText(key, fact)] : []));
-  if (taken.length > 0) return { type, holds: false, reason: "NameTaken", message: taken.join("; ") };
-  const refused = [...stepsToObjects(view)].flatMap((step) => refusalOfStep(view, step) ?? []);
-  if (refused.length > 0) {
-    const message = refused.map((one) => `${one.action.split(" ")[1]}: ${one.message}`).join("; ");
-    return { type, holds: false, reason: "Refused", message };
+  if (taken.length > 0) return { type, isTrue: false, reason: "NameTaken", message: taken.join("; ") };
+  const rejected = [...stepsToObjects(view)].flatMap((step) => rejectionOfStep(view, step) ?? []);
+  if (rejected.length > 0) {
+    const message = rejected.map((one) => `${one.action.split(" ")[1]}: ${one.message}`).join("; ");
+    return { type, isTrue: false, reason: "Refused", message };
   }
   const missing = all.filter(({ fact }) => fact?.owner !== "Ours").map(({ key }) => key);
-  if (missing.length > 0) return { type, holds: false, reason: "Missing", message: missing.join(", ") };
+  if (missing.length > 0) return { type, isTrue: false, reason: "Missing", message: missing.join(", ") };
   const changed = all.filter(({ difference, isChanged }) => isChanged && difference !== undefined);
   if (changed.length > 0) {
     const message = changed
       .map(({ key, difference }) => `${difference} of ${key} was changed outside of the operator`)
       .join("; ");
-    return { type, holds: false, reason: "Changed", message };
+    return { type, isTrue: false, reason: "Changed", message };
   }
   return {
     type,
-    holds: true,
+    isTrue: true,
     reason: "InPlace",
     message: "the Services, PodDisruptionBudget and NetworkPolicy exist",
   };

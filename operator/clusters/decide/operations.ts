@@ -14,7 +14,6 @@ import { mayBeCopied } from "./corruption.ts";
 import { act, type Step, wait } from "./decision.ts";
 import { stepOfDefragment } from "./defragment.ts";
 import { stepToForm } from "./forming.ts";
-import { hasOtherClass } from "./grow.ts";
 import { reasonToReplace } from "./healing.ts";
 import {
   freeSlot,
@@ -23,24 +22,25 @@ import {
   learnersOf,
   memberSpecOf,
   needsTwoLearners,
-  stepBack,
-  stepToClear,
-  stepToLearner,
-  stepToVoter,
+  stepToAddLearner,
+  stepToDeletePodAndVolume,
+  stepToPromote,
+  stepToRollBackJoin,
 } from "./joining.ts";
 import { stepAtLostSeed } from "./lost-seed.ts";
 import { obstacleToPod } from "./pod-preconditions.ts";
-import { refusalOfStep } from "./refused.ts";
+import { rejectionOfStep } from "./rejected-steps.ts";
 import { stepOfRestore } from "./restore.ts";
+import { hasOtherClass } from "./storage.ts";
 import {
   hasLeft,
   hasLostVolume,
-  isBeyondRestart,
   isHealthyVoter,
   type MemberView,
   mayRemove,
   mayRestart,
-  mustHandOver,
+  mustTransferLeadership,
+  needsReplacement,
   type View,
 } from "./view.ts";
 
@@ -91,7 +91,7 @@ function stepOfBootstrap(view: View, operation: Operation): Step {
   const found = originOf(observation);
   if (seed?.member === undefined) {
     // It was taken back, and somebody else holds its object: another one gets another name.
-    if (observation.heldNames.includes(name)) return { kind: "Finish" };
+    if (observation.finalizedMemberNames.includes(name)) return { kind: "Finish" };
     if (!found.ok) return wait(found.message, "RestoreRefused");
     // It is decided anew: there are volumes to be taken over instead.
     if (observation.cluster.spec.bootstrap?.adoptFrom !== undefined) return { kind: "Finish" };
@@ -105,16 +105,16 @@ function stepOfBootstrap(view: View, operation: Operation): Step {
     (found.ok && canonical(found.origin ?? {}) !== canonical(spec.restoreFrom ?? {})) ||
     spec.storage.storageClassName !== observation.cluster.spec.storage.storageClassName ||
     amountOf(spec.storage.size) !== amountOf(observation.cluster.spec.storage.size);
-  if (!isFormed && isOther && seed.probe === undefined) return stepBackFromBootstrap(seed);
+  if (!isFormed && isOther && seed.probe === undefined) return stepToRollBackBootstrap(seed);
   const isRestoredNext = !isFormed && spec.restoreFrom !== undefined && seed.pod === undefined;
   const password = isRestoredNext ? stepToRootPassword(view) : undefined;
   return password ?? stepToForm(view, seed, { isFormed, why }) ?? { kind: "Finish" };
 }
 
 /** It has begun with something else than spec says now: it goes with its volume, and is made again. */
-function stepBackFromBootstrap(seed: MemberView): Step {
+function stepToRollBackBootstrap(seed: MemberView): Step {
   const why = "the spec was changed before the cluster was formed";
-  return stepToClear(seed, why) ?? act({ kind: "DeleteMember", name: seed.name, why });
+  return stepToDeletePodAndVolume(seed, why) ?? act({ kind: "DeleteMember", name: seed.name, why });
 }
 
 function stepOfAdd(view: View, operation: Operation): Step {
@@ -123,18 +123,19 @@ function stepOfAdd(view: View, operation: Operation): Step {
   const isVoter = joiner?.entry !== undefined && !joiner.entry.isLearner;
   if (!isVoter) {
     if (operation.isAbandoned === true)
-      return stepBack(view, name, "it did not join in time") ?? retryLater();
+      return stepToRollBackJoin(view, name, "it did not join in time") ?? retryLater();
     if (isOverdue(view.observation, operation))
-      return { kind: "Amend", operation: { ...operation, isAbandoned: true } };
+      return { kind: "UpdateOperation", operation: { ...operation, isAbandoned: true } };
     // A learner whose disk is lost will never catch up.
-    if (joiner !== undefined && isBeyondRestart(joiner)) {
-      return { kind: "Amend", operation: { ...operation, isAbandoned: true } };
+    if (joiner !== undefined && needsReplacement(joiner)) {
+      return { kind: "UpdateOperation", operation: { ...operation, isAbandoned: true } };
     }
     // It was to be the second learner, and the first now goes on alone.
     if (joiner?.entry === undefined && view.learners.length > 0 && !needsTwoLearners(view)) {
       return { kind: "Finish", isUndone: true };
     }
-    const joining = stepToSoundLeader(view, why) ?? stepToStart(view, name, why) ?? stepToPair(view);
+    const joining =
+      stepToReplaceCorruptLeader(view, why) ?? stepToStart(view, name, why) ?? stepToAwaitBothLearners(view);
     if (joining !== undefined) return joining;
     if (joiner !== undefined && holdsPromotion(view)) {
       return hasCaughtUp(view, joiner) ? { kind: "Finish" } : wait(`waiting for ${name} to catch up`);
@@ -143,7 +144,7 @@ function stepOfAdd(view: View, operation: Operation): Step {
   // The second promotion follows the first at once.
   const second =
     isVoter && view.voters.length === 2 ? learnersOf(view).find((one) => hasCaughtUp(view, one)) : undefined;
-  return stepToVoter(second ?? must(joiner, "a member that joins is known"), why) ?? { kind: "Finish" };
+  return stepToPromote(second ?? must(joiner, "a member that joins is known"), why) ?? { kind: "Finish" };
 }
 
 /**
@@ -152,17 +153,17 @@ function stepOfAdd(view: View, operation: Operation): Step {
  */
 function stepToStart(view: View, name: string, why: string): Step | undefined {
   const joiner = find(view, name);
-  const own = stepToLearner(view, name, joiner?.member?.spec.slot ?? freeSlot(view), why);
+  const own = stepToAddLearner(view, name, joiner?.member?.spec.slot ?? freeSlot(view), why);
   if (!needsTwoLearners(view) || joiner?.entry === undefined) return own;
   const other = learnersOf(view).find((one) => one.name !== name);
   if (other === undefined) return joiner.pod === undefined ? { kind: "Finish" } : own;
-  if (own?.kind === "Act" || other.member === undefined || isGivenUp(other)) return own;
-  const step = stepToLearner(view, other.name, other.member.spec.slot, why);
+  if (own?.kind === "Act" || other.member === undefined || mustLeave(other)) return own;
+  const step = stepToAddLearner(view, other.name, other.member.spec.slot, why);
   return step?.kind === "Act" ? step : own;
 }
 
 /** Holds a promotion back until two learners have caught up. A missing one gets an operation of its own. */
-function stepToPair(view: View): Step | undefined {
+function stepToAwaitBothLearners(view: View): Step | undefined {
   if (!needsTwoLearners(view)) return undefined;
   const learners = learnersOf(view).filter(({ probe }) => probe !== undefined);
   if (learners.length < 2) return { kind: "Finish" };
@@ -179,43 +180,45 @@ function stepOfReplace(view: View, operation: Operation): Step {
   const isVoter = joiner?.entry !== undefined && !joiner.entry.isLearner;
   if (isVoter) return stepAfterReplacing(view, joiner, old, why);
 
-  const isOut = view.hasQuorum && old?.entry === undefined;
-  if (!isOut) {
-    const isCured = old !== undefined && isHealthyVoter(old) && !isGivenUp(old) && !hasOtherClass(view, old);
+  const isRemoved = view.hasQuorum && old?.entry === undefined;
+  if (!isRemoved) {
+    const hasRecovered =
+      old !== undefined && isHealthyVoter(old) && !mustLeave(old) && !hasOtherClass(view, old);
     if (operation.isAbandoned === true) {
       return (
-        stepBack(view, newName, "the replacement was abandoned") ??
-        (isCured ? { kind: "Finish" } : retryLater())
+        stepToRollBackJoin(view, newName, "the replacement was abandoned") ??
+        (hasRecovered ? { kind: "Finish" } : retryLater())
       );
     }
     // The storage class was corrected before the new member had a volume.
     const isMisplaced =
       joiner !== undefined && joiner.volume?.bound === undefined && hasOtherClass(view, joiner);
-    if (isCured || isMisplaced || isOverdue(view.observation, operation)) {
-      return { kind: "Amend", operation: { ...operation, isAbandoned: true } };
+    if (hasRecovered || isMisplaced || isOverdue(view.observation, operation)) {
+      return { kind: "UpdateOperation", operation: { ...operation, isAbandoned: true } };
     }
     if (operation.order === "RemoveFirst")
       return stepToRemove(view, must(old, "a member in the list is known"), why);
   }
-  const joining = stepToSoundLeader(view, why) ?? stepToLearner(view, newName, slotFor(view, old), why);
+  const joining =
+    stepToReplaceCorruptLeader(view, why) ?? stepToAddLearner(view, newName, slotFor(view, old), why);
   if (joining !== undefined) return joining;
   const learner = must(joiner, "a learner that answers is known");
-  if (!isOut) {
+  if (!isRemoved) {
     if (!hasCaughtUp(view, learner)) return wait(`waiting for ${newName} to catch up`);
     // The only voter cannot leave before there is another.
-    if (view.voters.length === 1) return stepToVoter(learner, why) ?? { kind: "Finish" };
+    if (view.voters.length === 1) return stepToPromote(learner, why) ?? { kind: "Finish" };
     return stepToRemove(view, must(old, "a member in the list is known"), why);
   }
-  return stepToVoter(learner, why) ?? { kind: "Finish" };
+  return stepToPromote(learner, why) ?? { kind: "Finish" };
 }
 
 /** The new member votes: the old one leaves the list if it had not, and its Pod, volume and object are put away. */
 function stepAfterReplacing(view: View, joiner: MemberView, old: MemberView | undefined, why: string): Step {
   if (!view.hasQuorum) return wait("the member list cannot be read without quorum", "QuorumLost");
   if (old?.entry !== undefined) return stepToRemove(view, old, why);
-  const settled = stepToVoter(joiner, why);
+  const settled = stepToPromote(joiner, why);
   if (settled?.kind === "Act") return settled;
-  return stepAway(view, old, "Quarantine", why) ?? settled ?? { kind: "Finish" };
+  return stepToCleanUpMember(view, old, "Quarantine", why) ?? settled ?? { kind: "Finish" };
 }
 
 function stepOfRemove(view: View, { member: name, reason: why }: Operation): Step {
@@ -225,7 +228,9 @@ function stepOfRemove(view: View, { member: name, reason: why }: Operation): Ste
   if (leaving?.entry !== undefined && !mayRemove(view, leaving)) return { kind: "Finish", isUndone: true };
   if (leaving?.entry !== undefined) return stepToRemove(view, leaving, why);
   return (
-    stepAway(view, leaving, view.observation.cluster.spec.storage.reclaimPolicy, why) ?? { kind: "Finish" }
+    stepToCleanUpMember(view, leaving, view.observation.cluster.spec.storage.reclaimPolicy, why) ?? {
+      kind: "Finish",
+    }
   );
 }
 
@@ -242,7 +247,7 @@ function stepToRemove(view: View, leaving: MemberView, why: string): Step {
 }
 
 /** A learner gets its data from the leader. */
-function stepToSoundLeader(view: View, why: string): Step | undefined {
+function stepToReplaceCorruptLeader(view: View, why: string): Step | undefined {
   const { leader } = view;
   return leader === undefined || mayBeCopied(view, leader) ? undefined : stepToMoveLeader(view, leader, why);
 }
@@ -254,9 +259,9 @@ export function stepToMoveLeader(
   why: string,
   candidates: readonly MemberView[] = [...view.members, ...view.sources],
 ): Step | undefined {
-  if (!mustHandOver(view, from)) return undefined;
+  if (!mustTransferLeadership(view, from)) return undefined;
   const best = candidates
-    .filter((one) => one.name !== from.name && isHealthyVoter(one) && !isGivenUp(one) && !one.isFenced)
+    .filter((one) => one.name !== from.name && isHealthyVoter(one) && !mustLeave(one) && !one.isFenced)
     .filter((one) => mayBeCopied(view, one))
     .toSorted((a, b) => (b.probe?.raftIndex ?? 0) - (a.probe?.raftIndex ?? 0))[0];
   if (best?.entry === undefined) return wait("no other voter can take over leadership", "NotSafe");
@@ -264,7 +269,7 @@ export function stepToMoveLeader(
 }
 
 /** Pod, volume and object of a member that is out of the live list. */
-function stepAway(
+function stepToCleanUpMember(
   view: View,
   leaving: MemberView | undefined,
   volumeFate: "Delete" | "Retain" | "Quarantine",
@@ -300,8 +305,8 @@ function stepOfUpdate(view: View, { member: name, reason: why }: Operation, rend
     const replaced = act({ kind: "DeletePod", name, uid: pod.uid, isReplaced: true, why });
     const undone = { kind: "Finish", isUndone: true } as const;
     if (!mayRestart(view, updated) || obstacleToPod(view.observation, name) !== undefined) return undone;
-    const handedOver = stepToMoveLeader(view, updated, why);
-    return handedOver ?? (refusalOfStep(view, replaced) === undefined ? replaced : undone);
+    const transfer = stepToMoveLeader(view, updated, why);
+    return transfer ?? (rejectionOfStep(view, replaced) === undefined ? replaced : undone);
   }
   if (updated.health === "Healthy") return { kind: "Finish" };
   return wait(`${name} is not healthy yet: ${updated.reason}`);
@@ -319,9 +324,9 @@ function find(view: View, name: string): MemberView | undefined {
 }
 
 /** Whether this member goes even if it is well. */
-function isGivenUp(of: MemberView): boolean {
+function mustLeave(of: MemberView): boolean {
   if (of.member?.metadata.deletionTimestamp !== undefined) return true;
-  if (isBeyondRestart(of) || hasLostVolume(of)) return true;
+  if (needsReplacement(of) || hasLostVolume(of)) return true;
   return of.exitReason !== undefined && remedies[of.exitReason] === "Remove";
 }
 

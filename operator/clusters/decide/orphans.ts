@@ -3,18 +3,18 @@
 // `--cascade=orphan`, the objects of a cluster of this name go on serving under their new owner.
 
 import { labels, resources } from "../../api/group.ts";
-import { passwordKeyOf, rootPlaceOf, rootSecretNameOf } from "../../model/accounts.ts";
+import { passwordKeyOf, rootPasswordRefOf, rootSecretNameOf } from "../../model/accounts.ts";
 import { migrationOf } from "../../model/migration.ts";
 import type { Observation } from "../../model/observation.ts";
 import { memberLabelsOf, secretLabelsOf } from "../../model/owner.ts";
 import { usesCopy } from "../../model/secret-copies.ts";
-import { leavesData } from "../../model/volumes.ts";
+import { retainsData } from "../../model/volumes.ts";
 import { labelsOfPod } from "../../render/pod.ts";
 import { volumeLabelsOf } from "../../render/volume.ts";
 import { act, type Step } from "./decision.ts";
 import type { View } from "./view.ts";
 
-export function* stepsToOwn(view: View): Generator<Step> {
+export function* stepsToOwnership(view: View): Generator<Step> {
   const { observation, members } = view;
   const { orphans = [], cluster } = observation;
   // Before the volumes: somebody may delete the cluster at any moment.
@@ -43,8 +43,8 @@ export function* stepsToOwn(view: View): Generator<Step> {
 /** Services, policies and certificates get theirs back when they are written. */
 function* stepsToLabel({ observation, members }: View): Generator<Step> {
   const { cluster, unlabelledSecrets = [] } = observation;
-  const label = (kind: string, name: string, marks: Readonly<Record<string, string>>) =>
-    act({ kind: "LabelObject", object: { kind, name }, labels: marks, why: "its labels were removed" });
+  const label = (kind: string, name: string, labelSet: Readonly<Record<string, string>>) =>
+    act({ kind: "LabelObject", object: { kind, name }, labels: labelSet, why: "its labels were removed" });
   for (const { name, member, pod, volume } of members) {
     if (member === undefined) continue;
     if (pod?.isUnlabelled === true) yield label("Pod", name, labelsOfPod(cluster, member));
@@ -52,18 +52,18 @@ function* stepsToLabel({ observation, members }: View): Generator<Step> {
     const isFound = metadata.labels?.[labels.cluster] !== undefined;
     if (!isFound) yield label(resources.member.kind, name, memberLabelsOf(spec));
     if (volume?.isUnlabelled !== true || volume.isTerminating) continue;
-    const marks = volumeLabelsOf(cluster, { name, slot: spec.slot });
-    yield label("PersistentVolumeClaim", volume.name, marks);
+    const labelSet = volumeLabelsOf(cluster, { name, slot: spec.slot });
+    yield label("PersistentVolumeClaim", volume.name, labelSet);
   }
   for (const name of unlabelledSecrets) yield label("Secret", name, secretLabelsOf(cluster));
 }
 
 /** The Secret was made while all volumes were to go with the cluster, and some are to stay now. */
 function* stepsToKeepPassword({ cluster, passwords, volumes }: Observation): Generator<Step> {
-  const place = rootPlaceOf(cluster);
-  const { secret: name } = place;
-  const resourceVersion = passwords.get(passwordKeyOf(place))?.ownedAt;
-  if (resourceVersion === undefined || !leavesData(cluster, volumes)) return;
+  const ref = rootPasswordRefOf(cluster);
+  const { secret: name } = ref;
+  const resourceVersion = passwords.get(passwordKeyOf(ref))?.ownedAt;
+  if (resourceVersion === undefined || !retainsData(cluster, volumes)) return;
   // Spec may name the very Secret that the operator made.
   const isCopyOfOwnData = usesCopy(cluster, "root") && migrationOf(cluster) === undefined;
   if (name !== rootSecretNameOf(cluster) && !isCopyOfOwnData) return;

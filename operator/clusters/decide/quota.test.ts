@@ -42,9 +42,9 @@ test("clusters of before get no other quota, and are told when theirs does not f
   assert.equal(quotaFlag({}), undefined);
   assert.equal(quotaFlag({ status: { quotaBackendBytes: 7 } }), "--quota-backend-bytes=7");
   const { status, step } = decide(observationOf({}));
-  assert.deepEqual([step.kind, status.quotaBackendBytes], ["Rest", undefined]);
-  const told = status.conditions?.find(({ type }) => type === "QuotaFits");
-  assert.deepEqual([told?.status, told?.reason], ["False", "QuotaTooLarge"]);
+  assert.deepEqual([step.kind, status.quotaBackendBytes], ["Idle", undefined]);
+  const reported = status.conditions?.find(({ type }) => type === "QuotaFits");
+  assert.deepEqual([reported?.status, reported?.reason], ["False", "QuotaTooLarge"]);
 });
 
 test("a quota that cannot fit is not brought in, and one that runs already is no obstacle to updates", () => {
@@ -52,8 +52,8 @@ test("a quota that cannot fit is not brought in, and one that runs already is no
   const stepWith = (running: number) =>
     decide(observationOf({ spec: sized("1Gi", { options }), outdated: ["c-1"], sizes: [1, 1, running] }))
       .step;
-  const refused = stepWith(gibibyte / 4);
-  assert.ok(refused.kind === "Wait" && refused.reason === "QuotaTooLarge", JSON.stringify(refused));
+  const rejected = stepWith(gibibyte / 4);
+  assert.ok(rejected.kind === "Wait" && rejected.reason === "QuotaTooLarge", JSON.stringify(rejected));
   assert.equal(stepWith(8 * gibibyte).kind, "Begin");
 });
 
@@ -72,10 +72,10 @@ test("the quota grows once all volumes have grown", () => {
 test("a store on volumes that are taken over keeps room for writes, as it may have grown under etcd's own quota", () => {
   const startedAt = new Date(nowMs).toISOString();
   const adopt = { type: "Adopt", member: "c-0", clusterId: "c1", reason: "", holder: "", startedAt } as const;
-  const found: Situation = { spec: sized("1Gi"), hasQuorum: false, silent: ["c-0", "c-1", "c-2"] };
-  const latched = observationOf({ ...found, status: { clusterId: undefined, operation: adopt } });
-  const { step, status } = decide({ ...latched, volumes: latched.volumes.map(claimed) });
-  assert.equal(step.kind, "Latch", JSON.stringify(step));
+  const found: Situation = { spec: sized("1Gi"), hasQuorum: false, unreachable: ["c-0", "c-1", "c-2"] };
+  const adopting = observationOf({ ...found, status: { clusterId: undefined, operation: adopt } });
+  const { step, status } = decide({ ...adopting, volumes: adopting.volumes.map(claimed) });
+  assert.equal(step.kind, "RecordClusterId", JSON.stringify(step));
   const quotaBackendBytes = status.quotaBackendBytes ?? 0;
   assert.equal(quotaBackendBytes, 0.75 * gibibyte);
   const quotaOf = (storeBytes: number) => {

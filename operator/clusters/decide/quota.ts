@@ -1,8 +1,8 @@
 // The quota of the members' stores against the size of their volumes.
 import type { ClusterStatus } from "../../api/cluster-status.ts";
-import type { ClusterVerdictOf } from "../../api/reasons.ts";
+import type { ClusterConditionOf } from "../../api/reasons.ts";
 import { amountOf } from "../../lib/quantity.ts";
-import { fitOf, plainQuotaBytes, quotaBytesFor, quotaBytesMaxOf } from "../../model/disk-space.ts";
+import { etcdDefaultQuotaBytes, fitOf, quotaBytesFor, quotaBytesMaxOf } from "../../model/disk-space.ts";
 import type { Observation } from "../../model/observation.ts";
 import { recordsOf } from "../../model/volume-record.ts";
 import { isUsable } from "../../model/volumes.ts";
@@ -40,7 +40,7 @@ export function quotaRecordOf(view: View, step: Step): Pick<ClusterStatus, "quot
     return { quotaBackendBytes: quotaBytesFor(wantedBytes) };
   }
   const [record] = recordsOf(view.observation.volumes);
-  if (record !== undefined && step.kind === "Latch" && cluster.status?.clusterId === undefined) {
+  if (record !== undefined && step.kind === "RecordClusterId" && cluster.status?.clusterId === undefined) {
     const { quotaBackendBytes } = record;
     return quotaBackendBytes === undefined ? {} : { quotaBackendBytes };
   }
@@ -52,10 +52,10 @@ export function quotaRecordOf(view: View, step: Step): Pick<ClusterStatus, "quot
   if (before === undefined) {
     const isNew = step.kind === "Begin" && step.operation.type === "Bootstrap";
     if (isNew) return { quotaBackendBytes: quotaBytesFor(wantedBytes) };
-    if (step.kind !== "Latch") return {};
+    if (step.kind !== "RecordClusterId") return {};
     const known = Math.max(...view.members.map(({ probe }) => probe?.dbQuotaBytes ?? 0));
     const quotaBackendBytes = known > 0 ? known : quotaBytesForUnknownStore(smallestVolumeOf(view));
-    return quotaBackendBytes === plainQuotaBytes ? {} : { quotaBackendBytes };
+    return quotaBackendBytes === etcdDefaultQuotaBytes ? {} : { quotaBackendBytes };
   }
   if (before === formerQuotaBytesMax) return { quotaBackendBytes: before };
   const hasGrown =
@@ -66,7 +66,7 @@ export function quotaRecordOf(view: View, step: Step): Pick<ClusterStatus, "quot
 
 /** Its members may have had etcd's own quota: with less they could refuse writes from their start on. */
 function quotaBytesForUnknownStore(volumeBytes: number): number {
-  return Math.max(quotaBytesFor(volumeBytes), Math.min(plainQuotaBytes, quotaBytesMaxOf(volumeBytes)));
+  return Math.max(quotaBytesFor(volumeBytes), Math.min(etcdDefaultQuotaBytes, quotaBytesMaxOf(volumeBytes)));
 }
 
 /** In bytes. Those that are not bound yet will have what spec asks for. */
@@ -79,26 +79,26 @@ function largestStoreOf({ members }: View): number {
   return Math.max(...members.map(({ probe }) => probe?.dbSizeBytes ?? 0));
 }
 
-export function quotaVerdict({ observation: { cluster } }: View): ClusterVerdictOf<"QuotaFits"> {
+export function quotaConditionOf({ observation: { cluster } }: View): ClusterConditionOf<"QuotaFits"> {
   const type = "QuotaFits";
   const { size } = cluster.spec.storage;
   // Before it is recorded, a new cluster is judged by the quota that it is about to get.
   const unrecorded =
-    cluster.status?.clusterId === undefined ? quotaBytesFor(amountOf(size)) : plainQuotaBytes;
+    cluster.status?.clusterId === undefined ? quotaBytesFor(amountOf(size)) : etcdDefaultQuotaBytes;
   const quotaBytes =
     cluster.spec.options.quotaBackendBytes ?? cluster.status?.quotaBackendBytes ?? unrecorded;
   const fit = fitOf(quotaBytes, amountOf(size));
   switch (fit) {
     case "TooLarge":
-      return { type, holds: false, reason: "QuotaTooLarge", message: tooLargeText(quotaBytes, size) };
+      return { type, isTrue: false, reason: "QuotaTooLarge", message: tooLargeText(quotaBytes, size) };
     case "NoRoomForCopy": {
       const message =
         `a database of ${quotaBytes} bytes leaves too little free space on a volume of ${size} to ` +
         "defragment it or to take a snapshot";
-      return { type, holds: false, reason: fit, message };
+      return { type, isTrue: false, reason: fit, message };
     }
     case "Fits":
-      return { type, holds: true, reason: fit, message: `the storage quota is ${quotaBytes} bytes` };
+      return { type, isTrue: true, reason: fit, message: `the storage quota is ${quotaBytes} bytes` };
   }
 }
 

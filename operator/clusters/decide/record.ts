@@ -4,7 +4,7 @@ import { canonical } from "../../lib/canonical.ts";
 import type { Cluster } from "../../model/objects.ts";
 import type { Observation } from "../../model/observation.ts";
 import { restoreIdOf } from "../../model/origin.ts";
-import { accountNoteOf, recordsOf, type VolumeRecord } from "../../model/volume-record.ts";
+import { accountHashOf, recordsOf, type VolumeRecord } from "../../model/volume-record.ts";
 import { isUsable } from "../../model/volumes.ts";
 import { act, type Step } from "./decision.ts";
 import type { View } from "./view.ts";
@@ -68,27 +68,27 @@ export function volumeRecordOf(observation: Observation): VolumeRecord {
     isOpen: accessFrom === undefined,
     ...(membershipProtection === true && { isProtected: true }),
     restored,
-    accounts: accountNotesOf(observation),
+    accounts: accountHashesOf(observation),
   };
 }
 
 /** A user whose object has not come back yet stays on record for as long as the members have it. */
-function accountNotesOf({ cluster, volumes, auth }: Observation): readonly string[] {
+function accountHashesOf({ cluster, volumes, auth }: Observation): readonly string[] {
   const { users = [], roles = [] } = cluster.status?.accounts ?? {};
   const before = recordsOf(volumes).flatMap(({ accounts }) => accounts);
-  const live = auth && new Set(notesOf([...auth.users.keys()], [...auth.roles.keys()]));
-  const kept = before.filter((note) => live?.has(note) ?? true);
+  const live = auth && new Set(hashesOf([...auth.users.keys()], [...auth.roles.keys()]));
+  const kept = before.filter((hash) => live?.has(hash) ?? true);
   const names = users.map(({ name }) => name);
-  return sortedSet([...notesOf(names, roles), ...kept]).slice(0, 2 * accountsMax);
+  return sortedSet([...hashesOf(names, roles), ...kept]).slice(0, 2 * accountsMax);
 }
 
-function notesOf(users: readonly string[], roles: readonly string[]): readonly string[] {
+function hashesOf(users: readonly string[], roles: readonly string[]): readonly string[] {
   return [
-    ...users.map((name) => accountNoteOf("User", name)),
-    ...roles.map((name) => accountNoteOf("Role", name)),
+    ...users.map((name) => accountHashOf("User", name)),
+    ...roles.map((name) => accountHashOf("Role", name)),
   ];
 }
 
-function sortedSet(notes: readonly string[]): readonly string[] {
-  return [...new Set(notes)].sort();
+function sortedSet(hashes: readonly string[]): readonly string[] {
+  return [...new Set(hashes)].sort();
 }

@@ -9,7 +9,7 @@ import { isWithin } from "../../lib/time.ts";
 import { clusterTokenOf } from "../../model/names.ts";
 import type { PodFact } from "../../model/observation.ts";
 import { needsCurrentLogin } from "../../model/restore-login.ts";
-import { isOvertaken, isRepetition } from "../../model/restore-order.ts";
+import { isRecreated, isSuperseded } from "../../model/restore-order.ts";
 import type { Restore } from "../../model/snapshot-objects.ts";
 import { type Candidate, chooseSurvivor, positionsOf } from "../../model/survivor.ts";
 import { isUsable } from "../../model/volumes.ts";
@@ -26,13 +26,13 @@ import { compare, type MemberView, type View } from "./view.ts";
  * The id of the members that were left when their cluster was deleted alone, now that it is declared again. In the middle of a
  * restore there are those of before beside the first one of after.
  */
-export function stepToLatchAgain(view: View): Step | undefined {
-  const seed = seedOfLeftRestore(view);
+export function stepToRecoverClusterId(view: View): Step | undefined {
+  const seed = seedOfInterruptedRestore(view);
   const hasFormed = seed !== undefined && clusterIdOf(seed) !== undefined;
   const first = hasFormed ? seed : view.members.find(({ member }) => member?.spec.clusterId !== undefined);
   const clusterId = first && clusterIdOf(first);
   if (first?.member === undefined || clusterId === undefined) return undefined;
-  return { kind: "Latch", clusterId, clusterToken: first.member.spec.clusterToken };
+  return { kind: "RecordClusterId", clusterId, clusterToken: first.member.spec.clusterToken };
 }
 
 function clusterIdOf({ member, probe }: MemberView): string | undefined {
@@ -40,23 +40,23 @@ function clusterIdOf({ member, probe }: MemberView): string | undefined {
 }
 
 /** The first member of a restore whose record was lost before its end. */
-function seedOfLeftRestore({ members }: View): MemberView | undefined {
+function seedOfInterruptedRestore({ members }: View): MemberView | undefined {
   const ids = new Set(members.flatMap(({ member }) => member?.spec.clusterId ?? []));
-  const madeAt = ({ member }: MemberView) => member?.metadata.creationTimestamp ?? "";
+  const createdAt = ({ member }: MemberView) => member?.metadata.creationTimestamp ?? "";
   return members
     .filter(({ member }) => {
       const others = member?.spec.clusterId === undefined ? 0 : 1;
       return member?.spec.restoreFrom !== undefined && ids.size > others;
     })
-    .toSorted((a, b) => compare(madeAt(a), madeAt(b)))
+    .toSorted((a, b) => compare(createdAt(a), createdAt(b)))
     .at(-1);
 }
 
 /** Ends an abandoned restore. A cluster that it has formed goes on without the old members; otherwise these go on. */
-function stepToEndLeftRestore(view: View): Step | undefined {
-  const seed = seedOfLeftRestore(view);
+function stepToEndInterruptedRestore(view: View): Step | undefined {
+  const seed = seedOfInterruptedRestore(view);
   if (seed === undefined) return undefined;
-  const isFormed = seed.member?.spec.clusterId !== undefined || isLatched(view, seed);
+  const isFormed = seed.member?.spec.clusterId !== undefined || isClusterIdRecorded(view, seed);
   const reason = "the EtcdLikeCluster was recreated during a restore";
   const record = { type: "Restore", member: seed.name, reason } as const;
   return begin(view.observation, isFormed ? record : { ...record, isAbandoned: true });
@@ -64,7 +64,7 @@ function stepToEndLeftRestore(view: View): Step | undefined {
 
 /** Begins the restore that is due, or refuses it. One that cannot begin yet is in nobody's way. */
 export function stepToRestore(view: View, newName: string): Step | undefined {
-  const left = stepToEndLeftRestore(view);
+  const left = stepToEndInterruptedRestore(view);
   if (left !== undefined) return left;
   const restore = dueRestore(view);
   if (restore === undefined) return undefined;
@@ -84,12 +84,12 @@ export function stepToRestore(view: View, newName: string): Step | undefined {
     return begin(view.observation, { ...record, survivor: chosen.member, reason });
   }
   const ageMs = view.observation.nowMs - Date.parse(restore.metadata.creationTimestamp ?? "");
-  if (!chosen.isFinal && ageMs < survivorPatienceMs) return undefined;
-  return { kind: "RefuseRestore", name, uid, message: chosen.message };
+  if (!chosen.isFinal && ageMs < survivorTimeoutMs) return undefined;
+  return { kind: "RejectRestore", name, uid, message: chosen.message };
 }
 
 /** How long members may take to say how far they are. */
-const survivorPatienceMs = 60_000;
+const survivorTimeoutMs = 60_000;
 
 /** A member that does not answer counts with the end of its log, as its volume or its last answer told it. */
 function candidatesOf({ members }: View, { status }: Restore): readonly Candidate[] {
@@ -115,15 +115,15 @@ function candidatesOf({ members }: View, { status }: Restore): readonly Candidat
  */
 function dueRestore({ observation }: View): Restore | undefined {
   const { cluster, restores } = observation;
-  const bornMs = Date.parse(cluster.metadata.creationTimestamp ?? "1970-01-01T00:00:00Z");
+  const createdMs = Date.parse(cluster.metadata.creationTimestamp ?? "1970-01-01T00:00:00Z");
   const [first] = restores
     .filter((restore) => {
       const { metadata, status } = restore;
       const hasEnded = status?.phase === "Succeeded" || status?.phase === "Failed";
       // One that was made for an earlier cluster of the name has nobody's consent.
-      const isOlder = Date.parse(metadata.creationTimestamp ?? "") < bornMs;
-      const isOver = hasEnded || isOlder || isOvertaken(restore, cluster) || isRepetition(restore, cluster);
-      return !isOver && metadata.deletionTimestamp === undefined && !isHeldUp(status);
+      const isOlder = Date.parse(metadata.creationTimestamp ?? "") < createdMs;
+      const isOver = hasEnded || isOlder || isSuperseded(restore, cluster) || isRecreated(restore, cluster);
+      return !isOver && metadata.deletionTimestamp === undefined && !isBlocked(status);
     })
     .toSorted(
       (a, b) =>
@@ -141,10 +141,10 @@ function isAccepted({ spec, status }: Pick<Restore, "spec" | "status">): boolean
 }
 
 /** Somebody has to do something before its snapshot can be proven. */
-function isHeldUp(status: Restore["status"]): boolean {
-  const told = (type: string) => status?.conditions?.find((one) => one.type === type);
-  const reason = told("Complete")?.reason;
-  return told("Verified") === undefined && reason !== undefined && reason !== "Verifying";
+function isBlocked(status: Restore["status"]): boolean {
+  const conditionOf = (type: string) => status?.conditions?.find((one) => one.type === type);
+  const reason = conditionOf("Complete")?.reason;
+  return conditionOf("Verified") === undefined && reason !== undefined && reason !== "Verifying";
 }
 
 export function stepOfRestore(view: View, operation: Operation): Step {
@@ -152,10 +152,10 @@ export function stepOfRestore(view: View, operation: Operation): Step {
   const { cluster, pods } = observation;
   const { member: name, reason: why } = operation;
   const seed = view.members.find((one) => one.name === name);
-  const isFormed = seed?.member?.spec.clusterId !== undefined || isLatched(view, seed);
+  const isFormed = seed?.member?.spec.clusterId !== undefined || isClusterIdRecorded(view, seed);
   const restore = observation.restores.find(({ metadata }) => metadata.uid === operation.runUid);
-  const isGivenUp = restore === undefined || restore.metadata.deletionTimestamp !== undefined;
-  if (isGivenUp && !isFormed) return stepBackFromRestore(view, operation, seed);
+  const isDeleted = restore === undefined || restore.metadata.deletionTimestamp !== undefined;
+  if (isDeleted && !isFormed) return stepToRollBackRestore(view, operation, seed);
   const lost = isFormed ? undefined : stepAtLostSeed(view, operation);
   if (lost !== undefined) return lost;
   if (seed?.member === undefined) {
@@ -186,13 +186,13 @@ export function stepOfRestore(view: View, operation: Operation): Step {
   }
   const forming = stepToForm(view, seed, { isFormed, why });
   // A first member that is lost after it has formed the cluster must not keep the next restore waiting.
-  const isLost = isFormed && seed.probe === undefined && observation.nowMs - seed.sinceMs > seedPatienceMs;
-  const givesWay = forming?.kind === "Wait" && isLost && dueRestore(view) !== undefined;
-  if (forming !== undefined && !givesWay) return forming;
-  return stepToPutAside(view, name, why) ?? { kind: "Finish" };
+  const isLost = isFormed && seed.probe === undefined && observation.nowMs - seed.sinceMs > seedTimeoutMs;
+  const yields = forming?.kind === "Wait" && isLost && dueRestore(view) !== undefined;
+  if (forming !== undefined && !yields) return forming;
+  return stepToQuarantineOldMembers(view, name, why) ?? { kind: "Finish" };
 }
 
-const seedPatienceMs = 60_000;
+const seedTimeoutMs = 60_000;
 /** A PVC that waits for its first consumer stays unbound, but one that cannot be provisioned gets a warning in this time. */
 const provisioningMs = 5_000;
 
@@ -213,8 +213,12 @@ function stepBeforeStopping(view: View, restore: Restore, { member, volume }: Me
         "RestoreRefused",
       );
   }
-  const isYoung = isWithin(provisioningMs, member?.metadata.creationTimestamp ?? "", observation.nowMs);
-  return volume?.bound === undefined && isYoung
+  const mayBeProvisioning = isWithin(
+    provisioningMs,
+    member?.metadata.creationTimestamp ?? "",
+    observation.nowMs,
+  );
+  return volume?.bound === undefined && mayBeProvisioning
     ? wait("waiting for the new PVC to be provisioned")
     : undefined;
 }
@@ -228,13 +232,13 @@ function awaitedPodText({ name, nodeName, terminatingSinceMs }: PodFact, nowMs: 
 }
 
 /** The id in status is the new cluster's: it was latched by this operation. */
-function isLatched({ observation }: View, seed: MemberView | undefined): boolean {
+function isClusterIdRecorded({ observation }: View, seed: MemberView | undefined): boolean {
   const { status } = observation.cluster;
   return seed?.member !== undefined && status?.clusterToken === seed.member.spec.clusterToken;
 }
 
 /** The volumes of before, and then the objects that own their Pods. */
-function stepToPutAside(view: View, seed: string, why: string): Step | undefined {
+function stepToQuarantineOldMembers(view: View, seed: string, why: string): Step | undefined {
   for (const { name, member, volume } of view.members) {
     if (member === undefined || name === seed) continue;
     if (volume !== undefined && !volume.isQuarantined && !volume.isTerminating) {
@@ -246,10 +250,10 @@ function stepToPutAside(view: View, seed: string, why: string): Step | undefined
 }
 
 /** Nothing of before was touched but Pods: the new member goes, and the old ones get theirs again. */
-function stepBackFromRestore(view: View, operation: Operation, seed: MemberView | undefined): Step {
+function stepToRollBackRestore(view: View, operation: Operation, seed: MemberView | undefined): Step {
   const why = "the EtcdLikeRestore was deleted before anything was restored";
   if (operation.isAbandoned !== true)
-    return { kind: "Amend", operation: { ...operation, isAbandoned: true } };
+    return { kind: "UpdateOperation", operation: { ...operation, isAbandoned: true } };
   if (seed?.member === undefined) return { kind: "Finish" };
   const { name, pod, volume } = seed;
   if (pod !== undefined && !pod.isTerminating) return act({ kind: "DeletePod", name, uid: pod.uid, why });

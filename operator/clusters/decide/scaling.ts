@@ -1,12 +1,12 @@
 // Decides which member is added or removed next on a cluster that has a quorum and nothing to heal.
 import { begin, type Step, wait } from "./decision.ts";
-import { hasOtherClass } from "./grow.ts";
 import { freeSlot, learnersOf, needsTwoLearners, newName } from "./joining.ts";
 import { retryAfterMs } from "./operations.ts";
+import { hasOtherClass } from "./storage.ts";
 import { compare, hasLeft, isHealthyVoter, type MemberView, mayRemove, type View } from "./view.ts";
 
 /** A learner that nobody wants any more is in the way of every other. */
-export function stepToFree(view: View): Step | undefined {
+export function stepToRemoveUnwantedLearner(view: View): Step | undefined {
   const learner = learnersOf(view).find(
     ({ member }) => member === undefined || member.metadata.deletionTimestamp !== undefined,
   );
@@ -16,13 +16,14 @@ export function stepToFree(view: View): Step | undefined {
 }
 
 /** Cleans up after an operation whose record was lost, or after somebody else, and adds the second of two learners. */
-export function stepToTidy(view: View): Step | undefined {
+export function stepToCleanUp(view: View): Step | undefined {
   const learners = learnersOf(view);
   const unlisted = view.members.find(({ entry }) => entry === undefined);
-  const silent = learners.find(({ probe }) => probe === undefined);
-  const isWaitingForSecond = learners.length === 1 && silent?.pod === undefined && needsTwoLearners(view);
+  const unreachable = learners.find(({ probe }) => probe === undefined);
+  const isWaitingForSecond =
+    learners.length === 1 && unreachable?.pod === undefined && needsTwoLearners(view);
   if (isWaitingForSecond && unlisted === undefined) return stepToAdd(view);
-  const left = isWaitingForSecond ? unlisted : (silent ?? learners[0] ?? unlisted);
+  const left = isWaitingForSecond ? unlisted : (unreachable ?? learners[0] ?? unlisted);
   if (left === undefined) return undefined;
   const { name: member, entry } = left;
   // A joiner that was never added waits for its turn; one that was in the cluster has been removed.
@@ -48,19 +49,20 @@ export function stepToScale(view: View): Step | undefined {
   const { replicas } = view.observation.cluster.spec;
   const count = view.members.length;
   if (count < replicas) {
-    const ill = view.members.find((one) => !isHealthyVoter(one));
-    if (ill !== undefined) return wait(`not adding a member while ${ill.name} is not healthy: ${ill.reason}`);
+    const unhealthy = view.members.find((one) => !isHealthyVoter(one));
+    if (unhealthy !== undefined)
+      return wait(`not adding a member while ${unhealthy.name} is not healthy: ${unhealthy.reason}`);
     return stepToAdd(view);
   }
   if (count === replicas) return undefined;
-  const victim = view.members.toSorted(victimOrder(view))[0];
-  if (victim === undefined) return undefined;
-  if (!mayRemove(view, victim)) {
-    return wait(`removing ${victim.name} would lose quorum`, "NotSafe");
+  const leaving = view.members.toSorted(removalOrder(view))[0];
+  if (leaving === undefined) return undefined;
+  if (!mayRemove(view, leaving)) {
+    return wait(`removing ${leaving.name} would lose quorum`, "NotSafe");
   }
   return begin(view.observation, {
     type: "Remove",
-    member: victim.name,
+    member: leaving.name,
     reason: `spec.replicas is ${replicas} and the member count is ${count}`,
   });
 }
@@ -82,10 +84,10 @@ export function stepToChangeClass(view: View): Step | undefined {
     .filter((one) => hasOtherClass(view, one))
     .toSorted((a, b) => Number(a.isLeader) - Number(b.isLeader));
   if (next === undefined || updateStrategy.type === "OnDelete") return undefined;
-  const ill = view.members.find((one) => !isHealthyVoter(one));
-  if (ill !== undefined)
+  const unhealthy = view.members.find((one) => !isHealthyVoter(one));
+  if (unhealthy !== undefined)
     return wait(
-      `not moving ${next.name} to the new StorageClass while ${ill.name} is not healthy: ${ill.reason}`,
+      `not moving ${next.name} to the new StorageClass while ${unhealthy.name} is not healthy: ${unhealthy.reason}`,
     );
   return (
     stepToWaitForRetry(view) ??
@@ -100,7 +102,7 @@ export function stepToChangeClass(view: View): Step | undefined {
 }
 
 /** Orders members for removal: unhealthy ones, those that share a node, the highest slot; the leader last of the healthy. */
-function victimOrder(view: View): (a: MemberView, b: MemberView) => number {
+function removalOrder(view: View): (a: MemberView, b: MemberView) => number {
   const onNode = (one: MemberView) =>
     view.members.filter(
       (other) => other.pod?.nodeName !== undefined && other.pod.nodeName === one.pod?.nodeName,

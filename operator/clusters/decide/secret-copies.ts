@@ -1,6 +1,6 @@
 // Decides when the copy of a Secret follows its original, and reports Secrets that the cluster needs and that are missing.
 import { operatorUser } from "../../api/group.ts";
-import { credentialsRefOf, passwordKeyOf, rootPlaceOf } from "../../model/accounts.ts";
+import { credentialsRefOf, passwordKeyOf, rootPasswordRefOf } from "../../model/accounts.ts";
 import type { Observation } from "../../model/observation.ts";
 import { copyNameOf, usesCopy } from "../../model/secret-copies.ts";
 import { lockOutOf } from "./auth.ts";
@@ -16,11 +16,11 @@ export function* stepsToCopy(observation: Observation): Generator<Step> {
 
 /** A chart may generate a new password that the members do not know. It must not overwrite the only one that works. */
 function mayReplacePassword(observation: Observation): boolean {
-  const { cluster, roster } = observation;
+  const { cluster, memberList } = observation;
   const { clusterId, accounts } = cluster.status ?? {};
   if (clusterId === undefined) return true;
   // The spec names another Secret now. It replaces the copy once the operator gets in without the copy.
-  if (!usesCopy(cluster, "root")) return roster !== undefined;
+  if (!usesCopy(cluster, "root")) return memberList !== undefined;
   const hasOwnUser = accounts?.users.some(
     ({ name, password }) => name === operatorUser && password !== undefined,
   );
@@ -32,11 +32,11 @@ export function missingSecretOf({ cluster, jwtProblem, passwords, auth }: Observ
   if (cluster.status?.clusterId === undefined) return undefined;
   if (jwtProblem !== undefined)
     return `${jwtProblem}, and no member can start without the JWT key: restore it, or name another key in spec.auth.jwt`;
-  const place = rootPlaceOf(cluster);
+  const ref = rootPasswordRefOf(cluster);
   const isNeeded =
     credentialsRefOf(cluster) !== undefined &&
     cluster.spec.auth?.enabled === undefined &&
     auth?.isEnabled !== false;
-  if (!isNeeded || passwords.has(passwordKeyOf(place))) return undefined;
-  return `Secret ${place.secret} does not exist: restore it, or name another one in spec.auth.credentialsSecretRef`;
+  if (!isNeeded || passwords.has(passwordKeyOf(ref))) return undefined;
+  return `Secret ${ref.secret} does not exist: restore it, or name another one in spec.auth.credentialsSecretRef`;
 }

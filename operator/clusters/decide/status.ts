@@ -14,22 +14,22 @@ import { accountsPlanOf } from "./accounts.ts";
 import { backupStatusOf } from "./backups.ts";
 import { bindingStatusOf } from "./bindings.ts";
 import { certificatesReportOf } from "./certificates.ts";
+import { accessRecordOf } from "./client-access.ts";
 import { conditionsOf } from "./conditions.ts";
 import type { Decision, Step } from "./decision.ts";
-import { hasOtherClass, storageRecordOf } from "./grow.ts";
 import { compactionRecordOf } from "./history.ts";
 import { migrationRecordOf } from "./migration-start.ts";
 import { aliasRecordOf } from "./objects.ts";
 import { quotaRecordOf } from "./quota.ts";
-import { reachRecordOf } from "./reach.ts";
 import { protectionRecordOf } from "./record.ts";
+import { hasOtherClass, storageRecordOf } from "./storage.ts";
 import { lowestVersionsOf, releaseOf } from "./versions.ts";
 import { isHealthyVoter, knownNameOf, type MemberView, quorumText, type View } from "./view.ts";
 
 const waitMs = 2_000;
 /** No Kubernetes event tells that a new member serves, so it is asked more often while its operation is young. */
 const joining = { waitMs: 400, youngMs: 60_000, types: ["Bootstrap", "Add", "Replace"] };
-const restMs = 10_000;
+const idleRequeueMs = 10_000;
 const hourMs = 3_600_000;
 // A status that only says when it was probed is written this often at most.
 const probeTimeStepMs = 60_000;
@@ -37,7 +37,7 @@ const probeTimeStepMs = 60_000;
 export function statusOf(
   view: View,
   step: Step,
-  { told, templateHash }: { readonly told: Step; readonly templateHash: (member: string) => string },
+  { reported, templateHash }: { readonly reported: Step; readonly templateHash: (member: string) => string },
 ): Decision {
   const { cluster, nowMs } = view.observation;
   const before = cluster.status ?? {};
@@ -61,12 +61,12 @@ export function statusOf(
     selector: `${labels.cluster}=${cluster.metadata.name}`,
     operator: view.observation.settings.operator,
     clusterToken:
-      (step.kind === "Latch" ? step.clusterToken : undefined) ??
+      (step.kind === "RecordClusterId" ? step.clusterToken : undefined) ??
       before.clusterToken ??
       clusterTokenOf(cluster),
     ...storageRecordOf(view),
     ...quotaRecordOf(view, step),
-    ...reachRecordOf(view, step),
+    ...accessRecordOf(view, step),
     ...protectionRecordOf(view.observation, step),
     ...aliasRecordOf(view),
     ...(view.leader === undefined ? {} : { leader: knownNameOf(view.leader).slice(0, 253) }),
@@ -84,13 +84,13 @@ export function statusOf(
     ...plaintextMembersOf(view),
     ...(accounts.record === undefined ? {} : { accounts: accounts.record }),
   };
-  const conditions = conditionsOf(view, told, withoutConditions, report);
+  const conditions = conditionsOf(view, reported, withoutConditions, report);
   return {
     status: { ...withoutConditions, conditions },
     action: step.kind === "Act" ? step.action : undefined,
     step,
     accounts: accounts.reports,
-    requeueAfterMs: step.kind === "Rest" ? restMs : step.kind === "Wait" ? waitMsOf(view, step) : 0,
+    requeueAfterMs: step.kind === "Idle" ? idleRequeueMs : step.kind === "Wait" ? waitMsOf(view, step) : 0,
   };
 }
 
@@ -100,13 +100,13 @@ function recordOf(view: View, step: Step): Partial<ClusterStatus> {
   const before = cluster.status ?? {};
   const clusterId = clusterIdOf(before, step);
   const operation =
-    step.kind === "Begin" || step.kind === "Amend"
+    step.kind === "Begin" || step.kind === "UpdateOperation"
       ? step.operation
       : step.kind === "Finish"
         ? undefined
         : before.operation && withMessage(before.operation, step);
   const begun = step.kind === "Begin" ? step.operation.type : undefined;
-  const givesName = begun === "Bootstrap" || begun === "Add" || begun === "Replace" || begun === "Restore";
+  const assignsName = begun === "Bootstrap" || begun === "Add" || begun === "Replace" || begun === "Restore";
   const defragmentedAt = begun === "Defragment" ? secondTime(nowMs) : before.defragmentedAt;
   const replacedAt = [
     ...(before.replacedAt ?? []).filter((at) => isWithin(hourMs, at, nowMs)),
@@ -121,7 +121,7 @@ function recordOf(view: View, step: Step): Partial<ClusterStatus> {
   return {
     ...(clusterId === undefined ? {} : { clusterId }),
     ...(operation === undefined ? {} : { operation }),
-    incarnations: (before.incarnations ?? 0) + (givesName ? 1 : 0),
+    incarnations: (before.incarnations ?? 0) + (assignsName ? 1 : 0),
     ...(replacedAt.length === 0 ? {} : { replacedAt }),
     ...(defragmentedAt === undefined ? {} : { defragmentedAt }),
     ...(lastRestore === undefined ? {} : { lastRestore }),
@@ -133,7 +133,7 @@ function recordOf(view: View, step: Step): Partial<ClusterStatus> {
 
 /** A migration latches the source's ID with its first change, and gives it up when it is aborted. */
 function clusterIdOf({ clusterId }: ClusterStatus, step: Step): string | undefined {
-  if (step.kind === "Latch") return step.clusterId;
+  if (step.kind === "RecordClusterId") return step.clusterId;
   if (step.kind !== "Migrate" || step.migration.phase === "Completed") return clusterId;
   return joinedPhases.includes(step.migration.phase) ? step.migration.clusterId : undefined;
 }
@@ -159,7 +159,7 @@ function lastRestoreOf({ observation }: View, step: Step): ClusterStatus["lastRe
   const { cluster, nowMs, restores } = observation;
   const { operation, lastRestore: before } = cluster.status ?? {};
   const completedAt = secondTime(nowMs);
-  if (step.kind === "RefuseRestore") {
+  if (step.kind === "RejectRestore") {
     const { name, uid, message: refusal } = step;
     return { name, uid, completedAt, refusal, ...(before?.createdAt && { createdAt: before.createdAt }) };
   }
@@ -194,7 +194,7 @@ function memberStatusOf(view: View, one: MemberView): MemberStatus {
   const id = probe?.memberId ?? entry?.id ?? before?.id;
   const role =
     entry === undefined ? undefined : entry.isLearner ? "Learner" : one.isLeader ? "Leader" : "Follower";
-  const alarms = (view.observation.roster?.alarms ?? [])
+  const alarms = (view.observation.memberList?.alarms ?? [])
     .filter((each) => each.memberId === id)
     .map((each) => each.alarm)
     .toSorted();
@@ -259,11 +259,11 @@ function near(old: number | undefined, now: number): number {
 function lastKnownQuorum(before: ClusterStatus, view: View): Partial<ClusterStatus> {
   if (before.votingMembers === undefined) return {};
   const needed = Math.floor(before.votingMembers / 2) + 1;
-  const answering = view.members.filter((one) => one.probe !== undefined && !one.probe.isLearner).length;
+  const responding = view.members.filter((one) => one.probe !== undefined && !one.probe.isLearner).length;
   return {
     votingMembers: before.votingMembers,
     ...(before.learners === undefined ? {} : { learners: before.learners }),
-    quorum: `${Math.min(answering, needed - 1)}/${needed} (+0)`,
+    quorum: `${Math.min(responding, needed - 1)}/${needed} (+0)`,
   };
 }
 
@@ -284,7 +284,7 @@ function waitMsOf(
   { observation: { cluster, nowMs } }: View,
   { reason }: Step & { readonly kind: "Wait" },
 ): number {
-  if (reason === "MigrationPaused") return restMs;
+  if (reason === "MigrationPaused") return idleRequeueMs;
   const { type = "", startedAt = "" } = cluster.status?.operation ?? {};
   return joining.types.includes(type) && isWithin(joining.youngMs, startedAt, nowMs)
     ? joining.waitMs

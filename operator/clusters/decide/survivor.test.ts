@@ -36,7 +36,7 @@ function restoreOf(
 
 // What c-0 knows as committed is more, but its log ends before that of c-1.
 const left: Situation = {
-  ...{ hasQuorum: false, silent: ["c-2"] },
+  ...{ hasQuorum: false, unreachable: ["c-2"] },
   raftIndexes: { "c-0": 24, "c-1": 20 },
   lastLogs: { "c-0": [2, 24], "c-1": [2, 121] },
 };
@@ -54,19 +54,19 @@ function chosen(...given: Parameters<typeof stepFor>): string | undefined {
 test("the furthest member is taken, and one that is behind it only with consent", () => {
   assert.equal(chosen({}, { ...left, withoutVolume: ["c-2"] }), "c-1");
   assert.equal(chosen({ member: "c-1" }), "c-1");
-  assert.equal(chosen({ member: "c-0" }), "RefuseRestore");
+  assert.equal(chosen({ member: "c-0" }), "RejectRestore");
   assert.equal(chosen({ member: "c-0", acceptBehind: "c-0" }), "c-0");
-  assert.equal(chosen({ member: "c-1" }, { ...left, withoutVolume: ["c-1"] }), "RefuseRestore");
+  assert.equal(chosen({ member: "c-1" }, { ...left, withoutVolume: ["c-1"] }), "RejectRestore");
   assert.equal(chosen({}, { ...left, withoutVolume: ["c-1", "c-2"] }), "c-0");
 });
 
 test("a member that does not answer has a minute for it, and is not taken before another that does", () => {
   assert.notEqual(chosen({ member: "c-2" }), "c-2");
-  assert.notEqual(chosen({ member: "c-2" }), "RefuseRestore");
-  assert.equal(chosen({ member: "c-2" }, left, 61), "RefuseRestore");
-  const silent = { ...left, silent: ["c-0", "c-1", "c-2"] };
-  assert.equal(chosen({ member: "c-2" }, silent), "c-2");
-  assert.equal(chosen({}, silent, 61), "RefuseRestore");
+  assert.notEqual(chosen({ member: "c-2" }), "RejectRestore");
+  assert.equal(chosen({ member: "c-2" }, left, 61), "RejectRestore");
+  const unreachable = { ...left, unreachable: ["c-0", "c-1", "c-2"] };
+  assert.equal(chosen({ member: "c-2" }, unreachable), "c-2");
+  assert.equal(chosen({}, unreachable, 61), "RejectRestore");
 });
 
 test("a volume whose member does not answer counts as that member, and one that nobody could ask is not passed over", () => {
@@ -75,18 +75,18 @@ test("a volume whose member does not answer counts as that member, and one that 
     return chosen(survivor, { ...left, restores });
   };
   assert.equal(given({}, [2, 122]), "c-2");
-  assert.equal(given({ member: "c-1" }, [2, 122]), "RefuseRestore");
+  assert.equal(given({ member: "c-1" }, [2, 122]), "RejectRestore");
   assert.equal(given({}, [1, 122]), "c-1");
   assert.equal(given({}, [0, 0]), "c-1", "an empty disk");
   assert.notEqual(given({}), "c-1");
-  assert.equal(given({}, undefined, 61), "RefuseRestore");
+  assert.equal(given({}, undefined, 61), "RejectRestore");
   assert.equal(given({ member: "c-1" }), "c-1");
 });
 
 test("a member whose log could not be asked for is not taken for one that is behind", () => {
   const busy = { ...left, withoutVolume: ["c-2"], withoutLastLog: ["c-1"] };
   assert.notEqual(chosen({}, busy), "c-0");
-  assert.equal(chosen({}, busy, 61), "RefuseRestore");
+  assert.equal(chosen({}, busy, 61), "RejectRestore");
   assert.equal(chosen({ member: "c-0" }, busy), "c-0");
 });
 
@@ -108,7 +108,7 @@ test("the status says exactly how far members are once the quorum is lost, and t
     ],
   );
   const observation = observationOf({ status });
-  const told = decideRestore({
+  const reported = decideRestore({
     ...{
       nowMs,
       restore: restoreOf({ member: "c-0" }),
@@ -117,8 +117,8 @@ test("the status says exactly how far members are once the quorum is lost, and t
       jobs: [],
     },
   }).status;
-  assert.equal(told.phase, "Failed");
-  const complete = told.conditions?.find(({ type }) => type === "Complete");
+  assert.equal(reported.phase, "Failed");
+  const complete = reported.conditions?.find(({ type }) => type === "Complete");
   assert.equal(complete?.reason, "SurvivorRefused");
   assert.match(
     complete?.message ?? "",

@@ -6,7 +6,7 @@ import { decide } from "./decide.ts";
 import type { Decision } from "./decision.ts";
 import { observationOf, type Situation } from "./testing/situation.ts";
 
-function verdictsOf({ status }: Decision): readonly string[] {
+function conditionValuesOf({ status }: Decision): readonly string[] {
   return ["VersionsCompatible", "Ready"].map((type) => {
     const condition = status.conditions?.find((one) => one.type === type);
     return `${condition?.status} ${condition?.reason}`;
@@ -30,8 +30,10 @@ test("versions are ordered by their numbers, and the first build comes before 0.
 
 test("the status has each member's release and the lowest one, also while members are down", () => {
   const decision = decide(observationOf({ releases: mixed }));
-  assert.deepEqual(verdictsOf(decision), ["True Compatible", "True Ready"]);
-  const { status } = decide(observationOf({ status: decision.status, silent: ["c-1"], releases: mixed }));
+  assert.deepEqual(conditionValuesOf(decision), ["True Compatible", "True Ready"]);
+  const { status } = decide(
+    observationOf({ status: decision.status, unreachable: ["c-1"], releases: mixed }),
+  );
   for (const one of [decision.status, status]) {
     assert.equal(one.currentRelease, firstRelease);
     assert.deepEqual(
@@ -45,27 +47,27 @@ test("CRDs that are newer than the operator make a cluster not Ready, and its me
   const withRevision = (crdRevision: number, situation: Situation = {}) =>
     decide({ ...observationOf(situation), crdRevision });
   for (const revision of [schemaRevision - 1, schemaRevision]) {
-    assert.deepEqual(verdictsOf(withRevision(revision)), ["True Compatible", "True Ready"]);
+    assert.deepEqual(conditionValuesOf(withRevision(revision)), ["True Compatible", "True Ready"]);
   }
   const newer = schemaRevision + 1;
-  assert.deepEqual(verdictsOf(withRevision(newer)), ["False OperatorTooOld", "False OperatorTooOld"]);
-  assert.equal(withRevision(newer, { withoutPod: ["c-1"], silent: ["c-1"] }).action?.kind, "CreatePod");
+  assert.deepEqual(conditionValuesOf(withRevision(newer)), ["False OperatorTooOld", "False OperatorTooOld"]);
+  assert.equal(withRevision(newer, { withoutPod: ["c-1"], unreachable: ["c-1"] }).action?.kind, "CreatePod");
 });
 
 test("authentication is not enabled while a member, even a stopped one, could not apply it", () => {
   const decision = decide(observationOf({ ...enablingAuth, releases: mixed }));
-  assert.deepEqual(verdictsOf(decision), ["False MemberTooOld", "False MemberTooOld"]);
+  assert.deepEqual(conditionValuesOf(decision), ["False MemberTooOld", "False MemberTooOld"]);
   assert.match(
     decision.status.conditions?.find(({ type }) => type === "Ready")?.message ?? "",
     /^spec.auth.enabled needs etcdlike 0.1.0 or newer, but c-1 runs 0.1.0-82b1ff0/,
   );
   assert.equal(decision.action, undefined);
-  const stopped = decide(observationOf({ ...enablingAuth, status: decision.status, silent: ["c-1"] }));
+  const stopped = decide(observationOf({ ...enablingAuth, status: decision.status, unreachable: ["c-1"] }));
   assert.equal(stopped.action, undefined);
 
   const releases = { ...mixed, "c-1": "0.1.0" };
   const updated = decide(observationOf({ ...enablingAuth, status: decision.status, releases }));
-  assert.equal(verdictsOf(updated)[0], "True Compatible");
+  assert.equal(conditionValuesOf(updated)[0], "True Compatible");
   assert.equal(updated.action?.kind, "ChangeAccounts");
 });
 

@@ -2,7 +2,7 @@
 // know would otherwise be ignored silently.
 import type { ClusterStatus, MemberStatus } from "../../api/cluster-status.ts";
 import { schemaRevision } from "../../api/group.ts";
-import type { ClusterVerdictOf } from "../../api/reasons.ts";
+import type { ClusterConditionOf } from "../../api/reasons.ts";
 import type { Observation } from "../../model/observation.ts";
 import { compareVersions } from "../../model/releases.ts";
 import type { MemberView, View } from "./view.ts";
@@ -60,18 +60,18 @@ export function memberTooOldOf(view: View): string | undefined {
   return undefined;
 }
 
-export function versionsVerdict(view: View): ClusterVerdictOf<"VersionsCompatible"> {
+export function versionsConditionOf(view: View): ClusterConditionOf<"VersionsCompatible"> {
   const type = "VersionsCompatible";
   const { crdRevision = schemaRevision } = view.observation;
   if (crdRevision > schemaRevision) {
     const message = `the CRDs have schema revision ${crdRevision}, but the operator only knows ${schemaRevision} and ignores newer fields: upgrade the operator`;
-    return { type, holds: false, reason: "OperatorTooOld", message };
+    return { type, isTrue: false, reason: "OperatorTooOld", message };
   }
   const tooOld = memberTooOldOf(view);
-  if (tooOld !== undefined) return { type, holds: false, reason: "MemberTooOld", message: tooOld };
+  if (tooOld !== undefined) return { type, isTrue: false, reason: "MemberTooOld", message: tooOld };
   return {
     type,
-    holds: true,
+    isTrue: true,
     reason: "Compatible",
     message: "the operator and the members support the spec",
   };

@@ -5,14 +5,14 @@ import { loginHealthRevision } from "../../api/group.ts";
 import { secondTime } from "../../lib/time.ts";
 import { type ExitReason, remedies } from "../../model/exits.ts";
 import { migrationOf, migrationUrlOf, sourceEntriesOf } from "../../model/migration.ts";
-import { memberOfPeerUrl, peerUrlOf, unnamedOf } from "../../model/names.ts";
+import { externalMemberNameOf, memberOfPeerUrl, peerUrlOf } from "../../model/names.ts";
 import type { Member } from "../../model/objects.ts";
 import type {
+  MemberListEntry,
   Observation,
   PodFact,
   Probe,
   Problem,
-  RosterEntry,
   VolumeFact,
 } from "../../model/observation.ts";
 import { canRemove, canRestart, quorumOf, type Votes } from "../../model/quorum.ts";
@@ -23,8 +23,8 @@ export interface MemberView {
   readonly member: Member | undefined;
   readonly pod: PodFact | undefined;
   readonly volume: VolumeFact | undefined;
-  readonly probe: (Probe & { isAnswered: true }) | undefined;
-  readonly entry: RosterEntry | undefined;
+  readonly probe: (Probe & { hasResponded: true }) | undefined;
+  readonly entry: MemberListEntry | undefined;
   readonly isLeader: boolean;
   /** It raised the alarm CORRUPT, or others did in its name. */
   readonly isCorrupt: boolean;
@@ -46,31 +46,31 @@ export interface View {
   /** The members of a migration's source. They count for the quorum, and are not among `members`. */
   readonly sources: readonly MemberView[];
   readonly hasQuorum: boolean;
-  readonly voters: readonly RosterEntry[];
-  readonly learners: readonly RosterEntry[];
+  readonly voters: readonly MemberListEntry[];
+  readonly learners: readonly MemberListEntry[];
   readonly healthyVoters: number;
   readonly leader: MemberView | undefined;
 }
 
 export function viewOf(observation: Observation): View {
-  const { cluster, roster } = observation;
+  const { cluster, memberList } = observation;
   const names = observation.members
     .toSorted((a, b) => a.spec.slot - b.spec.slot || compare(a.metadata.name, b.metadata.name))
     .map((member) => member.metadata.name);
-  const sourceEntries = sourceEntriesOf(cluster, roster);
+  const sourceEntries = sourceEntriesOf(cluster, memberList);
   const sources = sourceEntries.map((entry) => sourceView(observation, entry));
-  const strays = (roster?.members ?? [])
+  const unknownEntries = (memberList?.members ?? [])
     .filter((entry) => !sourceEntries.includes(entry))
-    .map((entry) => memberOfPeerUrl(cluster, entry.peerUrl) ?? unnamedOf(entry.id))
+    .map((entry) => memberOfPeerUrl(cluster, entry.peerUrl) ?? externalMemberNameOf(entry.id))
     .filter((name) => !names.includes(name));
-  const members = [...names, ...strays].map((name) => memberView(observation, name));
-  const entries = roster?.members ?? [];
+  const members = [...names, ...unknownEntries].map((name) => memberView(observation, name));
+  const entries = memberList?.members ?? [];
   const voters = entries.filter((entry) => !entry.isLearner);
   return {
     observation,
     members,
     sources,
-    hasQuorum: roster !== undefined,
+    hasQuorum: memberList !== undefined,
     voters,
     learners: entries.filter((entry) => entry.isLearner),
     healthyVoters: [...members, ...sources].filter((view) => isHealthyVoter(view)).length,
@@ -79,8 +79,8 @@ export function viewOf(observation: Observation): View {
 }
 
 /** A member of the source has no Pod that the operator knows of, so only its probe tells its health. */
-function sourceView(observation: Observation, { id }: RosterEntry): MemberView {
-  const view = memberView(observation, unnamedOf(id));
+function sourceView(observation: Observation, { id }: MemberListEntry): MemberView {
+  const view = memberView(observation, externalMemberNameOf(id));
   if (view.probe?.isParticipating === true) return { ...view, health: "Healthy", reason: "" };
   return {
     ...view,
@@ -90,7 +90,7 @@ function sourceView(observation: Observation, { id }: RosterEntry): MemberView {
 }
 
 function memberView(observation: Observation, name: string): MemberView {
-  const { cluster, roster, nowMs } = observation;
+  const { cluster, memberList, nowMs } = observation;
   const member = observation.members.find((one) => one.metadata.name === name);
   const pod = observation.pods.find((one) => one.name === name);
   const volume = observation.volumes.find((one) => one.name === member?.spec.volumeName);
@@ -98,13 +98,15 @@ function memberView(observation: Observation, name: string): MemberView {
     peerUrlOf(cluster, name),
     ...(migrationOf(cluster) === undefined ? [] : [migrationUrlOf(cluster, name)]),
   ];
-  const entry = roster?.members.find((one) => urls.includes(one.peerUrl) || unnamedOf(one.id) === name);
+  const entry = memberList?.members.find(
+    (one) => urls.includes(one.peerUrl) || externalMemberNameOf(one.id) === name,
+  );
   const given = observation.probes[name];
-  const probe = given?.isAnswered === true ? given : undefined;
+  const probe = given?.hasResponded === true ? given : undefined;
   const exitReason = pod?.exit?.reason;
   const problem = problemOf(pod, volume);
   const isCorrupt =
-    roster?.alarms.some(({ alarm, memberId }) => alarm === "CORRUPT" && memberId === entry?.id) === true;
+    memberList?.alarms.some(({ alarm, memberId }) => alarm === "CORRUPT" && memberId === entry?.id) === true;
   const found = healthOf({ observation, member, pod, probe: given, entry, problem });
   const isWrong = isCorrupt && found[0] === "Healthy";
   const isFenced = fencedNamesOf(observation).includes(name) && entry?.isLearner !== true;
@@ -166,7 +168,7 @@ function healthOf(of: {
   readonly member: Member | undefined;
   readonly pod: PodFact | undefined;
   readonly probe: Probe | undefined;
-  readonly entry: RosterEntry | undefined;
+  readonly entry: MemberListEntry | undefined;
   readonly problem: Problem | undefined;
 }): readonly [MemberStatus["health"], string] {
   const { pod, probe, entry, problem } = of;
@@ -176,17 +178,17 @@ function healthOf(of: {
     return ["Failed", `its Pod terminated with phase ${pod.phase}`];
   if (pod.exit?.reason !== undefined) return ["Failed", pod.exit.reason];
   const expectedId = of.observation.cluster.status?.clusterId;
-  if (probe?.isAnswered === true) {
+  if (probe?.hasResponded === true) {
     if (expectedId !== undefined && probe.clusterId !== expectedId) {
       return ["Failed", `it reports a different cluster ID, ${probe.clusterId}`];
     }
-    if (of.observation.roster !== undefined && entry === undefined) {
+    if (of.observation.memberList !== undefined && entry === undefined) {
       return ["Lagging", "it is not in the member list"];
     }
     if (probe.isLearner || probe.isParticipating) return ["Healthy", ""];
     return ["Lagging", "it serves only serializable reads"];
   }
-  if (probe?.isLoginRefused === true) {
+  if (probe?.isLoginRejected === true) {
     const { crdRevision = loginHealthRevision } = of.observation;
     const health = crdRevision >= loginHealthRevision ? "LoginRefused" : "Starting";
     return [health, `it rejects the operator's login: ${probe.error}`];
@@ -208,7 +210,7 @@ export function hasLeft({ entry, pod, member }: MemberView): boolean {
 }
 
 /** Whether a restart does not cure how it ended. */
-export function isBeyondRestart(view: MemberView): boolean {
+export function needsReplacement(view: MemberView): boolean {
   if (view.exitReason === undefined) return false;
   const remedy = remedies[view.exitReason];
   return remedy === "Replace" || (remedy === "ReplaceAfterRestart" && (view.pod?.restarts ?? 0) >= 2);
@@ -252,7 +254,7 @@ export function mayRemove(view: View, of: MemberView): boolean {
 }
 
 /** Whether another has to lead before this member stops. */
-export function mustHandOver(view: View, { isLeader }: MemberView): boolean {
+export function mustTransferLeadership(view: View, { isLeader }: MemberView): boolean {
   return isLeader && view.voters.length > 1;
 }
 
@@ -268,8 +270,8 @@ export function nameWithNode({ name, pod }: MemberView): string {
 
 /** Says which members a cluster without a quorum misses, and what brings it back. */
 export function lostQuorumText({ members }: View): string {
-  const silent = members.filter(({ probe }) => probe === undefined).map(nameWithNode);
-  const who = silent.length === 0 ? "" : `no response from ${silent.join(", ")}. `;
+  const unreachable = members.filter(({ probe }) => probe === undefined).map(nameWithNode);
+  const who = unreachable.length === 0 ? "" : `no response from ${unreachable.join(", ")}. `;
   return `${who}Bring the nodes and volumes back; if they are lost for good, create an EtcdLikeRestore`;
 }
 

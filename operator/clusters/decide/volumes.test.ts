@@ -39,9 +39,9 @@ const grown = (observation: Observation): Observation => ({
 });
 
 test("volumes that have what spec asks for are left alone", () => {
-  assert.equal(actionOf(observationOf({})), "Rest");
+  assert.equal(actionOf(observationOf({})), "Idle");
   assert.deepEqual(storageOf(observationOf({})).slice(0, 2), ["True", "Sized"]);
-  assert.equal(actionOf(withVolumes({}, bound(5, 5))), "Rest", "one that is larger stays");
+  assert.equal(actionOf(withVolumes({}, bound(5, 5))), "Idle", "one that is larger stays");
 });
 
 test("a volume loses the label by which Argo CD would delete it once it has no owner", () => {
@@ -54,7 +54,7 @@ test("a larger size goes to the members' objects and to their claims", () => {
   assert.equal(actionOf(grown(wanted)), "ResizeVolume data-c-0");
   assert.equal(actionOf(grown(withVolumes({ spec: storage }, bound(2, 1)))), "ResizeVolume data-c-1");
   const asked = grown(withVolumes({ spec: storage }, bound(2, 2), bound(2, 1), bound(2, 1, true)));
-  assert.equal(actionOf(asked), "Rest");
+  assert.equal(actionOf(asked), "Idle");
   assert.deepEqual(storageOf(asked).slice(0, 2), ["False", "Resizing"]);
 });
 
@@ -67,17 +67,17 @@ test("volumes grow while members are down, even all of them", () => {
 
 test("a volume that cannot grow is told about, and asked again only after a while or for another size", () => {
   const { nowMs } = observationOf({});
-  const refusal = (size: string, ageSeconds: number): Partial<VolumeFact> => ({
+  const rejection = (size: string, ageSeconds: number): Partial<VolumeFact> => ({
     ...bound(1, 1),
-    resizeRefusal: { size, atMs: nowMs - ageSeconds * 1_000, message: "the class does not allow it" },
+    resizeRejection: { size, atMs: nowMs - ageSeconds * 1_000, message: "the class does not allow it" },
   });
   const others = [bound(2, 2), bound(2, 2)];
-  const refused = grown(withVolumes({ spec: storage }, refusal("2Gi", 599), ...others));
-  assert.equal(actionOf(refused), "Rest");
-  const [status, reason, message] = storageOf(refused);
+  const rejected = grown(withVolumes({ spec: storage }, rejection("2Gi", 599), ...others));
+  assert.equal(actionOf(rejected), "Idle");
+  const [status, reason, message] = storageOf(rejected);
   assert.deepEqual([status, reason], ["False", "ResizeRefused"]);
   assert.match(message, /data-c-0 cannot be resized to 2Gi: the class does not allow it/);
-  for (const change of [refusal("2Gi", 600), refusal("3Gi", 0)]) {
+  for (const change of [rejection("2Gi", 600), rejection("3Gi", 0)]) {
     assert.equal(actionOf(grown(withVolumes({ spec: storage }, change, ...others))), "ResizeVolume data-c-0");
   }
 });
@@ -87,7 +87,7 @@ test("a claim without a volume is waited for, not resized", () => {
   const observation = grown(observationOf({ spec: storage }));
   const [, ...others] = withVolumes({}, {}, bound(2, 2), bound(2, 2)).volumes;
   const waiting = { ...observation, volumes: [unbound, ...others] };
-  assert.equal(actionOf(waiting), "Rest");
+  assert.equal(actionOf(waiting), "Idle");
   assert.deepEqual(storageOf(waiting).slice(0, 2), ["False", "NotBound"]);
 });
 

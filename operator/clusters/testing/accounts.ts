@@ -17,7 +17,7 @@ export class Accounts {
   readonly users = new Map<string, StoredUser>();
   readonly roles = new Map<string, readonly Permission[]>();
   /** Names of roles that members do not take. */
-  readonly refused = new Set<string>();
+  readonly rejected = new Set<string>();
 
   /** The members begin with a snapshot, in which root gets this password. */
   restore(rootPassword: string | undefined): void {
@@ -43,12 +43,12 @@ export class Accounts {
   read(at: Endpoint): AuthState {
     const users = new Map([...this.users].map(([name, { roles }]) => [name, roles]));
     const user = this.isEnabled ? this.#userAt(at) : undefined;
-    const signedIn = user === undefined ? {} : { signedInAs: user };
-    return { isEnabled: this.isEnabled, ...signedIn, users, roles: new Map(this.roles) };
+    const authenticated = user === undefined ? {} : { authenticatedAs: user };
+    return { isEnabled: this.isEnabled, ...authenticated, users, roles: new Map(this.roles) };
   }
 
   change(at: Endpoint, change: AuthChange, password: string | undefined): void {
-    if (!this.admits(at)) throw refusal("permission denied");
+    if (!this.admits(at)) throw rejection("permission denied");
     this.#change(change, password);
     // A password of the operator's own may be newer than what it has read.
     if (change.kind === "Enable" && !this.admits(at)) throw new Violation("the operator is locked out");
@@ -57,13 +57,13 @@ export class Accounts {
   #change(change: AuthChange, password: string | undefined): void {
     const edit = (name: string, part: Partial<StoredUser>) => {
       const user = this.users.get(name);
-      if (user === undefined) throw refusal("user name not found");
+      if (user === undefined) throw rejection("user name not found");
       this.users.set(name, { ...user, ...part });
     };
     const rolesOf = (user: string) => this.users.get(user)?.roles ?? [];
     switch (change.kind) {
       case "Enable":
-        if (!rolesOf("root").includes("root")) throw refusal("root user does not have root role");
+        if (!rolesOf("root").includes("root")) throw rejection("root user does not have root role");
         this.isEnabled = true;
         return;
       case "Disable":
@@ -84,14 +84,14 @@ export class Accounts {
         this.users.delete(change.user);
         return;
       case "GrantRole":
-        if (change.role !== "root" && !this.roles.has(change.role)) throw refusal("role name not found");
+        if (change.role !== "root" && !this.roles.has(change.role)) throw rejection("role name not found");
         edit(change.user, { roles: [...rolesOf(change.user), change.role] });
         return;
       case "RevokeRole":
         edit(change.user, { roles: rolesOf(change.user).filter((role) => role !== change.role) });
         return;
       case "AddRole":
-        if (this.refused.has(change.role)) throw refusal(`${change.role} is refused`);
+        if (this.rejected.has(change.role)) throw rejection(`${change.role} is refused`);
         this.roles.set(change.role, []);
         return;
       case "DeleteRole":
@@ -119,7 +119,7 @@ export class Accounts {
   /** A user that was made without a password never gets one. */
   #setPassword(name: string, user: StoredUser, password: string | undefined): void {
     if (user.password === undefined)
-      throw refusal("authentication failed, password was given for no password user");
+      throw rejection("authentication failed, password was given for no password user");
     this.users.set(name, { ...user, password });
   }
 
@@ -141,6 +141,6 @@ function isSameRange(a: Permission, b: Permission): boolean {
   return a.key === b.key && a.rangeEnd === b.rangeEnd;
 }
 
-function refusal(text: string): MemberError {
+function rejection(text: string): MemberError {
   return new MemberError(codes.failedPrecondition, `etcdserver: ${text}`, "refused");
 }

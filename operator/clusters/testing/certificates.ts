@@ -26,7 +26,7 @@ export class Certificates {
   #client: Projected | undefined;
   #clientReadAtMs = 0;
   /** Until then nobody is held to trust anybody: something was done that breaks it for a while. */
-  forgivenUntilMs = 0;
+  skipTrustChecksUntilMs = 0;
 
   constructor(api: MemoryApi) {
     this.#api = api;
@@ -59,7 +59,7 @@ export class Certificates {
   /** Time has passed, and these Pods run: everybody who connects to somebody has to be believed. */
   tick(running: readonly StoredObject[], nowMs: number): void {
     for (const pod of running) this.mount(pod, nowMs);
-    if (nowMs < this.forgivenUntilMs) return;
+    if (nowMs < this.skipTrustChecksUntilMs) return;
     const of = (plane: string) =>
       running.flatMap((pod) => {
         const files = this.#files.get(`${pod.metadata.uid} ${plane}`);
@@ -113,12 +113,12 @@ export class Certificates {
   }
 }
 
-interface Party {
+interface TlsPeer {
   readonly name: string;
   readonly fact: SecretFact;
 }
 
-function mustTrust(one: Party, other: Party, nowMs: number): void {
+function mustTrust(one: TlsPeer, other: TlsPeer, nowMs: number): void {
   const { certificate, signer = "" } = other.fact;
   if (!one.fact.trusted.includes(signer)) throw new Violation(`${one.name} does not trust ${other.name}`);
   if (certificate !== undefined && certificate.notAfterMs < nowMs) {

@@ -6,7 +6,7 @@ import { textOf } from "../secrets.ts";
 import type { MemoryApi, StoredObject } from "./memory-api.ts";
 
 /** The name of the volume claim that a member's Pod has its data on. */
-export function claimOf(pod: StoredObject): string {
+export function pvcNameOf(pod: StoredObject): string {
   const spec = pod["spec"] as { volumes: { persistentVolumeClaim?: { claimName: string } }[] };
   return (
     spec.volumes.find((one) => one.persistentVolumeClaim !== undefined)?.persistentVolumeClaim?.claimName ??
@@ -76,14 +76,14 @@ export function failToRestore(api: MemoryApi, { metadata: { name } }: StoredObje
 }
 
 /** Binds a claim of a storage class that exists, and lets it grow with what it asks for. */
-export function provide(api: MemoryApi, { metadata, ...claim }: StoredObject, bytesMax: number): void {
-  const { resources, storageClassName } = claim["spec"] as {
+export function provision(api: MemoryApi, { metadata, ...pvc }: StoredObject, bytesMax: number): void {
+  const { resources, storageClassName } = pvc["spec"] as {
     resources: { requests: { storage: string } };
     storageClassName?: string;
   };
   const { storage } = resources.requests;
   if (amountOf(storage) > bytesMax || storageClassName === "missing") return;
-  const status = claim["status"] as { capacity?: { storage: string } } | undefined;
+  const status = pvc["status"] as { capacity?: { storage: string } } | undefined;
   if (status?.capacity?.storage === storage) return;
   api.edit("persistentvolumeclaims", metadata.name, { status: { phase: "Bound", capacity: { storage } } });
 }

@@ -25,7 +25,7 @@ export const defragmentTicks = 2;
 /** Ticks after which a learner has the leader's log. */
 export const catchUpTicks = 3;
 
-export function refusal(text: string, code: number = codes.failedPrecondition): MemberError {
+export function rejection(text: string, code: number = codes.failedPrecondition): MemberError {
   return new MemberError(code, text, "refused");
 }
 

@@ -10,7 +10,7 @@ export type StoredObject = KubeObject & {
   readonly [key: string]: unknown;
 };
 
-interface Place {
+interface ObjectPath {
   readonly plural: string;
   readonly namespace: string;
   readonly name: string | undefined;
@@ -61,7 +61,7 @@ export class MemoryApi implements KubeClient {
   }
 
   async request(request: ApiRequest): Promise<unknown> {
-    const at = placeOf(request.path);
+    const at = parsePath(request.path);
     if (request.method === "GET") return copyOf(this.#read(at, request.query ?? {}));
     this.beforeChange(request);
     return copyOf(this.#change(request, at));
@@ -71,7 +71,7 @@ export class MemoryApi implements KubeClient {
     return Promise.reject(new Error("passes do not watch"));
   }
 
-  #read(at: Place, query: Readonly<Record<string, string>>): unknown {
+  #read(at: ObjectPath, query: Readonly<Record<string, string>>): unknown {
     if (at.name !== undefined) return this.#must(at);
     const wanted = query["labelSelector"]?.split(",").map((term) => term.split(/(!?=)/)) ?? [];
     const [field, name] = (query["fieldSelector"] ?? "").split("=");
@@ -83,16 +83,16 @@ export class MemoryApi implements KubeClient {
     return { metadata: { resourceVersion: String(this.#revision) }, items };
   }
 
-  #change(request: ApiRequest, at: Place): unknown {
+  #change(request: ApiRequest, at: ObjectPath): unknown {
     const body = request.body as StoredObject;
     switch (request.method) {
       case "POST":
-        if (this.get(at.plural, body.metadata.name) !== undefined) throw refusal(409, "AlreadyExists");
+        if (this.get(at.plural, body.metadata.name) !== undefined) throw rejection(409, "AlreadyExists");
         if (request.query?.["dryRun"] !== undefined) return body;
         return this.#create(at, body);
       case "PUT": {
         const now = this.#must(at);
-        if (body.metadata.resourceVersion !== now.metadata.resourceVersion) throw refusal(409, "Conflict");
+        if (body.metadata.resourceVersion !== now.metadata.resourceVersion) throw rejection(409, "Conflict");
         if (at.subresource === "status") return this.#store(at.plural, { ...now, status: body["status"] });
         return this.#store(at.plural, { ...body, metadata: { ...now.metadata, ...body.metadata } });
       }
@@ -103,10 +103,10 @@ export class MemoryApi implements KubeClient {
         const before = this.#must(at);
         const wanted = body.metadata?.resourceVersion;
         if (wanted !== undefined && wanted !== before.metadata.resourceVersion)
-          throw refusal(409, "Conflict");
+          throw rejection(409, "Conflict");
         const { uid } = body.metadata ?? {};
         if (uid !== undefined && uid !== before.metadata.uid) {
-          throw refusal(422, "Invalid", "metadata.uid: Invalid value: field is immutable");
+          throw rejection(422, "Invalid", "metadata.uid: Invalid value: field is immutable");
         }
         const patched = merged(before, body) as StoredObject;
         const isReleased = patched.metadata.deletionTimestamp !== undefined && hasNoFinalizer(patched);
@@ -119,7 +119,7 @@ export class MemoryApi implements KubeClient {
       case "DELETE": {
         const now = this.#must(at);
         const uid = (body as { preconditions?: { uid?: string } } | undefined)?.preconditions?.uid;
-        if (uid !== undefined && uid !== now.metadata.uid) throw refusal(409, "Conflict");
+        if (uid !== undefined && uid !== now.metadata.uid) throw rejection(409, "Conflict");
         this.#delete(at.plural, now.metadata.name);
         return {};
       }
@@ -128,7 +128,7 @@ export class MemoryApi implements KubeClient {
     }
   }
 
-  #create(at: Place, body: StoredObject): StoredObject {
+  #create(at: ObjectPath, body: StoredObject): StoredObject {
     const metadata = {
       ...body.metadata,
       namespace: at.namespace,
@@ -161,9 +161,9 @@ export class MemoryApi implements KubeClient {
     this.#store(plural, { ...object, metadata: { ...object.metadata, deletionTimestamp } });
   }
 
-  #must(at: Place): StoredObject {
+  #must(at: ObjectPath): StoredObject {
     const object = at.name === undefined ? undefined : this.get(at.plural, at.name);
-    if (object === undefined) throw refusal(404, "NotFound");
+    if (object === undefined) throw rejection(404, "NotFound");
     return object;
   }
 }
@@ -172,7 +172,7 @@ function hasNoFinalizer(object: KubeObject): boolean {
   return (object.metadata.finalizers ?? []).length === 0;
 }
 
-function placeOf(path: string): Place {
+function parsePath(path: string): ObjectPath {
   const found =
     /^\/(?:api|apis\/[^/]+)\/[^/]+\/namespaces\/([^/]+)\/([^/]+)(?:\/([^/]+))?(?:\/([^/]+))?$/.exec(path);
   const [, namespace, plural, name, subresource] = must(
@@ -198,7 +198,7 @@ function isObject(value: unknown): value is Record<string, unknown> {
   return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
-function refusal(status: number, reason: string, message = reason): ApiError {
+function rejection(status: number, reason: string, message = reason): ApiError {
   return new ApiError({ status, reason, message });
 }
 

@@ -6,7 +6,7 @@ import { OldCluster } from "./source.ts";
 /** Waits for the end of a confirmed migration, and checks its result. */
 export async function completed(run: Run, old: OldCluster): Promise<void> {
   await run.until(() => run.isReady(), 1_500);
-  const { entries, api, formations } = run.world;
+  const { entries, api, formations } = run.sim;
   assert.deepEqual([old.migration?.phase, old.names, old.replicas, formations], ["Completed", [], 0, 1]);
   const { replicas } = run.cluster().spec;
   assert.equal(
@@ -24,7 +24,7 @@ export async function aborted(run: Run, old: OldCluster, before: string): Promis
   old.setGoal("Abort");
   await old.reach("Aborted");
   const left = () =>
-    ["etcdlikemembers", "pods", "persistentvolumeclaims"].flatMap((one) => run.world.api.all(one));
+    ["etcdlikemembers", "pods", "persistentvolumeclaims"].flatMap((one) => run.sim.api.all(one));
   await run.until(() => left().length === 0);
   assert.equal(old.state, before);
   assert.equal(run.cluster().status?.clusterId, undefined);
@@ -33,7 +33,7 @@ export async function aborted(run: Run, old: OldCluster, before: string): Promis
 /** Deletes the cluster as kubectl does, so that its finalizers hold it. */
 export async function deleteCluster(run: Run): Promise<void> {
   const path = "/apis/etcdlike.io/v1alpha1/namespaces/default/etcdlikeclusters/c";
-  await run.world.api.request({ method: "DELETE", path });
+  await run.sim.api.request({ method: "DELETE", path });
 }
 
 export const migrationScenarios = [

@@ -9,16 +9,16 @@ import { bindingType } from "../../model/bindings.ts";
 import type { Cluster, Defrag, Member, Role, User } from "../../model/objects.ts";
 import type { HashResult } from "../../model/observation.ts";
 import type { Restore, Snapshot } from "../../model/snapshot-objects.ts";
-import { Memory } from "../memory.ts";
-import { type PassPorts, pass } from "../pass.ts";
+import { ReconcileMemory } from "../memory.ts";
+import { type ReconcilePorts, reconcile } from "../reconcile.ts";
 import { SecretReader } from "../secret-reader.ts";
 import { type Secret, textOf } from "../secrets.ts";
-import type { ClusterState, Pod, VolumeClaim } from "../state.ts";
+import type { ClusterState, Pod, Pvc } from "../state.ts";
+import { cachingPki } from "./caching-pki.ts";
 import type { CrashPoint } from "./crash-points.ts";
 import type { StoredObject } from "./memory-api.ts";
-import { rememberingPki } from "./remembering-pki.ts";
+import { SimulatedCluster } from "./simulated-cluster.ts";
 import { Violation } from "./violation.ts";
-import { World } from "./world.ts";
 
 export class Crash extends Error {
   override readonly name = "Crash";
@@ -60,18 +60,18 @@ const defaults = {
 /** Where a snapshot is said to be. */
 export const snapshotFile = { pvc: { claimName: "backups", path: "a.db" } };
 
-const pki = rememberingPki();
-const toldMax = 100;
+const pki = cachingPki();
+const eventsMax = 100;
 /** In the short form, a world that has not changed for this long is reconciled only at this interval. */
 const resyncSeconds = 5;
 
 export class Run {
-  readonly world = new World();
+  readonly sim = new SimulatedCluster();
   /** Changes that were asked for so far. */
   changes = 0;
   crashes = 0;
   /** The last events. */
-  readonly told: string[] = [];
+  readonly events: string[] = [];
   readonly warnings: string[] = [];
   readonly fences: { readonly address: string; readonly atMs: number }[] = [];
   holder = 0;
@@ -80,9 +80,9 @@ export class Run {
   crdRevision: number | undefined;
   /** Why users and roles cannot be listed. */
   accountsObstacle: string | undefined;
-  fetchPage: PassPorts["fetchPage"] = async () => undefined;
+  fetchPage: ReconcilePorts["fetchPage"] = async () => undefined;
   readonly #options: RunOptions;
-  #memory = new Memory();
+  #memory = new ReconcileMemory();
   #secrets = this.#newSecretReader();
   readonly #history: ClusterState[] = [];
   #passwords = 0;
@@ -90,36 +90,33 @@ export class Run {
   constructor(options: RunOptions) {
     this.#options = options;
     void this.#declare({ ...defaults, ...options.spec });
-    this.world.api.beforeChange = (request) => {
+    this.sim.api.beforeChange = (request) => {
       const name = request.path.split("/").at(-1) ?? "";
-      const { world } = this;
+      const { sim } = this;
       // Only the operator's requests name a field manager when they create something.
-      const isOthers = request.method === "POST" && request.query === undefined;
-      if (request.query?.["dryRun"] !== undefined || isOthers) return;
+      const isExternal = request.method === "POST" && request.query === undefined;
+      if (request.query?.["dryRun"] !== undefined || isExternal) return;
       if (request.method === "POST" && request.path.endsWith("/pods")) {
-        world.certificates.checkPodCreation(request.body as StoredObject);
-        world.checkPodCreation(request.body as StoredObject);
+        sim.certificates.checkPodCreation(request.body as StoredObject);
+        sim.checkPodCreation(request.body as StoredObject);
       }
       if (request.method === "DELETE" && request.path.includes("/pods/")) {
         const { metadata, spec, status } = this.cluster();
         const isDeleted = metadata.deletionTimestamp !== undefined;
-        world.checkPodDeletion(
-          name,
-          spec.replicas === 0 || status?.operation?.type === "Restore" || isDeleted,
-        );
+        sim.checkPodDeletion(name, spec.replicas === 0 || status?.operation?.type === "Restore" || isDeleted);
       }
       if (request.method === "DELETE" && request.path.includes("/persistentvolumeclaims/")) {
-        if (world.api.get("persistentvolumeclaims", name) !== undefined) world.checkVolumeDeletion(name);
+        if (sim.api.get("persistentvolumeclaims", name) !== undefined) sim.checkVolumeDeletion(name);
       }
     };
   }
 
   cluster(): Cluster {
-    return this.world.api.get("etcdlikeclusters", "c") as unknown as Cluster;
+    return this.sim.api.get("etcdlikeclusters", "c") as unknown as Cluster;
   }
 
   set(spec: object): void {
-    this.world.api.edit("etcdlikeclusters", "c", {
+    this.sim.api.edit("etcdlikeclusters", "c", {
       spec,
       metadata: { generation: (this.cluster().metadata.generation ?? 0) + 1 },
     });
@@ -127,34 +124,34 @@ export class Run {
 
   /** An EtcdLikeRestore whose snapshot was proven. */
   async restore(name: string, from: object = { source: snapshotFile }): Promise<void> {
-    const at = new Date(this.world.nowMs).toISOString();
-    const proven = {
+    const at = new Date(this.sim.nowMs).toISOString();
+    const verifiedCondition = {
       type: "Verified",
       status: "True",
       reason: "Restored",
       message: "",
       lastTransitionTime: at,
     };
-    await this.world.api.request({
+    await this.sim.api.request({
       method: "POST",
       path: "/apis/etcdlike.io/v1alpha1/namespaces/default/etcdlikerestores",
       body: {
         kind: "EtcdLikeRestore",
         metadata: { name },
         spec: { clusterRef: { name: "c" }, consent: "c", ...from, bumpRevision: 1_000 },
-        status: { phase: "Verifying", conditions: [proven] },
+        status: { phase: "Verifying", conditions: [verifiedCondition] },
       },
     });
   }
 
   /** Each member has acknowledged one more write than the one that was fenced before it. */
   async fenceWrites({ address }: Endpoint): Promise<number> {
-    return 100 + this.fences.push({ address, atMs: this.world.nowMs });
+    return 100 + this.fences.push({ address, atMs: this.sim.nowMs });
   }
 
   /** An EtcdLikeDefrag of all members. */
   async defragment(name: string): Promise<void> {
-    await this.world.api.request({
+    await this.sim.api.request({
       method: "POST",
       path: "/apis/etcdlike.io/v1alpha1/namespaces/default/etcdlikedefrags",
       body: {
@@ -173,7 +170,7 @@ export class Run {
   async declare(plural: string, name: string, spec: object): Promise<void> {
     const path = `/apis/etcdlike.io/v1alpha1/namespaces/default/${plural}`;
     const body = { metadata: { name }, spec: { clusterRef: { name: "c" }, ...spec } };
-    await this.world.api.request({ method: "POST", path, body });
+    await this.sim.api.request({ method: "POST", path, body });
   }
 
   condition(type: string): Condition | undefined {
@@ -181,17 +178,17 @@ export class Run {
   }
 
   annotate(annotations: Readonly<Record<string, string>>): void {
-    this.world.api.edit("etcdlikeclusters", "c", { metadata: { annotations } });
+    this.sim.api.edit("etcdlikeclusters", "c", { metadata: { annotations } });
   }
 
   /** tls.crt of every Secret. */
   certificates(): ReadonlyMap<string, string> {
-    const secrets = this.world.api.all("secrets").filter((secret) => (secret as Secret).type !== bindingType);
+    const secrets = this.sim.api.all("secrets").filter((secret) => (secret as Secret).type !== bindingType);
     return new Map(secrets.map((secret) => [secret.metadata.name, textOf(secret, "tls.crt") ?? ""]));
   }
 
   #declare(spec: object): Promise<unknown> {
-    return this.world.api.request({
+    return this.sim.api.request({
       method: "POST",
       path: "/apis/etcdlike.io/v1alpha1/namespaces/default/etcdlikeclusters",
       body: { kind: "EtcdLikeCluster", metadata: { name: "c" }, spec },
@@ -199,8 +196,8 @@ export class Run {
   }
 
   /** Deletes the cluster, waits until nothing but volumes is left of it, and declares it anew. */
-  async declareAgain(): Promise<void> {
-    const { api } = this.world;
+  async recreate(): Promise<void> {
+    const { api } = this.sim;
     const { spec } = this.cluster();
     api.erase("etcdlikeclusters", "c");
     await this.until(() => ["etcdlikemembers", "pods"].every((plural) => api.all(plural).length === 0));
@@ -210,15 +207,15 @@ export class Run {
   /** Deletes the cluster and declares it anew at once, as `kubectl replace --force` does. */
   async replace(): Promise<void> {
     const { spec } = this.cluster();
-    this.world.api.erase("etcdlikeclusters", "c");
-    this.world.forgetCluster();
+    this.sim.api.erase("etcdlikeclusters", "c");
+    this.sim.forgetCluster();
     await this.#declare(spec);
   }
 
   /** Deletes the cluster with `--cascade=orphan` and declares it anew. */
-  async replaceAlone(): Promise<void> {
+  async recreateWithOrphans(): Promise<void> {
     const { spec, metadata } = this.cluster();
-    const { api } = this.world;
+    const { api } = this.sim;
     for (const [key, object] of [...api.objects]) {
       const { ownerReferences: owners = [] } = object.metadata;
       const left = owners.filter(({ uid }) => uid !== metadata.uid);
@@ -241,52 +238,52 @@ export class Run {
     for (let tick = 0; tick < ticksMax; tick++) {
       await reconcile();
       if (done()) return;
-      this.world.tick();
+      this.sim.tick();
     }
-    const status = this.world.api.get("etcdlikeclusters", "c")?.["status"];
+    const status = this.sim.api.get("etcdlikeclusters", "c")?.["status"];
     throw new Error(`not reached within ${ticksMax} s; status ${JSON.stringify(status, null, 1)}`);
   }
 
   /** Runs the operator and the world for so many seconds. */
-  async passFor(seconds: number): Promise<void> {
+  async runFor(seconds: number): Promise<void> {
     const reconcile = this.#reconciler();
     for (let second = 0; second < seconds; second++) {
       await reconcile();
-      this.world.tick();
+      this.sim.tick();
     }
   }
 
   /** Returns a function to call once a second, which reconciles if that is due. */
   #reconciler(): () => Promise<void> {
-    const version = () => `${this.world.api.version}/${this.changes}`;
+    const version = () => `${this.sim.api.version}/${this.changes}`;
     let seen = "";
     let idleSeconds = 0;
     return async () => {
       const isIdle = version() === seen && ++idleSeconds > resyncSeconds;
-      if (isFull || !isIdle || idleSeconds % resyncSeconds === 0) await this.passes();
+      if (isFull || !isIdle || idleSeconds % resyncSeconds === 0) await this.reconcileUntilIdle();
       if (version() !== seen) [seen, idleSeconds] = [version(), 0];
     };
   }
 
   /** Says whether further passes at the same time leave the cluster's object as it is. */
-  async isAtRest(): Promise<boolean> {
-    await this.passes();
+  async isStable(): Promise<boolean> {
+    await this.reconcileUntilIdle();
     const { resourceVersion } = this.cluster().metadata;
-    for (let round = 0; round < 5; round++) await this.passes();
+    for (let round = 0; round < 5; round++) await this.reconcileUntilIdle();
     return this.cluster().metadata.resourceVersion === resourceVersion;
   }
 
-  async passes(): Promise<void> {
+  async reconcileUntilIdle(): Promise<void> {
     for (let i = 0; i < 100; i++) {
       if (this.#options.staleness !== undefined) this.#history.push(this.#state());
       try {
-        if ((await pass(this.#ports(), "default", "c")) !== 0) return;
+        if ((await reconcile(this.#ports(), "default", "c")) !== 0) return;
       } catch (error) {
         if (error instanceof Violation) throw error;
         if (error instanceof Crash) {
           this.crashes++;
           this.holder++;
-          this.#memory = new Memory();
+          this.#memory = new ReconcileMemory();
           this.#secrets = this.#newSecretReader();
         } else if (!(error instanceof Error) || error.name === "AssertionFailure") throw error;
         else return;
@@ -296,11 +293,11 @@ export class Run {
   }
 
   #newSecretReader(): SecretReader {
-    return new SecretReader(this.world.api, { nowMs: () => this.world.nowMs });
+    return new SecretReader(this.sim.api, { nowMs: () => this.sim.nowMs });
   }
 
-  #ports(): PassPorts {
-    const { api } = this.world;
+  #ports(): ReconcilePorts {
+    const { api } = this.sim;
     const guard = async <T>(change: () => Promise<T>): Promise<T> => {
       const { crashAt, crash } = this.#options;
       const isHere = crashAt?.change === this.changes++;
@@ -313,7 +310,7 @@ export class Run {
       }
       throw new Crash();
     };
-    const { world } = this;
+    const { sim } = this;
     return {
       client: {
         request: async (request) => {
@@ -325,30 +322,30 @@ export class Run {
         watch: () => api.watch(),
       },
       members: {
-        ask: (at) => world.ask(at),
-        addLearner: (at, peerUrl) => guard(() => world.addLearner(at, peerUrl)),
-        promote: (at, id) => guard(() => world.promote(at, id)),
-        remove: (at, id) => guard(() => world.remove(at, id)),
-        updatePeerUrl: (at, id, peerUrl) => guard(() => world.updatePeerUrl(at, id, peerUrl)),
-        moveLeader: (at, toId) => guard(() => world.moveLeader(at, toId)),
-        defragment: (at) => guard(() => world.defragment(at)),
-        disarm: (at, id, alarm) => guard(() => world.disarm(at, id, alarm)),
+        probeMember: (at) => sim.probeMember(at),
+        addLearner: (at, peerUrl) => guard(() => sim.addLearner(at, peerUrl)),
+        promote: (at, id) => guard(() => sim.promote(at, id)),
+        remove: (at, id) => guard(() => sim.remove(at, id)),
+        updatePeerUrl: (at, id, peerUrl) => guard(() => sim.updatePeerUrl(at, id, peerUrl)),
+        moveLeader: (at, toId) => guard(() => sim.moveLeader(at, toId)),
+        defragment: (at) => guard(() => sim.defragment(at)),
+        disarm: (at, id, alarm) => guard(() => sim.disarm(at, id, alarm)),
         fenceWrites: (at) => guard(() => this.fenceWrites(at)),
-        hashKv: (at) => world.hashKv(at),
+        hashKv: (at) => sim.hashKv(at),
         hashAll: async (_, members) => new Map([...members.keys()].map((name) => [name, this.hashOf(name)])),
-        readAuth: async (at) => world.accounts.read(at),
-        changeAuth: (at, change, password) => guard(async () => world.accounts.change(at, change, password)),
+        readAuth: async (at) => sim.accounts.read(at),
+        changeAuth: (at, change, password) => guard(async () => sim.accounts.change(at, change, password)),
       },
       pki,
-      makePassword: () => `password-${++this.#passwords}`,
+      generatePassword: () => `password-${++this.#passwords}`,
       secrets: this.#secrets,
       crdRevision: { read: async () => this.crdRevision },
       fetchPage: this.fetchPage,
       clock: {
-        nowMs: () => world.nowMs,
-        wallMs: () => world.nowMs,
+        nowMs: () => sim.nowMs,
+        wallMs: () => sim.nowMs,
         after(delayMs, callback) {
-          world.nowMs += delayMs;
+          sim.nowMs += delayMs;
           queueMicrotask(callback);
           return () => {};
         },
@@ -365,17 +362,17 @@ export class Run {
         return this.#history[Math.max(0, this.#history.length - 1 - age)] ?? this.#state();
       },
       readFresh: async () => this.#state(),
-      readRemains: async () => this.#state(),
-      tell: (_cluster, { type, reason, message }) => {
+      readRemainingObjects: async () => this.#state(),
+      recordEvent: (_cluster, { type, reason, message }) => {
         if (type === "Warning") this.warnings.push(`${reason}: ${message}`);
-        if (this.told.push(`${reason}: ${message}`) > toldMax) this.told.shift();
+        if (this.events.push(`${reason}: ${message}`) > eventsMax) this.events.shift();
       },
       onAction: () => {},
     };
   }
 
   #state(): ClusterState {
-    const { api } = this.world;
+    const { api } = this.sim;
     // Stored objects are replaced, never changed.
     const of = <T>(plural: string) => api.all(plural) as unknown as T[];
     // These are found by this label alone.
@@ -396,7 +393,7 @@ export class Run {
       snapshots: of<Snapshot>("etcdlikesnapshots"),
       restores: of<Restore>("etcdlikerestores"),
       pods: ofLabel<Pod>("pods"),
-      volumes: ofLabel<VolumeClaim>("persistentvolumeclaims"),
+      volumes: ofLabel<Pvc>("persistentvolumeclaims"),
       secrets: ofLabel<Secret>("secrets").filter(({ metadata }) => metadata.namespace === "default"),
       deliveries: ofLabel<Secret>("secrets").filter(({ metadata }) => metadata.namespace !== "default"),
       others,

@@ -46,15 +46,15 @@ export class OldCluster implements Source {
 
   constructor(run: Run, count = 3) {
     this.#run = run;
-    const { world } = run;
-    world.source = this;
+    const { sim } = run;
+    sim.source = this;
     for (let i = 0; i < count; i++) {
       const clientUrls = [`http://${addressOfOld(i)}`, "http://old.default.svc:2379"];
-      world.addForeign({ name: `old-${i}`, peerUrl: peerUrlOfOld(i), clientUrls }, addressOfOld(i));
+      sim.addForeign({ name: `old-${i}`, peerUrl: peerUrlOfOld(i), clientUrls }, addressOfOld(i));
     }
-    this.toleranceMin = world.tolerance;
-    world.accounts.users.set("root", { password: "secret", roles: ["root"] });
-    world.accounts.isEnabled = true;
+    this.toleranceMin = sim.tolerance;
+    sim.accounts.users.set("root", { password: "secret", roles: ["root"] });
+    sim.accounts.isEnabled = true;
     const spec = { selector: { app: "old" }, ports: [{ port: 2379 }, { port: 2380 }] };
     this.#create("secrets", "old", { data: { "etcd-root-password": btoa("secret") } });
     this.#create("statefulsets", "old", { spec: { replicas: count } });
@@ -67,15 +67,15 @@ export class OldCluster implements Source {
 
   #create(plural: string, name: string, fields: object): void {
     const body = { metadata: { name }, ...fields };
-    void this.#run.world.api.request({ method: "POST", path: `/api/v1/namespaces/default/${plural}`, body });
+    void this.#run.sim.api.request({ method: "POST", path: `/api/v1/namespaces/default/${plural}`, body });
   }
 
   get migration(): Migration | undefined {
-    return this.#run.world.api.get("etcdlikeclusters", "c") && this.#run.cluster().status?.migration;
+    return this.#run.sim.api.get("etcdlikeclusters", "c") && this.#run.cluster().status?.migration;
   }
 
   get names(): readonly string[] {
-    return this.#run.world.entries
+    return this.#run.sim.entries
       .filter(({ peerUrl }) => peerUrl.includes(".old-headless."))
       .map(({ name }) => name);
   }
@@ -86,20 +86,20 @@ export class OldCluster implements Source {
 
   get replicas(): number {
     return (
-      (this.#run.world.api.get("statefulsets", "old")?.["spec"] as { replicas: number } | undefined)
+      (this.#run.sim.api.get("statefulsets", "old")?.["spec"] as { replicas: number } | undefined)
         ?.replicas ?? 99
     );
   }
 
   /** The host names that the operator publishes below the headless Service. */
   get hostNames(): readonly string[] {
-    const slice = this.#run.world.api.get("endpointslices", "old-headless-etcdlike");
+    const slice = this.#run.sim.api.get("endpointslices", "old-headless-etcdlike");
     return ((slice?.["endpoints"] ?? []) as { hostname: string }[]).map(({ hostname }) => hostname);
   }
 
   /** Everything of the source that an aborted migration has to leave as it was. */
   get state(): string {
-    const { api, entries, accounts } = this.#run.world;
+    const { api, entries, accounts } = this.#run.sim;
     const objects = [
       api.get("statefulsets", "old"),
       api.get("services", "old"),
@@ -117,7 +117,7 @@ export class OldCluster implements Source {
   }
 
   tick(): void {
-    const { api } = this.#run.world;
+    const { api } = this.#run.sim;
     const [exitCode, message] = [this.peerProblem === undefined ? 0 : 1, `Error: ${this.peerProblem}`];
     const containerStatuses = [{ name: "agent", state: { terminated: { exitCode, message } } }];
     if (api.get("pods", "c-check")?.["status"] === undefined)
@@ -140,7 +140,7 @@ export class OldCluster implements Source {
 
   permits(change: string): boolean {
     if (this.#isForeign) return true;
-    const { api, entries } = this.#run.world;
+    const { api, entries } = this.#run.sim;
     const { phase = "Checking" } = this.migration ?? {};
     const snapshots = api.all("etcdlikesnapshots") as unknown as Snapshot[];
     if (!snapshots.some(({ status }) => status?.phase === "Succeeded"))
@@ -158,28 +158,28 @@ export class OldCluster implements Source {
 
   /** Removes a member through an old one, as the pre-upgrade hook of a chart does. */
   async remove(name: string): Promise<void> {
-    const { world } = this.#run;
+    const { sim } = this.#run;
     const idOf = (member: string) =>
       must(
-        world.entries.find((one) => one.name === member),
+        sim.entries.find((one) => one.name === member),
         "it is a member",
       ).id;
-    const [at, leader] = [{ address: addressOfOld(0) }, world.leaderName() ?? ""];
+    const [at, leader] = [{ address: addressOfOld(0) }, sim.leaderName() ?? ""];
     this.#isForeign = true;
-    if (leader === name) await world.moveLeader({ address: this.#addressOf(leader) }, idOf("old-0"));
-    await world.remove(at, idOf(name));
+    if (leader === name) await sim.moveLeader({ address: this.#addressOf(leader) }, idOf("old-0"));
+    await sim.remove(at, idOf(name));
     this.#isForeign = false;
   }
 
   #addressOf(pod: string): string {
-    return (this.#run.world.api.get("pods", pod)?.["status"] as { podIP: string } | undefined)?.podIP ?? "";
+    return (this.#run.sim.api.get("pods", pod)?.["status"] as { podIP: string } | undefined)?.podIP ?? "";
   }
 
   checkMembers(): void {
     if (this.#isForeign) return;
-    const { world } = this.#run;
-    if (world.tolerance < this.toleranceMin) throw new Violation(`the fault tolerance is ${world.tolerance}`);
-    const voters = world.entries.filter(({ isLearner }) => !isLearner).length;
+    const { sim } = this.#run;
+    if (sim.tolerance < this.toleranceMin) throw new Violation(`the fault tolerance is ${sim.tolerance}`);
+    const voters = sim.entries.filter(({ isLearner }) => !isLearner).length;
     const isUnconfirmed = this.#run.cluster().spec.bootstrap?.migrateFrom?.goal === "Join";
     if (isUnconfirmed && this.names.length <= voters / 2)
       throw new Violation("the source is no quorum on its own");
@@ -187,7 +187,7 @@ export class OldCluster implements Source {
 
   checkPodCreation(pod: StoredObject): void {
     const { args = [] } = containerOf(pod) ?? {};
-    const needsListener = this.#run.world.entries.some(({ peerUrl }) => peerUrl.endsWith(":2382"));
+    const needsListener = this.#run.sim.entries.some(({ peerUrl }) => peerUrl.endsWith(":2382"));
     const hasListener = args.some((arg) => arg.startsWith("--secondary-listen-peer-urls="));
     if (needsListener && !hasListener) throw new Violation(`${pod.metadata.name} cannot reach its peers`);
   }

@@ -95,8 +95,8 @@ async function collect(api: Api, cluster: Cluster, add: Add): Promise<void> {
     objects("operator-pods", () => operatorPods(api, cluster)),
     objects("jobs", () => agentObjects(api, cluster, "job")),
     objects(kinds.cluster.plural, async () => [cluster]),
-    ...[kinds.member, kinds.volumeClaim, kinds.service, kinds.disruptionBudget, kinds.networkPolicy].map(
-      (resource) => objects(resource.plural, () => api.list<KubeObject>(resource, { labelSelector })),
+    ...[kinds.member, kinds.pvc, kinds.service, kinds.disruptionBudget, kinds.networkPolicy].map((resource) =>
+      objects(resource.plural, () => api.list<KubeObject>(resource, { labelSelector })),
     ),
     ...[kinds.snapshot, kinds.schedule, kinds.restore, kinds.defrag, kinds.user, kinds.role].map((resource) =>
       objects(resource.plural, () =>

@@ -2,7 +2,7 @@
 
 import { restoreNameMax } from "../../api/restore.ts";
 import { kinds } from "../../kube/objects.ts";
-import { figureOf } from "../../member/metrics-page.ts";
+import { metricValueOf } from "../../member/metrics-page.ts";
 import type { Cluster } from "../../model/objects.ts";
 import type { Restore, Snapshot } from "../../model/snapshot-objects.ts";
 import { type Api, explain } from "../api.ts";
@@ -107,7 +107,7 @@ To put back only some keys, without downtime, use "kubectl etcdlike undo".`,
 async function revisionOf(api: Api, cluster: Cluster): Promise<number | undefined> {
   try {
     const metrics = await fromAny(cluster, servingMembers(cluster), (member) => metricsOf(api, member));
-    return figureOf(metrics, "etcd_debugging_mvcc_current_revision");
+    return metricValueOf(metrics, "etcd_debugging_mvcc_current_revision");
   } catch (error) {
     note(`Warning: the current revision is unknown: ${explain(error)}`);
     return undefined;

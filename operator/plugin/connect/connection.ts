@@ -7,7 +7,7 @@ import { connect, createServer as createTlsServer, type TLSSocket } from "node:t
 import type { MemberStatus } from "../../api/cluster-status.ts";
 import { isStatus } from "../../kube/client.ts";
 import { kinds } from "../../kube/objects.ts";
-import { credentialsRefOf, rootPlaceOf } from "../../model/accounts.ts";
+import { credentialsRefOf, rootPasswordRefOf } from "../../model/accounts.ts";
 import { clusterBindingNameOf, type Entries, userBindingNameOf } from "../../model/bindings.ts";
 import { clientPort, hostOf, loginKeys, metricsPort } from "../../model/names.ts";
 import type { Cluster, User } from "../../model/objects.ts";
@@ -134,7 +134,7 @@ async function credentialsOf(api: Api, cluster: Cluster, user: string | undefine
     Object.assign(entries, { "tls.crt": certificate, "tls.key": key });
   }
   if (user === undefined && entries["password"] === undefined && credentialsRefOf(cluster) !== undefined) {
-    const { secret, user: root, passwordKey = loginKeys.password } = rootPlaceOf(cluster);
+    const { secret, user: root, passwordKey = loginKeys.password } = rootPasswordRefOf(cluster);
     const login = await secretOf(api, secret);
     Object.assign(entries, { username: login[loginKeys.name] ?? root, password: login[passwordKey] ?? "" });
   }
@@ -157,7 +157,7 @@ function bindingOf(api: Api, name: string): Promise<Entries> {
 async function relayOf(api: Api, cluster: Cluster, entries: Entries) {
   const pki = createPki();
   const validity = { notBeforeMs: Date.now() - dayMs, notAfterMs: Date.now() + 365 * dayMs };
-  const ca = await pki.makeAuthority("kubectl-etcdlike CA", validity);
+  const ca = await pki.createCa("kubectl-etcdlike CA", validity);
   const own = await pki.issue(ca, { commonName: "kubectl-etcdlike", hosts: ["127.0.0.1"], ...validity });
   const local = {
     ca: ca.certPem,

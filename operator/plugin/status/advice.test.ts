@@ -21,14 +21,14 @@ function statusOf(cluster: Cluster, more: Partial<Facts> = {}) {
   return { page, summary: [page.state, ...problems], text: pageLines(page, facts.nowMs).join("\n") };
 }
 
-const statusIn = (run: Run) => statusOf(run.cluster(), { nowMs: run.world.nowMs });
+const statusIn = (run: Run) => statusOf(run.cluster(), { nowMs: run.sim.nowMs });
 
 async function migrationIn(phase: "Checked" | "Paused") {
   const run = new Run({ spec: {} });
   const old = new OldCluster(run);
   old.setGoal(phase === "Checked" ? "Check" : "Join");
   await old.reach(phase);
-  await run.passFor(5);
+  await run.runFor(5);
   return { run, old };
 }
 
@@ -45,7 +45,7 @@ test("a dry run shows its checks, and is no warning", async () => {
 test("a failed check is a warning that names it", async () => {
   const run = new Run({ spec: {} });
   new OldCluster(run).version = "3.4.37";
-  await run.passFor(10);
+  await run.runFor(10);
   const { summary, text } = statusIn(run);
   assert.deepEqual(summary, ["Starting", "Warning Blocked"], text);
   assert.match(text, /^Versions +FAILED +.*3\.4\.37/m);
@@ -54,7 +54,7 @@ test("a failed check is a warning that names it", async () => {
 test("a paused or aborted migration is no warning, even with an update due or an archive that waits", async () => {
   const { run, old } = await migrationIn("Paused");
   run.set({ options: { logLevel: "debug" } });
-  await run.passFor(5);
+  await run.runFor(5);
   const paused = statusIn(run);
   assert.deepEqual(paused.summary, ["Paused", "Notice MigrationPaused"], paused.text);
   assert.match(paused.text, /^SOURCE MEMBER +PEER URL +REMOVED\nold-0 +http\S+ +-$/m);
@@ -64,12 +64,12 @@ test("a paused or aborted migration is no warning, even with an update due or an
     assert.doesNotMatch(statusIn(run).text, /Warning/);
     return old.migration?.phase === "Aborted";
   });
-  await run.passFor(5);
+  await run.runFor(5);
   const { spec, status, ...rest } = run.cluster();
   const archive = { uri: "s3://b/a", enabledAt: "", message: "waiting for the cluster to be formed" };
   const backup = { continuous: clusterIn(archived).spec.backup?.continuous } as typeof spec.backup & object;
   const cluster = { ...rest, spec: { ...spec, backup }, status: { ...status, archive } };
-  const aborted = statusOf(cluster, { nowMs: run.world.nowMs });
+  const aborted = statusOf(cluster, { nowMs: run.sim.nowMs });
   assert.deepEqual(aborted.summary, ["Paused", "Notice MigrationPaused"], aborted.text);
 });
 
@@ -92,11 +92,11 @@ test("a migration that goes well never warns, and shows the source's members lea
 
 test("a lost member of the source is a warning, and a lost quorum is not met with a restore that would wait", async () => {
   const { run } = await migrationIn("Paused");
-  run.world.kill(addressOfOld(0));
-  await run.passFor(5);
+  run.sim.kill(addressOfOld(0));
+  await run.runFor(5);
   assert.deepEqual(statusIn(run).summary, ["Degraded", "Warning SourceMemberDown", "Notice MigrationPaused"]);
-  for (const index of [1, 2]) run.world.kill(addressOfOld(index));
-  await run.passFor(5);
+  for (const index of [1, 2]) run.sim.kill(addressOfOld(index));
+  await run.runFor(5);
   const { summary, text } = statusIn(run);
   assert.deepEqual(summary, ["Unavailable", "Critical QuorumLost"]);
   assert.match(text, /Bring back the source's members/);
@@ -106,13 +106,13 @@ test("a lost member of the source is a warning, and a lost quorum is not met wit
 test("a restore suggests a forced deletion only for a Pod that has outlasted its grace period", async () => {
   const run = new Run({ spec: {} });
   await run.until(() => run.isReady());
-  const [lost = ""] = run.world.podNames();
-  run.world.loseNodeOf(lost);
+  const [lost = ""] = run.sim.podNames();
+  run.sim.loseNodeOf(lost);
   await run.restore("back");
   await run.until(() => /waiting for Pod/.test(run.condition("Progressing")?.message ?? ""));
   assert.match(statusIn(run).text, /waiting for Pod \S+ to be deleted(?!.*--force).*Wait for the restore/s);
   assert.deepEqual(statusIn(run).summary, ["Unavailable", "Critical Restoring"]);
-  await run.passFor(90);
+  await run.runFor(90);
   const { text } = statusIn(run);
   assert.match(text, new RegExp(`^  - .*kubectl delete pod ${lost} --force`, "m"));
   assert.doesNotMatch(text, /Wait for the restore/);
@@ -141,7 +141,7 @@ test("quarantined PVCs are not offered for adoption", () => {
 });
 
 const archived: Situation = { spec: { backup: { continuous: {} } } };
-const down: Situation = { silent: ["c-1", "c-2"], hasQuorum: false };
+const down: Situation = { unreachable: ["c-1", "c-2"], hasQuorum: false };
 
 test("the archive's destination is suspected only if the archiver runs and the cluster is up", () => {
   const textWith = (situation: Situation, message: string) => {
@@ -172,11 +172,11 @@ test("a member is not offered for replacement while its Pod is recreated", () =>
 });
 
 test("a Pod that cannot be scheduled has no log, and a node that is gone cannot be brought back", () => {
-  const pending = clusterIn({ silent: ["c-2"], unschedulable: { "c-2": "0/3 nodes are available" } });
+  const pending = clusterIn({ unreachable: ["c-2"], unschedulable: { "c-2": "0/3 nodes are available" } });
   assert.match(statusOf(pending).text, /^(?!.*Read its log).*kubectl describe pod c-2 -n default/s);
   const nodeProblems = new Map([["node-c-2", "no longer exists"]]);
   assert.match(
-    statusOf(clusterIn({ silent: ["c-2"] }), { nodeProblems }).text,
+    statusOf(clusterIn({ unreachable: ["c-2"] }), { nodeProblems }).text,
     /^(?!.*Bring).*delete elm c-2/s,
   );
 });

@@ -1,7 +1,7 @@
 // The inputs of the status page, and a problem as the page reports it.
 
 import type { Condition } from "../../api/conditions.ts";
-import { plainQuotaBytes } from "../../model/disk-space.ts";
+import { etcdDefaultQuotaBytes } from "../../model/disk-space.ts";
 import type { Cluster } from "../../model/objects.ts";
 import { type Restore, type Schedule, type Snapshot, takenMsOf } from "../../model/snapshot-objects.ts";
 
@@ -36,7 +36,7 @@ export function conditionOf(
 }
 
 export function quotaBytesOf({ spec, status }: Cluster): number {
-  return spec.options.quotaBackendBytes ?? status?.quotaBackendBytes ?? plainQuotaBytes;
+  return spec.options.quotaBackendBytes ?? status?.quotaBackendBytes ?? etcdDefaultQuotaBytes;
 }
 
 /** Returns a command line of the plugin for this cluster, in quotes. */

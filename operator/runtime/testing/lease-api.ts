@@ -12,13 +12,13 @@ export class LeaseApi implements KubeClient {
     if (this.isDown) return Promise.reject(new Error("connection refused"));
     const body = request.body as KubeObject | undefined;
     if (request.method === "GET") {
-      return this.lease ? Promise.resolve(this.lease) : Promise.reject(refusal(404, "NotFound"));
+      return this.lease ? Promise.resolve(this.lease) : Promise.reject(rejection(404, "NotFound"));
     }
     if (request.method === "POST" && this.lease !== undefined) {
-      return Promise.reject(refusal(409, "AlreadyExists"));
+      return Promise.reject(rejection(409, "AlreadyExists"));
     }
     if (request.method === "PUT" && body?.metadata.resourceVersion !== this.lease?.metadata.resourceVersion) {
-      return Promise.reject(refusal(409, "Conflict"));
+      return Promise.reject(rejection(409, "Conflict"));
     }
     const resourceVersion = String(++this.#revision);
     this.lease = { ...body, metadata: { name: "operator", ...body?.metadata, resourceVersion } };
@@ -30,6 +30,6 @@ export class LeaseApi implements KubeClient {
   }
 }
 
-function refusal(status: number, reason: string): ApiError {
+function rejection(status: number, reason: string): ApiError {
   return new ApiError({ status, reason, message: reason });
 }

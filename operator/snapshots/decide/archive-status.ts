@@ -56,7 +56,7 @@ function otherClusterAfter({ nowMs, clusterId, before, report }: Reading): Archi
  * Returns the cluster's ID if the archiver rejects it and has to accept it. Only the operator's clock counts. A cluster that was
  * seen writing keeps its location, because its archiver may be silent during any outage.
  */
-export function consentOf(
+export function adoptableClusterIdOf(
   { nowMs, clusterId, report }: Reading,
   { clusterId: archivedId, ranges, otherCluster }: ArchiveStatus,
 ): string | undefined {
@@ -74,6 +74,6 @@ export function problemOfKey(
 ): string | undefined {
   const fits = (recipients: readonly string[]) => recipients.some((one) => publicKeys.includes(one));
   if (!fits(wanted)) return "matches none of encryption.recipients";
-  const unfit = stored.find((recipients) => recipients.length > 0 && !fits(recipients));
-  return unfit && `cannot decrypt the base snapshots that are encrypted to ${unfit.join(", ")}`;
+  const unusable = stored.find((recipients) => recipients.length > 0 && !fits(recipients));
+  return unusable && `cannot decrypt the base snapshots that are encrypted to ${unusable.join(", ")}`;
 }

@@ -56,7 +56,7 @@ const deployment = {
   resourceVersion: "1",
   hash,
   hasOneReplica: true,
-  consent: undefined,
+  adoptableClusterId: undefined,
   problem: undefined,
 };
 const pod = {

@@ -9,7 +9,7 @@ import { isAtLeast020 } from "../../model/releases.ts";
 import type { JobFact } from "../../model/snapshot-objects.ts";
 import { type Archived, archiveIn, dueMsOfJob, rehearsalJobOf } from "../../render/archive.ts";
 import { uriOfSource } from "../../render/artifact.ts";
-import { consentOf, problemOfKey, statusAfter } from "./archive-status.ts";
+import { adoptableClusterIdOf, problemOfKey, statusAfter } from "./archive-status.ts";
 import {
   type ArchiveAction,
   type ArchiverObservation,
@@ -31,7 +31,7 @@ export interface ArchiveDecision {
   readonly status: ArchiveStatus | undefined;
   readonly action: ArchiveAction | undefined;
   /** The ID of the cluster that the archiver has to adopt. */
-  readonly consent?: string | undefined;
+  readonly adoptableClusterId?: string | undefined;
 }
 
 export function decideArchive(observation: ArchiveObservation): ArchiveDecision {
@@ -48,10 +48,10 @@ export function decideArchive(observation: ArchiveObservation): ArchiveDecision 
   const known = { ...statusAfter(reading), ...keyRecordOf(archived, observation) };
   const own = jobs.filter(({ ownerUid }) => ownerUid === cluster.metadata.uid);
   const status = { ...known, ...rehearsalRecordOf(archived, own, known, nowMs) };
-  const [reason, consent] = [reasonToRest(cluster), consentOf(reading, status)];
+  const [reason, adoptableClusterId] = [reasonNotToRun(cluster), adoptableClusterIdOf(reading, status)];
   const archiver =
     reason === undefined
-      ? stepOfArchiver(archived, observation, consent)
+      ? stepOfArchiver(archived, observation, adoptableClusterId)
       : {
           action: stopping(jobs.find(({ name }) => dueMsOfJob(cluster, name) === undefined)),
           message: reason,
@@ -61,7 +61,7 @@ export function decideArchive(observation: ArchiveObservation): ArchiveDecision 
   return {
     status: message === undefined ? status : withMessage(status, message),
     action: mayAct ? (archiver.action ?? rehearsal.action) : undefined,
-    consent,
+    adoptableClusterId,
   };
 }
 
@@ -86,7 +86,7 @@ function keyRecordOf(
 }
 
 /** Returns why neither the archiver nor a rehearsal is to run. */
-function reasonToRest({ spec, status }: Cluster): string | undefined {
+function reasonNotToRun({ spec, status }: Cluster): string | undefined {
   if (!isAtLeast020(spec.version))
     return `an archive needs etcdlike 0.2.0 or newer, but spec.version is ${spec.version}`;
   if (spec.replicas === 0 && (status?.readyReplicas ?? 0) === 0) return "the cluster is hibernated";
@@ -134,11 +134,11 @@ function stepOfRehearsal(
   const rehearsals = jobs.filter(({ name }) => dueMsOfJob(cluster, name) !== undefined);
   // A Job goes only when the cluster's status has its result. One that failed stays for a while, for its log.
   const storedMs = Date.parse(cluster.status?.archive?.rehearsal?.scheduledAt ?? "");
-  const spent = rehearsals.find(
-    ({ name, outcome, isHeldUp }) =>
-      (outcome === "Complete" || isHeldUp === true) && (dueMsOfJob(cluster, name) ?? 0) <= storedMs,
+  const disposable = rehearsals.find(
+    ({ name, outcome, isBlockedBySidecar }) =>
+      (outcome === "Complete" || isBlockedBySidecar === true) && (dueMsOfJob(cluster, name) ?? 0) <= storedMs,
   );
-  if (spent !== undefined) return { action: deletionOf("job", spent) };
+  if (disposable !== undefined) return { action: deletionOf("job", disposable) };
   if (spec.rehearsal === undefined) return {};
   const cron = parseCron(spec.rehearsal.schedule, spec.rehearsal.timeZone);
   if (!cron.ok) return { message: `rehearsal.schedule is invalid: ${cron.message}` };
@@ -148,7 +148,7 @@ function stepOfRehearsal(
   const dueMs = cron.schedule.lastAt(nowMs) ?? 0;
   const isDue = dueMs > Date.parse(status.rehearsal?.scheduledAt ?? status.enabledAt);
   const isPossible =
-    reasonToRest(cluster) === undefined &&
+    reasonNotToRun(cluster) === undefined &&
     status.firstRecoverableTime !== undefined &&
     status.otherCluster === undefined &&
     cluster.status?.operation?.type !== "Restore";

@@ -41,15 +41,16 @@ const starting = "starting the archiver";
 export function stepOfArchiver(
   archived: Archived,
   { nowMs, deployment, pods, jobs, report }: ArchiverObservation,
-  consent: string | undefined,
+  adoptableClusterId: string | undefined,
 ): Step {
   // The anti-affinity would keep the next Pod pending for as long as the node is away.
   const lost = pods.find(({ graceEndsAt }) => graceEndsAt && nowMs - Date.parse(graceEndsAt) > overdueMs);
   if (lost !== undefined) return { action: deletionOf("pod", lost), message: starting };
-  const { name, hash, body } = archiverOf(archived, consent);
+  const { name, hash, body } = archiverOf(archived, adoptableClusterId);
   // The hash leaves out the consent. Withdrawing it would restart the archiver, so it stays until the next update.
-  const lacksConsent = consent !== undefined && consent !== deployment?.consent;
-  if (deployment?.hash !== hash || !deployment.hasOneReplica || lacksConsent) {
+  const lacksClusterId =
+    adoptableClusterId !== undefined && adoptableClusterId !== deployment?.adoptableClusterId;
+  if (deployment?.hash !== hash || !deployment.hasOneReplica || lacksClusterId) {
     const replaces = deployment?.resourceVersion;
     return { action: { kind: "PutDeployment", body, replaces }, message: starting };
   }

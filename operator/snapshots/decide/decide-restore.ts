@@ -5,9 +5,9 @@ import { secondTime } from "../../lib/time.ts";
 import type { Cluster } from "../../model/objects.ts";
 import { isCopiedRestore, restoreIdOf } from "../../model/origin.ts";
 import { needsCurrentLogin } from "../../model/restore-login.ts";
-import { isOvertaken } from "../../model/restore-order.ts";
+import { isSuperseded } from "../../model/restore-order.ts";
 import {
-  isSpent,
+  isDisposable,
   type JobFact,
   type Problem,
   type Restore,
@@ -15,9 +15,9 @@ import {
 } from "../../model/snapshot-objects.ts";
 import { restoreJobNameOf } from "../../render/agent-job.ts";
 import { type FoundSource, findSourceOfRestore } from "../../render/restore-source.ts";
-import { refusalIn, withConditions } from "./conditions.ts";
+import { rejectionIn, withConditions } from "./conditions.ts";
 import type { Obstacle } from "./decide-snapshot.ts";
-import { type SilentVolume, surveyOf } from "./survey.ts";
+import { logPositionsOf, type UnreachableVolume } from "./log-positions.ts";
 
 export interface RestoreObservation {
   readonly nowMs: number;
@@ -29,12 +29,12 @@ export interface RestoreObservation {
   /** Why the Job that is needed could not do its work. */
   readonly obstacle?: Obstacle;
   /** The volumes that must be read before a survivor is chosen. */
-  readonly silentVolumes?: readonly SilentVolume[];
+  readonly unreachableVolumes?: readonly UnreachableVolume[];
 }
 
 export type RestoreAction =
   | ({ readonly kind: "CreateJob" } & Omit<FoundSource & { readonly ok: true }, "ok">)
-  | { readonly kind: "InspectVolume"; readonly volume: SilentVolume }
+  | { readonly kind: "InspectVolume"; readonly volume: UnreachableVolume }
   | { readonly kind: "DeleteJob"; readonly name: string; readonly uid: string };
 
 export interface RestoreDecision {
@@ -44,7 +44,7 @@ export interface RestoreDecision {
   readonly requeueAfterMs: number | undefined;
 }
 
-type Verdict = Pick<Condition, "type" | "status" | "message"> & { readonly reason: SnapshotReason };
+type ConditionUpdate = Pick<Condition, "type" | "status" | "message"> & { readonly reason: SnapshotReason };
 
 /** The restore is looked at again after this time, because changes of the cluster do not wake the queue of restores. */
 const waitMs = 5_000;
@@ -53,8 +53,8 @@ export function decideRestore(observation: RestoreObservation): RestoreDecision 
   const { restore, cluster } = observation;
   const { phase } = restore.status ?? {};
   const hasEnded = phase === "Succeeded" || phase === "Failed";
-  if (restore.metadata.deletionTimestamp !== undefined) return still(observation);
-  if (hasEnded) return cleanUp(observation) ?? still(observation);
+  if (restore.metadata.deletionTimestamp !== undefined) return withoutAction(observation);
+  if (hasEnded) return cleanUp(observation) ?? withoutAction(observation);
   const { clusterRef } = restore.spec;
   if (cluster === undefined) {
     return pending(observation, "ClusterNotFound", `EtcdLikeCluster ${clusterRef.name} does not exist`);
@@ -69,18 +69,21 @@ export function decideRestore(observation: RestoreObservation): RestoreDecision 
     );
   }
   if (cluster.status?.lastRestore?.uid === restore.metadata.uid) {
-    const { completedAt, refusal = unrecordedRefusal(restore, cluster) } = cluster.status.lastRestore;
+    const { completedAt, refusal = unrecordedRejection(restore, cluster) } = cluster.status.lastRestore;
     if (refusal !== undefined) return failed(observation, "SurvivorRefused", refusal);
     const done = complete("True", "Restored", "the cluster was restored from the snapshot");
-    return { ...still(observation, { phase: "Succeeded", completedAt }, done), requeueAfterMs: undefined };
+    return {
+      ...withoutAction(observation, { phase: "Succeeded", completedAt }, done),
+      requeueAfterMs: undefined,
+    };
   }
   const { operation } = cluster.status ?? {};
   if (operation?.type === "Restore" && operation.runUid === restore.metadata.uid) {
     const progressing = conditionOf(cluster, "Progressing");
     const problem =
       progressing?.status === "False" && progressing.reason !== "Idle" ? progressing.message : undefined;
-    const told = complete("False", "Restoring", operation.message ?? problem ?? operation.reason);
-    return { ...still(observation, { phase: "Restoring" }, told), requeueAfterMs: waitMs };
+    const reported = complete("False", "Restoring", operation.message ?? problem ?? operation.reason);
+    return { ...withoutAction(observation, { phase: "Restoring" }, reported), requeueAfterMs: waitMs };
   }
   if (isDone) {
     const message = "a restore with this name and source has already run; to restore again, use another name";
@@ -92,7 +95,7 @@ export function decideRestore(observation: RestoreObservation): RestoreDecision 
       "for a previous cluster with this name";
     return failed(observation, "ClusterIsNewer", message);
   }
-  if (isOvertaken(restore, cluster)) {
+  if (isSuperseded(restore, cluster)) {
     return failed(
       observation,
       "Overtaken",
@@ -103,11 +106,12 @@ export function decideRestore(observation: RestoreObservation): RestoreDecision 
   if (available?.reason === "LoginRefused" && needsCurrentLogin(cluster, restore)) {
     return failed(observation, "LoginRefused", `no member was stopped, because ${available.message}`);
   }
-  const isProven = restore.status?.conditions?.some(
+  const isVerified = restore.status?.conditions?.some(
     ({ type, status }) => type === "Verified" && status === "True",
   );
-  if (isProven === true) return cleanUp(observation) ?? { ...still(observation), requeueAfterMs: waitMs };
-  return decideProof(observation);
+  if (isVerified === true)
+    return cleanUp(observation) ?? { ...withoutAction(observation), requeueAfterMs: waitMs };
+  return decideTrialRestore(observation);
 }
 
 /** An object that came back from a backup never runs. It only reports what became of the original. */
@@ -121,7 +125,11 @@ function decideCopy(
       "AlreadyRestored",
       "this object was recreated from a backup; the restore has already run and is not repeated",
     );
-    return still(observation, { phase: "Succeeded", completedAt: secondTime(observation.nowMs) }, done);
+    return withoutAction(
+      observation,
+      { phase: "Succeeded", completedAt: secondTime(observation.nowMs) },
+      done,
+    );
   }
   // The cluster's status has the record of its volumes by the time that it is formed.
   if (observation.cluster?.status?.clusterId === undefined) {
@@ -138,85 +146,94 @@ function decideCopy(
 }
 
 function cleanUp(observation: RestoreObservation): RestoreDecision | undefined {
-  const job = observation.jobs.find((one) => isSpent(one, observation.restore));
+  const job = observation.jobs.find((one) => isDisposable(one, observation.restore));
   if (job === undefined) return undefined;
   return {
-    ...still(observation),
+    ...withoutAction(observation),
     action: { kind: "DeleteJob", name: job.name, uid: job.uid },
     requeueAfterMs: waitMs,
   };
 }
 
 /** Definitions of the first release do not keep a refusal. A cluster that was formed anew has the restore in its token. */
-function unrecordedRefusal({ metadata, spec }: Restore, { status }: Cluster): string | undefined {
-  const isFormedAnew = status?.clusterToken?.endsWith(`-${metadata.uid}`) === true;
-  if (spec.survivor === undefined || isFormedAnew) return undefined;
+function unrecordedRejection({ metadata, spec }: Restore, { status }: Cluster): string | undefined {
+  const isFormedByThisRestore = status?.clusterToken?.endsWith(`-${metadata.uid}`) === true;
+  if (spec.survivor === undefined || isFormedByThisRestore) return undefined;
   return "the selected member may be behind another; the EtcdLikeCluster CRD is too old to record the reason";
 }
 
-function decideProof(observation: RestoreObservation): RestoreDecision {
+function decideTrialRestore(observation: RestoreObservation): RestoreDecision {
   const { restore, jobs } = observation;
   if (restore.spec.survivor !== undefined) return decideSurvivor(observation, restore.spec.survivor);
   const found = findSourceOfRestore(restore, observation);
   if (!found.ok) {
-    const tell = found.isFinal ? failed : pending;
-    return tell(observation, "SnapshotNotUsable", found.message);
+    const report = found.isFinal ? failed : pending;
+    return report(observation, "SnapshotNotUsable", found.message);
   }
   const job = jobs.find(({ name }) => name === restoreJobNameOf(restore.metadata.name));
   if (job !== undefined && job.ownerUid !== restore.metadata.uid) {
     return pending(observation, "NameInUse", "a Job of a previous restore still exists");
   }
   const { obstacle } = observation;
-  if (job === undefined && obstacle?.mayCome === false) {
+  if (job === undefined && obstacle?.mayAppear === false) {
     return pending(observation, obstacle.reason, obstacle.message);
   }
   if (job === undefined) {
     // The next attempt may be refused as well. The status would change at each attempt otherwise.
-    const verifying = verifyingOf(refusalIn(restore.status) ?? obstacle);
-    const decision = still(observation, { phase: "Verifying" }, verifying);
+    const verifying = verifyingOf(rejectionIn(restore.status) ?? obstacle);
+    const decision = withoutAction(observation, { phase: "Verifying" }, verifying);
     const { ok: _, ...source } = found;
     return { ...decision, action: { kind: "CreateJob", ...source }, requeueAfterMs: waitMs };
   }
   if (job.outcome === "Active") {
     const verifying = verifyingOf(obstacle ?? job.problem);
-    return { ...still(observation, { phase: "Verifying" }, verifying), requeueAfterMs: waitMs };
+    return { ...withoutAction(observation, { phase: "Verifying" }, verifying), requeueAfterMs: waitMs };
   }
-  const verdict = job.result?.verification;
+  const verification = job.result?.verification;
   if (job.outcome === "Failed") return failed(observation, "JobFailed", job.result?.error ?? job.message);
-  if (verdict === undefined) {
+  if (verification === undefined) {
     const action = { kind: "DeleteJob", name: job.name, uid: job.uid } as const;
-    return { ...still(observation), action, requeueAfterMs: waitMs };
+    return { ...withoutAction(observation), action, requeueAfterMs: waitMs };
   }
-  if (!verdict.isSound) {
-    const damaged: Verdict = {
+  if (!verification.isSound) {
+    const damaged: ConditionUpdate = {
       type: "Verified",
       status: "False",
       reason: "NotSound",
-      message: verdict.message,
+      message: verification.message,
     };
     return failed(
       observation,
       found.archive === undefined ? "SnapshotDamaged" : "SnapshotNotUsable",
-      verdict.message,
+      verification.message,
       damaged,
     );
   }
-  if (verdict.loginProblem !== undefined) {
+  if (verification.loginProblem !== undefined) {
     const message =
-      `no member was stopped, because the backup would reject the operator's login: ${verdict.loginProblem}. ` +
+      `no member was stopped, because the backup would reject the operator's login: ${verification.loginProblem}. ` +
       "Set spec.auth.enabled of the cluster, so that the restore resets root's password, or name a login " +
       "of the backup in spec.auth.credentialsSecretRef";
     return failed(observation, "LoginRefused", message);
   }
-  const { revision, sha256, position, highestRevision } = verdict;
+  const { revision, sha256, position, highestRevision } = verification;
   if (found.archive !== undefined) {
     if (position === undefined)
       return failed(observation, "JobFailed", "the agent did not report which point it restored");
     const message = `the trial restore from the archive succeeded, at revision ${revision}`;
-    const proven: Verdict = { type: "Verified", status: "True", reason: "Restored", message };
+    const verifiedCondition: ConditionUpdate = {
+      type: "Verified",
+      status: "True",
+      reason: "Restored",
+      message,
+    };
     const point = { source: found.source, position };
     return {
-      ...still(observation, { revision, point, ...(highestRevision && { highestRevision }) }, proven),
+      ...withoutAction(
+        observation,
+        { revision, point, ...(highestRevision && { highestRevision }) },
+        verifiedCondition,
+      ),
       requeueAfterMs: waitMs,
     };
   }
@@ -226,8 +243,16 @@ function decideProof(observation: RestoreObservation): RestoreDecision {
     return failed(observation, "JobFailed", "the agent did not report which snapshot it chose");
   }
   const message = `the trial restore${file === undefined ? "" : ` of ${file.uri}`} succeeded, at revision ${revision}`;
-  const proven: Verdict = { type: "Verified", status: "True", reason: "Restored", message };
-  return { ...still(observation, { revision, ...(chosen && { chosen }) }, proven), requeueAfterMs: waitMs };
+  const verifiedCondition: ConditionUpdate = {
+    type: "Verified",
+    status: "True",
+    reason: "Restored",
+    message,
+  };
+  return {
+    ...withoutAction(observation, { revision, ...(chosen && { chosen }) }, verifiedCondition),
+    requeueAfterMs: waitMs,
+  };
 }
 
 /** Returns the snapshot file that is proven, as far as it is known. */
@@ -240,7 +265,7 @@ export function sourceOfRestore(
   return found.ok ? found : undefined;
 }
 
-function verifyingOf(problem: Problem | undefined): Verdict {
+function verifyingOf(problem: Problem | undefined): ConditionUpdate {
   const { reason, message } = problem ?? {
     reason: "Verifying",
     message: "verifying the snapshot with a trial restore before any member is stopped",
@@ -249,8 +274,8 @@ function verifyingOf(problem: Problem | undefined): Verdict {
 }
 
 /** Returns the status when the Job that was to be made is refused. */
-export function statusOfRefusedProof(observation: RestoreObservation, problem: Problem): RestoreStatus {
-  return still(observation, { phase: "Verifying" }, verifyingOf(problem)).status;
+export function statusOfRejectedTrial(observation: RestoreObservation, problem: Problem): RestoreStatus {
+  return withoutAction(observation, { phase: "Verifying" }, verifyingOf(problem)).status;
 }
 
 /**
@@ -261,32 +286,32 @@ function decideSurvivor(
   observation: RestoreObservation,
   { member }: NonNullable<RestoreSpec["survivor"]>,
 ): RestoreDecision {
-  const { cluster, silentVolumes = [] } = observation;
-  const there = cluster?.status?.members ?? [];
-  const isThere = member === undefined || there.some(({ name }) => name === member);
-  if (!isThere) return failed(observation, "MemberNotFound", `the cluster has no member ${member}`);
+  const { cluster, unreachableVolumes = [] } = observation;
+  const present = cluster?.status?.members ?? [];
+  const exists = member === undefined || present.some(({ name }) => name === member);
+  if (!exists) return failed(observation, "MemberNotFound", `the cluster has no member ${member}`);
   // No trial Job proves the image here, so members that serve have to.
   const updated = conditionOf(cluster, "AllMembersUpdated");
   if (conditionOf(cluster, "Available")?.status === "True" && updated?.status === "False") {
     const message = `waiting for all members to run the current spec, which the new member will use: ${updated.message}`;
     return pending(observation, "ClusterNotReady", message);
   }
-  const { members, awaited } = surveyOf({ ...observation, silentVolumes });
+  const { members, awaited } = logPositionsOf({ ...observation, unreachableVolumes });
   if (awaited.length > 0) {
     const names = awaited.map(({ volume }) => volume.member).join(", ");
     const message = `reading the last Raft log position from the volumes of members that do not respond: ${names}`;
-    const asking = still(
+    const inspecting = withoutAction(
       observation,
       { phase: "Verifying", members },
       complete("False", "Verifying", message),
     );
     const volume = awaited.find(({ hasJob }) => !hasJob)?.volume;
     const action = volume === undefined ? undefined : ({ kind: "InspectVolume", volume } as const);
-    return { ...asking, action, requeueAfterMs: waitMs };
+    return { ...inspecting, action, requeueAfterMs: waitMs };
   }
   const message = "the data of the surviving member will be read after all members have stopped";
-  const accepted: Verdict = { type: "Verified", status: "Unknown", reason: "Survivor", message };
-  return { ...still(observation, { phase: "Verifying", members }, accepted), requeueAfterMs: waitMs };
+  const accepted: ConditionUpdate = { type: "Verified", status: "Unknown", reason: "Survivor", message };
+  return { ...withoutAction(observation, { phase: "Verifying", members }, accepted), requeueAfterMs: waitMs };
 }
 
 function conditionOf(cluster: Cluster | undefined, type: string): Condition | undefined {
@@ -301,12 +326,12 @@ function isOlder(restore: Restore, cluster: Cluster): boolean {
   );
 }
 
-function complete(status: Condition["status"], reason: SnapshotReason, message: string): Verdict {
+function complete(status: Condition["status"], reason: SnapshotReason, message: string): ConditionUpdate {
   return { type: "Complete", status, reason, message };
 }
 
 function pending(observation: RestoreObservation, reason: SnapshotReason, message: string): RestoreDecision {
-  const decision = still(observation, { phase: "Pending" }, complete("False", reason, message));
+  const decision = withoutAction(observation, { phase: "Pending" }, complete("False", reason, message));
   return { ...decision, requeueAfterMs: waitMs };
 }
 
@@ -314,20 +339,25 @@ function failed(
   observation: RestoreObservation,
   reason: SnapshotReason,
   message: string,
-  ...more: readonly Verdict[]
+  ...more: readonly ConditionUpdate[]
 ): RestoreDecision {
   const completedAt = secondTime(observation.nowMs);
-  return still(observation, { phase: "Failed", completedAt }, complete("False", reason, message), ...more);
+  return withoutAction(
+    observation,
+    { phase: "Failed", completedAt },
+    complete("False", reason, message),
+    ...more,
+  );
 }
 
-function still(
+function withoutAction(
   { restore, nowMs }: RestoreObservation,
   change: Partial<RestoreStatus> = {},
-  ...verdicts: readonly Verdict[]
+  ...updates: readonly ConditionUpdate[]
 ): RestoreDecision {
   const before = restore.status ?? {};
   const generation = restore.metadata.generation;
-  const conditions = withConditions(before.conditions, verdicts, { nowMs, generation });
+  const conditions = withConditions(before.conditions, updates, { nowMs, generation });
   return {
     status: { ...before, ...change, ...(conditions.length === 0 ? {} : { conditions }) },
     action: undefined,

@@ -33,7 +33,7 @@ export interface ScheduleDecision {
 
 const activeMax = 64;
 /** Snapshots get too old without any event, so the schedule is looked at again after this time. */
-const lookAgainMs = 600_000;
+const pollIntervalMs = 600_000;
 const afterActionMs = 2_000;
 /** The clocks of operators that take turns differ by less than this. */
 const skewMaxMs = 600_000;
@@ -52,19 +52,19 @@ export function decideSchedule(observation: ScheduleObservation): ScheduleDecisi
   const run = decideRun(observation, cron);
   const action = run.action ?? retentionAction(observation);
   const nextMs = schedule.spec.suspend ? undefined : cron.nextAfter(nowMs);
-  const status = statusOf(observation, run.settledMs, nextMs, run.verdict);
-  const untilNextMs = nextMs === undefined ? lookAgainMs : Math.max(0, nextMs - nowMs);
-  const requeueAfterMs = action === undefined ? Math.min(lookAgainMs, untilNextMs) : afterActionMs;
+  const status = statusOf(observation, run.settledMs, nextMs, run.update);
+  const untilNextMs = nextMs === undefined ? pollIntervalMs : Math.max(0, nextMs - nowMs);
+  const requeueAfterMs = action === undefined ? Math.min(pollIntervalMs, untilNextMs) : afterActionMs;
   return { status, action, requeueAfterMs };
 }
 
-type Verdict = readonly [Condition["status"], SnapshotReason, string];
+type ConditionUpdate = readonly [Condition["status"], SnapshotReason, string];
 
 interface RunDecision {
   readonly action?: ScheduleAction;
   /** The run of this time is done or was left out. */
   readonly settledMs?: number;
-  readonly verdict: Verdict | undefined;
+  readonly update: ConditionUpdate | undefined;
 }
 
 function decideRun(
@@ -77,32 +77,32 @@ function decideRun(
   const isAhead = last !== undefined && Date.parse(last) - nowMs > skewMaxMs;
   const sinceMs = Date.parse((isAhead ? undefined : last) ?? metadata.creationTimestamp ?? secondTime(nowMs));
   const dueMs = cron.lastAt(nowMs);
-  const usual: Verdict = spec.suspend
+  const usual: ConditionUpdate = spec.suspend
     ? ["False", "Suspended", "spec.suspend is set"]
     : ["True", "Scheduled", ""];
-  if (dueMs === undefined || dueMs <= sinceMs) return { verdict: usual };
-  if (spec.suspend) return { settledMs: dueMs, verdict: usual };
+  if (dueMs === undefined || dueMs <= sinceMs) return { update: usual };
+  if (spec.suspend) return { settledMs: dueMs, update: usual };
   const name = snapshotNameOf(schedule, dueMs);
-  if (snapshots.some((one) => one.metadata.name === name)) return { settledMs: dueMs, verdict: usual };
-  const leftOut = (reason: SnapshotReason, why: string): RunDecision => ({
+  if (snapshots.some((one) => one.metadata.name === name)) return { settledMs: dueMs, update: usual };
+  const skip = (reason: SnapshotReason, why: string): RunDecision => ({
     settledMs: dueMs,
-    verdict: ["True", reason, `the snapshot due at ${secondTime(dueMs)} was skipped: ${why}`],
+    update: ["True", reason, `the snapshot due at ${secondTime(dueMs)} was skipped: ${why}`],
   });
   const lateSeconds = Math.floor((nowMs - dueMs) / 1000);
   if (spec.startingDeadlineSeconds !== undefined && lateSeconds > spec.startingDeadlineSeconds) {
-    return leftOut("TooLate", `it was ${lateSeconds} s late`);
+    return skip("TooLate", `it was ${lateSeconds} s late`);
   }
-  if (otherNames.includes(name)) return leftOut("NameInUse", `another EtcdLikeSnapshot has the name ${name}`);
+  if (otherNames.includes(name)) return skip("NameInUse", `another EtcdLikeSnapshot has the name ${name}`);
   const [active] = snapshots.filter(isActive);
   if (active !== undefined && spec.concurrencyPolicy === "Forbid") {
-    return leftOut("StillActive", `${active.metadata.name} was still being taken`);
+    return skip("StillActive", `${active.metadata.name} was still being taken`);
   }
   if (active !== undefined && spec.concurrencyPolicy === "Replace") {
     const { name: activeName, uid } = active.metadata;
     const why = "the schedule replaces it with a newer snapshot";
-    return { action: { kind: "DeleteSnapshot", name: activeName, uid, why }, verdict: usual };
+    return { action: { kind: "DeleteSnapshot", name: activeName, uid, why }, update: usual };
   }
-  return { action: { kind: "CreateSnapshot", name }, verdict: usual };
+  return { action: { kind: "CreateSnapshot", name }, update: usual };
 }
 
 function snapshotNameOf({ metadata }: Schedule, timeMs: number): string {
@@ -126,7 +126,7 @@ function statusOf(
   { schedule, snapshots, nowMs }: ScheduleObservation,
   settledMs: number | undefined,
   nextMs: number | undefined,
-  verdict: Verdict | undefined,
+  update: ConditionUpdate | undefined,
 ): ScheduleStatus {
   const before = schedule.status ?? {};
   const last = settledMs === undefined ? before.lastScheduleTime : secondTime(settledMs);
@@ -142,21 +142,21 @@ function statusOf(
     .at(0);
   const generation = schedule.metadata.generation;
   // The report about a run that was left out stays until the next run.
-  const isNews =
-    verdict !== undefined && !(verdict[1] === "Scheduled" && settledMs === undefined && wasLeftOut(before));
-  const [status, reason, message] = verdict ?? ["True", "Scheduled", ""];
-  const verdicts = isNews ? [{ type: "Scheduled", status, reason, message }] : [];
+  const isUnreported =
+    update !== undefined && !(update[1] === "Scheduled" && settledMs === undefined && wasSkipped(before));
+  const [status, reason, message] = update ?? ["True", "Scheduled", ""];
+  const updates = isUnreported ? [{ type: "Scheduled", status, reason, message }] : [];
   return {
     observedGeneration: generation ?? 0,
     ...(last === undefined ? {} : { lastScheduleTime: last }),
     ...(lastSuccess === undefined ? {} : { lastSuccessfulTime: lastSuccess }),
     ...(nextMs === undefined ? {} : { nextScheduleTime: secondTime(nextMs) }),
     ...(active.length === 0 ? {} : { active: active.toSorted().slice(-activeMax) }),
-    conditions: withConditions(before.conditions, verdicts, { nowMs, generation }),
+    conditions: withConditions(before.conditions, updates, { nowMs, generation }),
   };
 }
 
-function wasLeftOut({ conditions }: ScheduleStatus): boolean {
+function wasSkipped({ conditions }: ScheduleStatus): boolean {
   const reason = conditions?.find(({ type }) => type === "Scheduled")?.reason;
   return reason === "TooLate" || reason === "StillActive" || reason === "NameInUse";
 }

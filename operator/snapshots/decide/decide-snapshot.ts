@@ -10,7 +10,7 @@ import type { Cluster } from "../../model/objects.ts";
 import { statusOfOriginal } from "../../model/origin.ts";
 import {
   type AgentResult,
-  isSpent,
+  isDisposable,
   type JobFact,
   type Problem,
   type Snapshot,
@@ -18,7 +18,7 @@ import {
 } from "../../model/snapshot-objects.ts";
 import { jobNameOf, verifyRequestOf } from "../../render/agent-job.ts";
 import { uriOf } from "../../render/artifact.ts";
-import { refusalIn, withConditions } from "./conditions.ts";
+import { rejectionIn, withConditions } from "./conditions.ts";
 
 export interface SnapshotObservation {
   readonly nowMs: number;
@@ -32,7 +32,7 @@ export interface SnapshotObservation {
 
 export interface Obstacle extends Problem {
   /** True when somebody may still create what is missing. The Job's Pod waits for it then. */
-  readonly mayCome: boolean;
+  readonly mayAppear: boolean;
 }
 
 export type SnapshotAction =
@@ -58,13 +58,15 @@ export function decideSnapshot(observation: SnapshotObservation): SnapshotDecisi
   if (original !== undefined) return decideCopy(observation, original);
   if (phase === "Succeeded" || phase === "Failed") {
     // The results of these Jobs are in the status by now.
-    const answered = [
+    const handled = [
       jobNameOf(snapshot, "Take"),
-      ...(isAskedToVerify(snapshot) ? [] : [jobNameOf(snapshot, "Verify")]),
+      ...(needsVerification(snapshot) ? [] : [jobNameOf(snapshot, "Verify")]),
     ];
-    const spent = observation.jobs.find((job) => isSpent(job, snapshot) && answered.includes(job.name));
-    if (spent === undefined) return decideVerification(observation);
-    return decision(observation, {}, { kind: "DeleteJob", name: spent.name, uid: spent.uid });
+    const disposable = observation.jobs.find(
+      (job) => isDisposable(job, snapshot) && handled.includes(job.name),
+    );
+    if (disposable === undefined) return decideVerification(observation);
+    return decision(observation, {}, { kind: "DeleteJob", name: disposable.name, uid: disposable.uid });
   }
   // The finalizer is set before anything is stored, so that the stored file will be removed with the object.
   if (needsFinalizer(snapshot)) return decision(observation, {}, { kind: "AddFinalizer" });
@@ -88,7 +90,7 @@ function needsFinalizer(snapshot: Snapshot): boolean {
 }
 
 /** Git creates a cluster and its snapshots within this time of each other. */
-const togetherMs = 5 * 60_000;
+const gitSyncWindowMs = 5 * 60_000;
 
 /**
  * A snapshot that was created together with its cluster may have come back from Git, without any trace of its past. Returns
@@ -97,7 +99,7 @@ const togetherMs = 5 * 60_000;
 export function reuseBeforeOf({ snapshot: { metadata }, cluster }: SnapshotObservation): string | undefined {
   const clusterCreatedAt = cluster?.metadata.creationTimestamp ?? "";
   const laterMs = Date.parse(metadata.creationTimestamp ?? "") - Date.parse(clusterCreatedAt);
-  return laterMs < togetherMs && metadata.labels?.[labels.schedule] === undefined
+  return laterMs < gitSyncWindowMs && metadata.labels?.[labels.schedule] === undefined
     ? clusterCreatedAt
     : undefined;
 }
@@ -119,14 +121,14 @@ function decideTaking(observation: SnapshotObservation): SnapshotDecision {
     if (endpoints.length === 0)
       return pending(observation, "ClusterNotReady", "no member of the cluster is healthy");
     const { obstacle } = observation;
-    if (obstacle?.mayCome === false) return pending(observation, obstacle.reason, obstacle.message);
+    if (obstacle?.mayAppear === false) return pending(observation, obstacle.reason, obstacle.message);
     const startedAt = snapshot.status?.startedAt ?? secondTime(nowMs);
     return decision(
       observation,
       { phase: "Running", startedAt },
       { kind: "CreateJob", task: "Take", endpoints },
       // The next attempt may be refused as well. The status would change at each attempt otherwise.
-      runningOf(refusalIn(snapshot.status) ?? obstacle),
+      runningOf(rejectionIn(snapshot.status) ?? obstacle),
     );
   }
   if (job.outcome === "Active") {
@@ -149,20 +151,20 @@ function decideTaking(observation: SnapshotObservation): SnapshotDecision {
 }
 
 /** The status when the Job that was to be made is refused. */
-export function statusOfRefusal(
+export function statusOfRejectedJob(
   observation: SnapshotObservation,
   task: Task,
   { reason, message }: Problem,
 ): SnapshotStatus {
-  const verdicts = {
+  const updates = {
     Take: complete("False", reason, message),
     Verify: verified("Unknown", reason, message),
-    Delete: keptOf(observation, message),
+    Delete: deletionFailedOf(observation, message),
   };
-  return decision(observation, {}, undefined, verdicts[task]).status;
+  return decision(observation, {}, undefined, updates[task]).status;
 }
 
-function runningOf(obstacle: Problem | undefined): Verdict {
+function runningOf(obstacle: Problem | undefined): ConditionUpdate {
   const { reason, message } = obstacle ?? { reason: "Running", message: "the snapshot is being taken" };
   return complete("False", reason, message);
 }
@@ -170,11 +172,11 @@ function runningOf(obstacle: Problem | undefined): Verdict {
 function takenStatus({ snapshot, nowMs }: SnapshotObservation, result: AgentResult): Partial<SnapshotStatus> {
   const { artifact, clusterId, endpoint, verification, reused } = result;
   const uri = reused === undefined ? uriOf(snapshot) : uriOf(snapshot).replace(/[^/]+$/, () => reused.name);
-  const verdict = verification?.isSound === true ? verification : undefined;
+  const verifiedContent = verification?.isSound === true ? verification : undefined;
   const member = endpoint === undefined ? undefined : /^https?:\/\/([^.:/]+)/.exec(endpoint)?.[1];
   const request = verifyRequestOf(snapshot);
   return {
-    phase: verdict === undefined ? "Failed" : "Succeeded",
+    phase: verifiedContent === undefined ? "Failed" : "Succeeded",
     ...(artifact === undefined ? {} : { artifact: { uri, ...artifact } }),
     ...(reused === undefined ? {} : { startedAt: secondTime(Date.parse(reused.takenAt) || nowMs) }),
     ...(clusterId === undefined ? {} : { clusterId }),
@@ -193,7 +195,7 @@ function contentOf(verification: AgentResult["verification"]): Partial<SnapshotS
   return { revision, hash, totalKeys, storageVersion };
 }
 
-function takenConditions({ verification, reused, warning }: AgentResult): readonly Verdict[] {
+function takenConditions({ verification, reused, warning }: AgentResult): readonly ConditionUpdate[] {
   const stored =
     reused === undefined
       ? "the snapshot is stored"
@@ -205,7 +207,7 @@ function takenConditions({ verification, reused, warning }: AgentResult): readon
   ];
 }
 
-function verifiedOf(verification: AgentResult["verification"]): Verdict {
+function verifiedOf(verification: AgentResult["verification"]): ConditionUpdate {
   if (verification === undefined)
     return verified("Unknown", "NotVerified", "the agent did not verify the snapshot");
   if (verification.isSound) {
@@ -220,7 +222,7 @@ function reasonOf(text: string): SnapshotReason {
 }
 
 /** A file that has no time of verification is that of an object that came back. */
-function isAskedToVerify(snapshot: Snapshot): boolean {
+function needsVerification(snapshot: Snapshot): boolean {
   const { verifyRequest, verifiedAt, artifact } = snapshot.status ?? {};
   const request = verifyRequestOf(snapshot);
   return (
@@ -233,12 +235,12 @@ function isAskedToVerify(snapshot: Snapshot): boolean {
 function decideVerification(observation: SnapshotObservation): SnapshotDecision {
   const { snapshot, nowMs } = observation;
   const request = verifyRequestOf(snapshot);
-  if (!isAskedToVerify(snapshot) || snapshot.status?.artifact === undefined) {
+  if (!needsVerification(snapshot) || snapshot.status?.artifact === undefined) {
     return decision(observation, {}, undefined);
   }
   const job = jobOf(observation, "Verify");
   if (job === "Foreign") return { ...decision(observation, {}, undefined), requeueAfterMs: waitMs };
-  if (job === undefined && observation.obstacle?.mayCome === false) {
+  if (job === undefined && observation.obstacle?.mayAppear === false) {
     const { reason, message } = observation.obstacle;
     const waiting = decision(observation, {}, undefined, verified("Unknown", reason, message));
     return { ...waiting, requeueAfterMs: waitMs };
@@ -248,23 +250,23 @@ function decideVerification(observation: SnapshotObservation): SnapshotDecision 
   }
   if (job.outcome === "Active") {
     const { problem, isRunning } = job;
-    const told = problem === undefined ? [] : [verified("Unknown", problem.reason, problem.message)];
-    const running = decision(observation, {}, undefined, ...told);
+    const reported = problem === undefined ? [] : [verified("Unknown", problem.reason, problem.message)];
+    const running = decision(observation, {}, undefined, ...reported);
     return problem === undefined && isRunning ? running : { ...running, requeueAfterMs: waitMs };
   }
-  const answered = {
+  const handled = {
     ...(request === undefined ? {} : { verifyRequest: request }),
     verifiedAt: secondTime(nowMs),
   };
   if (job.outcome === "Failed") {
     const message = job.result?.error ?? job.message;
-    return decision(observation, answered, undefined, verified("Unknown", "JobFailed", message));
+    return decision(observation, handled, undefined, verified("Unknown", "JobFailed", message));
   }
   const { verification } = job.result ?? {};
   if (verification === undefined) {
     return decision(observation, {}, { kind: "DeleteJob", name: job.name, uid: job.uid });
   }
-  const status = { ...answered, ...contentOf(verification) };
+  const status = { ...handled, ...contentOf(verification) };
   return decision(observation, status, undefined, verifiedOf(verification));
 }
 
@@ -290,14 +292,14 @@ function decideDeletion(observation: SnapshotObservation): SnapshotDecision {
     return decision(observation, {}, { kind: "CreateJob", task: "Delete", endpoints: [] });
   if (job.outcome === "Complete") return decision(observation, {}, { kind: "RemoveFinalizer" });
   if (job.outcome === "Active" || job.isTerminating) {
-    const told = job.problem === undefined ? [] : [keptOf(observation, job.problem.message)];
-    return { ...decision(observation, {}, undefined, ...told), requeueAfterMs: waitMs };
+    const reported = job.problem === undefined ? [] : [deletionFailedOf(observation, job.problem.message)];
+    return { ...decision(observation, {}, undefined, ...reported), requeueAfterMs: waitMs };
   }
-  const kept = keptOf(observation, job.result?.error ?? job.message);
+  const kept = deletionFailedOf(observation, job.result?.error ?? job.message);
   return decision(observation, {}, { kind: "DeleteJob", name: job.name, uid: job.uid }, kept);
 }
 
-function keptOf({ snapshot }: SnapshotObservation, why: string): Verdict {
+function deletionFailedOf({ snapshot }: SnapshotObservation, why: string): ConditionUpdate {
   const message = `the snapshot file could not be deleted: ${why}`;
   return complete(snapshot.status?.artifact === undefined ? "False" : "True", "DeletionFailed", message);
 }
@@ -322,13 +324,13 @@ function endpointsOf(cluster: Cluster): readonly string[] {
     .map(({ name }) => clientUrlOf(cluster, name, plaintextMembers.includes(name) ? "http" : undefined));
 }
 
-type Verdict = Pick<Condition, "type" | "status" | "message"> & { readonly reason: SnapshotReason };
+type ConditionUpdate = Pick<Condition, "type" | "status" | "message"> & { readonly reason: SnapshotReason };
 
-function complete(status: Condition["status"], reason: SnapshotReason, message: string): Verdict {
+function complete(status: Condition["status"], reason: SnapshotReason, message: string): ConditionUpdate {
   return { type: "Complete", status, reason, message };
 }
 
-function verified(status: Condition["status"], reason: SnapshotReason, message: string): Verdict {
+function verified(status: Condition["status"], reason: SnapshotReason, message: string): ConditionUpdate {
   return { type: "Verified", status, reason, message };
 }
 
@@ -346,10 +348,10 @@ function decision(
   { snapshot, nowMs }: SnapshotObservation,
   change: Partial<SnapshotStatus>,
   action: SnapshotAction | undefined,
-  ...verdicts: readonly Verdict[]
+  ...updates: readonly ConditionUpdate[]
 ): SnapshotDecision {
   const before = snapshot.status ?? {};
-  const conditions = withConditions(before.conditions, verdicts, {
+  const conditions = withConditions(before.conditions, updates, {
     nowMs,
     generation: snapshot.metadata.generation,
   });

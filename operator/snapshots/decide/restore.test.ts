@@ -18,7 +18,7 @@ import { inspectJobNameOf } from "../../render/inspect-job.ts";
 import { podOf, templateHashOf } from "../../render/pod.ts";
 import { originOfRestore } from "../../render/restore-source.ts";
 import { decideRestore, type RestoreDecision } from "./decide-restore.ts";
-import type { SilentVolume } from "./survey.ts";
+import type { UnreachableVolume } from "./log-positions.ts";
 
 const sha256 = "a".repeat(64);
 const source = { pvc: { claimName: "backups", path: "a.db" } };
@@ -52,7 +52,7 @@ interface Given {
   readonly withoutCluster?: boolean;
   readonly snapshots?: readonly Snapshot[];
   readonly jobs?: readonly Partial<JobFact>[];
-  readonly silentVolumes?: readonly SilentVolume[];
+  readonly unreachableVolumes?: readonly UnreachableVolume[];
 }
 
 function restoreOf({ spec = { source }, status, createdAt = later }: Given): Restore {
@@ -79,16 +79,16 @@ function decided(given: Given): RestoreDecision {
     cluster: given.withoutCluster === true ? undefined : born,
     snapshots: given.snapshots ?? [],
     jobs: (given.jobs ?? []).map((one) => ({ ...job, ...one })),
-    silentVolumes: given.silentVolumes ?? [],
+    unreachableVolumes: given.unreachableVolumes ?? [],
   });
 }
 
-function told({ status }: RestoreDecision, type = "Complete"): string | undefined {
+function conditionOf({ status }: RestoreDecision, type = "Complete"): string | undefined {
   const found = status.conditions?.find((one) => one.type === type);
   return found && `${found.status} ${found.reason}`;
 }
 
-const proof: AgentResult = {
+const trialResult: AgentResult = {
   verification: { isSound: true, revision: 7, hash: 9, totalKeys: 1, storageVersion: "3.6.0" },
 };
 
@@ -96,10 +96,16 @@ test("the snapshot is proven by a Job before the cluster is touched", () => {
   const first = decided({});
   assert.deepEqual(first.action, { kind: "CreateJob", source });
   assert.equal(first.status.phase, "Verifying");
-  const proven = decided({ status: first.status, jobs: [{ result: proof }] });
-  assert.deepEqual([told(proven, "Verified"), proven.status.revision], ["True Restored", 7]);
-  assert.equal(decided({ status: proven.status, jobs: [{ result: proof }] }).action?.kind, "DeleteJob");
-  assert.equal(decided({ status: proven.status }).action, undefined);
+  const verifiedRestore = decided({ status: first.status, jobs: [{ result: trialResult }] });
+  assert.deepEqual(
+    [conditionOf(verifiedRestore, "Verified"), verifiedRestore.status.revision],
+    ["True Restored", 7],
+  );
+  assert.equal(
+    decided({ status: verifiedRestore.status, jobs: [{ result: trialResult }] }).action?.kind,
+    "DeleteJob",
+  );
+  assert.equal(decided({ status: verifiedRestore.status }).action, undefined);
   const other = decided({ spec: { snapshotRef: { name: "s" } }, snapshots: [sound] });
   assert.deepEqual(other.action, {
     kind: "CreateJob",
@@ -111,21 +117,21 @@ test("what cannot be restored ends it, and the cluster never hears of it", () =>
   const verification = { isSound: false, reason: "DigestDiffers", message: "other bytes" } as const;
   const changed = decided({ jobs: [{ result: { verification } }] });
   assert.deepEqual(
-    [changed.status.phase, told(changed), told(changed, "Verified")],
+    [changed.status.phase, conditionOf(changed), conditionOf(changed, "Verified")],
     [...["Failed", "False SnapshotDamaged", "False NotSound"]],
   );
   const failed = decided({ jobs: [{ outcome: "Failed", result: { error: "denied" } }] });
-  assert.deepEqual([failed.status.phase, told(failed)], ["Failed", "False JobFailed"]);
+  assert.deepEqual([failed.status.phase, conditionOf(failed)], ["Failed", "False JobFailed"]);
   const known = decided({ spec: { snapshotRef: { name: "s" } }, snapshots: [damaged] });
-  assert.deepEqual([known.status.phase, told(known)], ["Failed", "False SnapshotNotUsable"]);
+  assert.deepEqual([known.status.phase, conditionOf(known)], ["Failed", "False SnapshotNotUsable"]);
   const missing = decided({ spec: { snapshotRef: { name: "s" } } });
-  assert.deepEqual([missing.status.phase, told(missing)], ["Pending", "False SnapshotNotUsable"]);
+  assert.deepEqual([missing.status.phase, conditionOf(missing)], ["Pending", "False SnapshotNotUsable"]);
 });
 
 test("a cluster made after the restore is not what it was meant for", () => {
   const old = decided({ createdAt: "2026-01-01T10:00:00Z" });
-  assert.deepEqual([old.status.phase, told(old)], ["Failed", "False ClusterIsNewer"]);
-  assert.equal(told(decided({ withoutCluster: true })), "False ClusterNotFound");
+  assert.deepEqual([old.status.phase, conditionOf(old)], ["Failed", "False ClusterIsNewer"]);
+  assert.equal(conditionOf(decided({ withoutCluster: true })), "False ClusterNotFound");
 });
 
 test("the latest snapshot is chosen once, by the trial restore, and that file is restored", () => {
@@ -161,9 +167,9 @@ test("a restore that comes back never runs, and says what became of the original
   const outcomeOf = (restore: Restore, situation: Situation) => {
     const { cluster } = observationOf(situation);
     const decision = decideRestore({ nowMs: 0, restore, cluster, snapshots: [], jobs: [] });
-    const proven = { ...restore, status: { conditions: [verified("True")] } };
-    const { step } = decide(observationOf({ ...situation, restores: [proven] }));
-    return [told(decision), step.kind === "Begin" && step.operation.type === "Restore"];
+    const verifiedRestore = { ...restore, status: { conditions: [verified("True")] } };
+    const { step } = decide(observationOf({ ...situation, restores: [verifiedRestore] }));
+    return [conditionOf(decision), step.kind === "Begin" && step.operation.type === "Restore"];
   };
   assert.deepEqual(outcomeOf(copy, done), ["True AlreadyRestored", false]);
   assert.deepEqual(outcomeOf(copy, {}), ["False CameBack", false]);
@@ -188,21 +194,21 @@ test("it tells what is done to the cluster, and its end", () => {
   assert.deepEqual([after.status.phase, after.status.completedAt], ["Succeeded", later]);
   // An old definition of clusters drops the reason of a refusal.
   const spec = { survivor: { member: "c-1" } };
-  const refused = decided({ spec, cluster: { status: { lastRestore } } });
-  assert.deepEqual([refused.status.phase, told(refused)], ["Failed", "False SurvivorRefused"]);
+  const rejected = decided({ spec, cluster: { status: { lastRestore } } });
+  assert.deepEqual([rejected.status.phase, conditionOf(rejected)], ["Failed", "False SurvivorRefused"]);
   const clusterToken = "default-c-uid-uid-r";
   const done = decided({ spec, cluster: { status: { lastRestore, clusterToken } } });
   assert.equal(done.status.phase, "Succeeded");
 });
 
-const proven = { phase: "Verifying", conditions: [verified("True")] } as const;
+const verifiedRestore = { phase: "Verifying", conditions: [verified("True")] } as const;
 
 test("the cluster begins the oldest proven restore, whatever else is in flight, and none twice", () => {
   const begun = (situation: Situation) => {
     const { step } = decide(observationOf(situation));
     return step.kind === "Begin" ? [step.operation.type, step.operation.runUid] : [step.kind];
   };
-  const restores = [restoreOf({ status: proven })];
+  const restores = [restoreOf({ status: verifiedRestore })];
   assert.deepEqual(begun({ restores }), ["Restore", "uid-r"]);
   assert.deepEqual(begun({ restores, hasQuorum: false }), ["Restore", "uid-r"]);
   const operation: Operation = {
@@ -210,28 +216,28 @@ test("the cluster begins the oldest proven restore, whatever else is in flight, 
   };
   assert.deepEqual(begun({ restores, status: { operation } }), ["Restore", "uid-r"]);
   const lastRestore = { name: "back", uid: "uid-r", completedAt: later };
-  assert.deepEqual(begun({ restores, status: { lastRestore } }), ["Rest"]);
-  assert.deepEqual(begun({ restores: [restoreOf({ status: { phase: "Verifying" } })] }), ["Rest"]);
+  assert.deepEqual(begun({ restores, status: { lastRestore } }), ["Idle"]);
+  assert.deepEqual(begun({ restores: [restoreOf({ status: { phase: "Verifying" } })] }), ["Idle"]);
   assert.deepEqual(begun({ restores, spec: { paused: true } }), ["Wait"]);
   const waiting = {
     ...restoreOf({}),
     metadata: { ...restoreOf({}).metadata, uid: "uid-0", creationTimestamp: made },
   };
-  assert.deepEqual(begun({ restores: [...restores, waiting] }), ["Rest"], "the older one comes first");
+  assert.deepEqual(begun({ restores: [...restores, waiting] }), ["Idle"], "the older one comes first");
   const { status } = decided({ spec: { snapshotRef: { name: "typo" } } });
   const wrong = { ...waiting, status };
   assert.deepEqual(begun({ restores: [...restores, wrong] }), ["Restore", "uid-r"], "it may never come");
 });
 
 test("a restore that a newer one has overtaken ends, and the cluster does not begin it", () => {
-  const restores = [restoreOf({ status: proven })];
+  const restores = [restoreOf({ status: verifiedRestore })];
   const ended = (lastRestore: NonNullable<ClusterStatus["lastRestore"]>) => {
     const situation = { status: { lastRestore } };
     const { step } = decide(observationOf({ ...situation, restores }));
-    const decision = decided({ status: proven, cluster: situation });
+    const decision = decided({ status: verifiedRestore, cluster: situation });
     const hasEnded = decision.status.phase === "Failed";
-    assert.equal(hasEnded, step.kind === "Rest");
-    return hasEnded && told(decision);
+    assert.equal(hasEnded, step.kind === "Idle");
+    return hasEnded && conditionOf(decision);
   };
   const newer = { name: "newer", uid: "uid-n", completedAt: "2026-01-01T11:50:00Z" };
   assert.equal(ended({ ...newer, createdAt: "2026-01-01T11:40:00Z" }), "False Overtaken");
@@ -244,10 +250,10 @@ test("a restore that a newer one has overtaken ends, and the cluster does not be
 
 test("a refused restore overtakes none, even if an old definition dropped the refusal", () => {
   const other = restoreOf({ spec: { survivor: { member: "c-1" } }, status: { phase: "Failed" } });
-  const refused = { ...other, metadata: { ...other.metadata, name: "refused", uid: "uid-n" } };
+  const rejected = { ...other, metadata: { ...other.metadata, name: "refused", uid: "uid-n" } };
   const lastRestore = { name: "refused", uid: "uid-n", completedAt: later };
   const last = (clusterToken: string) =>
-    decide(observationOf({ restores: [refused], status: { lastRestore, clusterToken } })).status.lastRestore;
+    decide(observationOf({ restores: [rejected], status: { lastRestore, clusterToken } })).status.lastRestore;
   assert.deepEqual(last("default-c-uid"), lastRestore);
   assert.deepEqual(last("default-c-uid-uid-n"), { ...lastRestore, createdAt: later });
 });
@@ -255,9 +261,9 @@ test("a refused restore overtakes none, even if an old definition dropped the re
 test("a member that is left is accepted if it is one, and its volume named before anything stops", () => {
   const spec = { survivor: { member: "c-1" } };
   const accepted = decided({ spec });
-  assert.deepEqual([accepted.action, told(accepted, "Verified")], [undefined, "Unknown Survivor"]);
+  assert.deepEqual([accepted.action, conditionOf(accepted, "Verified")], [undefined, "Unknown Survivor"]);
   const unknown = decided({ spec: { survivor: { member: "c-9" } } });
-  assert.deepEqual([unknown.status.phase, told(unknown)], ["Failed", "False MemberNotFound"]);
+  assert.deepEqual([unknown.status.phase, conditionOf(unknown)], ["Failed", "False MemberNotFound"]);
   const restores = [restoreOf({ spec, status: accepted.status })];
   const { step } = decide(observationOf({ restores, hasQuorum: false }));
   assert.ok(step.kind === "Begin" && step.operation.type === "Restore");
@@ -271,8 +277,8 @@ test("a member that is left is accepted if it is one, and its volume named befor
     survivor: { volumeName: "data-c-1" },
     bumpRevision: 1_000,
   });
-  const refused = next(["c-1"]);
-  assert.ok(refused.kind === "Wait" && refused.reason === "RestoreRefused");
+  const rejected = next(["c-1"]);
+  assert.ok(rejected.kind === "Wait" && rejected.reason === "RestoreRefused");
 });
 
 test("volumes of members that do not answer are asked before the cluster may choose", () => {
@@ -281,27 +287,30 @@ test("volumes of members that do not answer are asked before the cluster may cho
   });
   const members = [member("c-0", { raftIndex: 7, lastLogTerm: 2, lastLogIndex: 9 }), member("c-1", {})];
   const volume = { member: "c-1", volumeName: "data-c-1" };
-  const silent = {
+  const unreachable = {
     ...{ spec: { survivor: {} }, createdAt: "2026-01-01T11:59:00Z" },
-    ...{ cluster: { status: { members } }, silentVolumes: [volume] },
+    ...{ cluster: { status: { members } }, unreachableVolumes: [volume] },
   };
-  const first = decided(silent);
+  const first = decided(unreachable);
   assert.deepEqual(first.action, { kind: "InspectVolume", volume });
-  assert.deepEqual([told(first), told(first, "Verified")], ["False Verifying", undefined]);
+  assert.deepEqual([conditionOf(first), conditionOf(first, "Verified")], ["False Verifying", undefined]);
   const name = inspectJobNameOf("back", "c-1");
-  const running = decided({ ...silent, status: first.status, jobs: [{ name, outcome: "Active" }] });
-  assert.deepEqual([running.action, told(running, "Verified")], [undefined, undefined]);
+  const running = decided({ ...unreachable, status: first.status, jobs: [{ name, outcome: "Active" }] });
+  assert.deepEqual([running.action, conditionOf(running, "Verified")], [undefined, undefined]);
   const log = { lastTerm: 2, lastIndex: 12, commit: 5 };
-  const ended = decided({ ...silent, status: first.status, jobs: [{ name, result: { log } }] });
-  assert.deepEqual([ended.action, told(ended, "Verified")], [undefined, "Unknown Survivor"]);
+  const ended = decided({ ...unreachable, status: first.status, jobs: [{ name, result: { log } }] });
+  assert.deepEqual([ended.action, conditionOf(ended, "Verified")], [undefined, "Unknown Survivor"]);
   assert.deepEqual(ended.status.members, [
     { name: "c-0", raftIndex: 7, lastLogTerm: 2, lastLogIndex: 9 },
     { name: "c-1", raftIndex: 5, lastLogTerm: 2, lastLogIndex: 12, seenAt: "2026-01-01T12:00:00Z" },
   ]);
-  const damaged = decided({ ...silent, jobs: [{ name, outcome: "Active", result: { log } }] });
-  assert.deepEqual([told(damaged, "Verified"), damaged.status.members?.length], ["Unknown Survivor", 2]);
-  const lost = decided({ ...silent, jobs: [{ name, outcome: "Failed" }] });
-  assert.deepEqual([told(lost, "Verified"), lost.status.members?.length], ["Unknown Survivor", 1]);
+  const damaged = decided({ ...unreachable, jobs: [{ name, outcome: "Active", result: { log } }] });
+  assert.deepEqual(
+    [conditionOf(damaged, "Verified"), damaged.status.members?.length],
+    ["Unknown Survivor", 2],
+  );
+  const lost = decided({ ...unreachable, jobs: [{ name, outcome: "Failed" }] });
+  assert.deepEqual([conditionOf(lost, "Verified"), lost.status.members?.length], ["Unknown Survivor", 1]);
 });
 
 test("a new cluster waits for its snapshot, and says what is wrong with it", () => {
@@ -341,7 +350,7 @@ test("only the Pod that forms the cluster restores, and no update follows from i
 test("a restore to a time is proven in the archive, and exactly the proven entry is restored", () => {
   const toTime = "2026-01-01T11:15:00Z";
   const cluster = { spec: { version: "0.2.0" } };
-  assert.equal(told(decided({ spec: { toTime }, cluster })), "False SnapshotNotUsable");
+  assert.equal(conditionOf(decided({ spec: { toTime }, cluster })), "False SnapshotNotUsable");
   const identitySecretRef = { name: "age" };
   const spec = { archive: { pvc: { claimName: "backups" }, cluster: "old/db" }, toTime, identitySecretRef };
   const folder = { pvc: { claimName: "backups", path: "old.db.archive" } };
@@ -351,8 +360,8 @@ test("a restore to a time is proven in the archive, and exactly the proven entry
     archive: { toTime },
     identitySecretRef,
   });
-  assert.equal(told(decided({ spec, cluster, jobs: [{ result: proof }] })), "False JobFailed");
-  const verification = { ...proof.verification, position: "2:90", highestRevision: 800 };
+  assert.equal(conditionOf(decided({ spec, cluster, jobs: [{ result: trialResult }] })), "False JobFailed");
+  const verification = { ...trialResult.verification, position: "2:90", highestRevision: 800 };
   const result = agentResultOf(JSON.stringify({ verification }));
   const { status } = decided({ spec, cluster, jobs: [{ result }] });
   assert.equal(status.highestRevision, 800);
@@ -391,7 +400,7 @@ test("a restore fails while members reject the login, unless it resets root's pa
     const cluster = clusterWith({ version, auth: { enabled } }, ["Available", "False", "LoginRefused"]);
     const decision = decided({ spec: sources[from], cluster });
     assert.deepEqual(
-      [decision.status.phase === "Failed", told(decision) === "False LoginRefused"],
+      [decision.status.phase === "Failed", conditionOf(decision) === "False LoginRefused"],
       [isRejected, isRejected],
       `${version} ${enabled} ${from}`,
     );
@@ -399,9 +408,12 @@ test("a restore fails while members reject the login, unless it resets root's pa
 });
 
 test("a restore fails when its backup rejects the operator's login", () => {
-  const verification = { ...proof.verification, loginProblem: "the password of root differs" };
+  const verification = { ...trialResult.verification, loginProblem: "the password of root differs" };
   const decision = decided({ jobs: [{ result: agentResultOf(JSON.stringify({ verification })) }] });
-  assert.deepEqual([told(decision), told(decision, "Verified")], ["False LoginRefused", undefined]);
+  assert.deepEqual(
+    [conditionOf(decision), conditionOf(decision, "Verified")],
+    ["False LoginRefused", undefined],
+  );
   assert.match(decision.status.conditions?.[0]?.message ?? "", /the password of root differs/);
 });
 
@@ -412,9 +424,12 @@ test("a restore from a survivor waits until a serving cluster runs the current s
     spec,
     cluster: clusterWith({}, ["Available", "True", "QuorumHealthy"], outdated),
   });
-  assert.deepEqual([told(serving), told(serving, "Verified")], ["False ClusterNotReady", undefined]);
+  assert.deepEqual(
+    [conditionOf(serving), conditionOf(serving, "Verified")],
+    ["False ClusterNotReady", undefined],
+  );
   const down = decided({ spec, cluster: clusterWith({}, ["Available", "False", "QuorumLost"], outdated) });
-  assert.equal(told(down, "Verified"), "Unknown Survivor");
+  assert.equal(conditionOf(down, "Verified"), "Unknown Survivor");
 });
 
 test("a restore in progress names the problem that blocks the cluster", () => {

@@ -20,13 +20,13 @@ export function expired(
   const ended = snapshots
     .filter(({ metadata, status }) => metadata.deletionTimestamp === undefined && isEnded(status?.phase))
     .toSorted((a, b) => takenMsOf(b) - takenMsOf(a) || (a.metadata.name < b.metadata.name ? 1 : -1));
-  const verified = ended.filter((snapshot) => verdictOf(snapshot) === "True");
+  const verified = ended.filter((snapshot) => verifiedStatusOf(snapshot) === "True");
   const newest = verified[0];
   const oldestKept = keepLast === undefined ? undefined : verified[keepLast - 1];
   const found = ended.flatMap((snapshot): Expired[] => {
     if (snapshot === newest) return [];
     const isNewer = newest === undefined || takenMsOf(snapshot) >= takenMsOf(newest);
-    if (isNewer && isInQuestion(snapshot)) return [];
+    if (isNewer && isBeingReverified(snapshot)) return [];
     if (oldestKept !== undefined && takenMsOf(snapshot) < takenMsOf(oldestKept)) {
       return [{ snapshot, why: `${keepLast} newer snapshots are verified` }];
     }
@@ -40,11 +40,11 @@ function isEnded(phase: string | undefined): boolean {
   return phase === "Succeeded" || phase === "Failed";
 }
 
-function verdictOf({ status }: Snapshot): string | undefined {
+function verifiedStatusOf({ status }: Snapshot): string | undefined {
   return status?.conditions?.find(({ type }) => type === "Verified")?.status;
 }
 
 /** Its content was sound once, and the last attempt to verify it again has come to no result. */
-function isInQuestion(snapshot: Snapshot): boolean {
-  return verdictOf(snapshot) === "Unknown" && snapshot.status?.revision !== undefined;
+function isBeingReverified(snapshot: Snapshot): boolean {
+  return verifiedStatusOf(snapshot) === "Unknown" && snapshot.status?.revision !== undefined;
 }

@@ -52,7 +52,7 @@ function snapshot(time: string, phase: Phase = "Succeeded", verified = phase ===
   };
 }
 
-function told({ status }: ScheduleDecision): string | undefined {
+function conditionOf({ status }: ScheduleDecision): string | undefined {
   return status.conditions?.find(({ type }) => type === "Scheduled")?.reason;
 }
 
@@ -76,8 +76,8 @@ test("the operator looks again when the next one is due", () => {
 
 test("of runs that a stop missed only the last is made up for", () => {
   const status = { lastScheduleTime: "2026-03-09T20:00:00Z" };
-  const made = decide({ now: "03:30:00", status });
-  assert.deepEqual(made.action, { kind: "CreateSnapshot", name: nameAt("03:00:00") });
+  const created = decide({ now: "03:30:00", status });
+  assert.deepEqual(created.action, { kind: "CreateSnapshot", name: nameAt("03:00:00") });
   const then = decide({ now: "03:30:00", status, snapshots: [snapshot("03:00:00", "Running")] });
   assert.equal(then.status.lastScheduleTime, "2026-03-10T03:00:00Z");
   assert.equal(then.action, undefined);
@@ -95,15 +95,15 @@ test("one that is too late is left out, and that is told until the next", () => 
   const spec = { startingDeadlineSeconds: 60 };
   assert.equal(decide({ now: "03:01:00", spec }).action?.kind, "CreateSnapshot");
   const late = decide({ now: "03:01:01", spec });
-  assert.deepEqual([late.action, told(late)], [undefined, "TooLate"]);
+  assert.deepEqual([late.action, conditionOf(late)], [undefined, "TooLate"]);
   assert.equal(late.status.lastScheduleTime, "2026-03-10T03:00:00Z");
-  assert.equal(told(decide({ now: "03:20:00", spec, status: late.status })), "TooLate");
+  assert.equal(conditionOf(decide({ now: "03:20:00", spec, status: late.status })), "TooLate");
 });
 
 test("while one is being taken the policy decides", () => {
   const snapshots = [snapshot("02:00:00", "Running")];
   const forbid = decide({ snapshots });
-  assert.deepEqual([forbid.action, told(forbid)], [undefined, "StillActive"]);
+  assert.deepEqual([forbid.action, conditionOf(forbid)], [undefined, "StillActive"]);
   assert.equal(forbid.status.lastScheduleTime, "2026-03-10T03:00:00Z");
   const replace = decide({ snapshots, spec: { concurrencyPolicy: "Replace" } });
   assert.equal(replace.action?.kind, "DeleteSnapshot");
@@ -115,7 +115,7 @@ test("while one is being taken the policy decides", () => {
 
 test("suspended it begins nothing, and afterwards makes up for nothing", () => {
   const suspended = decide({ spec: { suspend: true } });
-  assert.deepEqual([suspended.action, told(suspended)], [undefined, "Suspended"]);
+  assert.deepEqual([suspended.action, conditionOf(suspended)], [undefined, "Suspended"]);
   assert.equal(suspended.status.nextScheduleTime, undefined);
   assert.equal(decide({ now: "03:30:00", status: suspended.status }).action, undefined);
 });
@@ -123,7 +123,7 @@ test("suspended it begins nothing, and afterwards makes up for nothing", () => {
 test("a schedule or a time zone that is none is said, and begins nothing", () => {
   for (const spec of [{ schedule: "61 * * * *" }, { timeZone: "Mars/Olympus" }]) {
     const wrong = decide({ spec });
-    assert.deepEqual([wrong.action, told(wrong)], [undefined, "InvalidSchedule"]);
+    assert.deepEqual([wrong.action, conditionOf(wrong)], [undefined, "InvalidSchedule"]);
   }
 });
 

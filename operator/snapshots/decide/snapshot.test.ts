@@ -27,7 +27,7 @@ interface Given {
   readonly finalizers?: readonly string[];
   readonly verify?: string;
   readonly jobs?: readonly Partial<JobFact>[];
-  readonly silent?: readonly string[];
+  readonly unreachable?: readonly string[];
   readonly withoutCluster?: boolean;
 }
 
@@ -50,7 +50,7 @@ function snapshotOf(given: Given): Snapshot {
 }
 
 function decide(given: Given): SnapshotDecision {
-  const { cluster } = observationOf({ silent: given.silent ?? [], leader: "c-1" });
+  const { cluster } = observationOf({ unreachable: given.unreachable ?? [], leader: "c-1" });
   const jobs = (given.jobs ?? []).map((job): JobFact => ({ ...baseJob, ...job }));
   const seen = given.withoutCluster === true ? undefined : cluster;
   return decideSnapshot({ nowMs, snapshot: snapshotOf(given), cluster: seen, jobs });
@@ -79,7 +79,7 @@ function conditionOf({ status }: SnapshotDecision, type: string): string | undef
 }
 
 test("a Job is made for the healthy members, and what it is about stands in status first", () => {
-  const { status, action } = decide({ silent: ["c-0"] });
+  const { status, action } = decide({ unreachable: ["c-0"] });
   assert.deepEqual(action, {
     kind: "CreateJob",
     task: "Take",
@@ -94,8 +94,11 @@ test("without a cluster, or a healthy member of it, it waits and says for what",
   const missing = decide({ withoutCluster: true });
   assert.deepEqual([missing.action, missing.status.phase], [undefined, "Pending"]);
   assert.equal(conditionOf(missing, "Complete"), "False ClusterNotFound");
-  const silent = decide({ silent: ["c-0", "c-1", "c-2"] });
-  assert.deepEqual([silent.action, conditionOf(silent, "Complete")], [undefined, "False ClusterNotReady"]);
+  const unreachable = decide({ unreachable: ["c-0", "c-1", "c-2"] });
+  assert.deepEqual(
+    [unreachable.action, conditionOf(unreachable, "Complete")],
+    [undefined, "False ClusterNotReady"],
+  );
 });
 
 test("what the agent reported becomes the record", () => {

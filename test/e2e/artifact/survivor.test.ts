@@ -33,8 +33,8 @@ test("the furthest of the members that are left has all that was acknowledged", 
   const ask = async ({ process: running }: ClusterMember) => {
     const address = running?.endpoint ?? "";
     // Clients find the metrics on their own port, too.
-    const { probe } = await members.ask({ address, metricsAddress: address });
-    assert.ok(probe.isAnswered);
+    const { probe } = await members.probeMember({ address, metricsAddress: address });
+    assert.ok(probe.hasResponded);
     return probe;
   };
   // The leader is among the lost.

@@ -76,8 +76,8 @@ test("an intermediate CA is a trust anchor", async (t) => {
         keyPem: read(keyFile),
         serverName: "m.test",
       };
-      const { probe } = await members.ask({ address, tls }).finally(() => members.close());
-      assert.ok(probe.isAnswered);
+      const { probe } = await members.probeMember({ address, tls }).finally(() => members.close());
+      assert.ok(probe.hasResponded);
     },
     "the operator, of the API server": (caFile) => {
       const access = {

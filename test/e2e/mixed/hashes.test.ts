@@ -75,7 +75,7 @@ test("the operator changes the membership of a member that rejects such changes 
   t.after(() => members.close());
   const at = { address: endpoint };
   const learnerId = async () =>
-    (await members.ask(at)).roster?.members.find(({ isLearner }) => isLearner)?.id;
+    (await members.probeMember(at)).memberList?.members.find(({ isLearner }) => isLearner)?.id;
   await members.addLearner(at, `http://127.0.0.1:${await freePort()}`);
   const id = (await learnerId()) ?? "";
   await assert.rejects(

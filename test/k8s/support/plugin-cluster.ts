@@ -5,12 +5,12 @@ import { once } from "node:events";
 import { createServer } from "node:https";
 import { type AddressInfo, connect } from "node:net";
 import { WebSocketServer } from "ws";
-import type { Pair } from "../../../operator/pki/port.ts";
+import type { KeyPair } from "../../../operator/pki/port.ts";
 import { start } from "../../tools/member.ts";
 import { apply, type Cli, installCrds } from "./kubectl.ts";
 
 /** Creates the cluster `first` in the namespace default. Returns a function that stops its member and its kubelet. */
-export async function startPluginCluster(kubectl: Cli, serving: Pair): Promise<() => Promise<void>> {
+export async function startPluginCluster(kubectl: Cli, serving: KeyPair): Promise<() => Promise<void>> {
   const member = await start({ kind: "etcdlike" });
   const kubelet = createServer({ cert: serving.certPem, key: serving.keyPem }, (_, response) =>
     response.end("2026-01-01T00:00:00Z a log line\n"),

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { pipeline } from "node:stream";
 import { createServer as createTlsServer } from "node:tls";
-import type { Pair } from "../../../operator/pki/port.ts";
+import type { KeyPair } from "../../../operator/pki/port.ts";
 
 export interface RecordingProxy {
   readonly port: number;
@@ -12,7 +12,7 @@ export interface RecordingProxy {
   close(): void;
 }
 
-export async function startProxy(target: number, serving?: Pair): Promise<RecordingProxy> {
+export async function startProxy(target: number, serving?: KeyPair): Promise<RecordingProxy> {
   const requests: string[] = [];
   const serve = (client: Socket) => {
     client.on("error", () => client.destroy());

@@ -32,7 +32,7 @@ export async function startPluginUser() {
   };
   const pki = createPki();
   const validity = { notBeforeMs: Date.now() - 3_600_000, notAfterMs: Date.now() + 86_400_000 };
-  const ca = await pki.makeAuthority("users", validity);
+  const ca = await pki.createCa("users", validity);
   const certificateOf = (commonName: string) =>
     pki.issue(ca, { commonName, hosts: ["localhost", "127.0.0.1"], ...validity });
   const flags = [`--client-ca-file=${await write("users.crt", ca.certPem)}`];

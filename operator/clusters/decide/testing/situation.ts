@@ -5,7 +5,7 @@ import type { SecretFact } from "../../../model/certificates.ts";
 import type { ExitReason } from "../../../model/exits.ts";
 import { initialClusterOf, peerUrlOf } from "../../../model/names.ts";
 import type { Cluster, Defrag, Member, Role, User } from "../../../model/objects.ts";
-import type { ObjectFact, Observation, Probe, RosterEntry } from "../../../model/observation.ts";
+import type { MemberListEntry, ObjectFact, Observation, Probe } from "../../../model/observation.ts";
 import type { Restore, Snapshot } from "../../../model/snapshot-objects.ts";
 import { objectKey, renderedObjects } from "../../../render/objects.ts";
 import { templateHashOf } from "../../../render/pod.ts";
@@ -20,8 +20,8 @@ export interface Situation {
   readonly leader?: string;
   readonly hasQuorum?: boolean;
   /** Members that do not answer, and since when none of the ill ones was well. */
-  readonly silent?: readonly string[];
-  readonly awaySeconds?: number;
+  readonly unreachable?: readonly string[];
+  readonly unhealthySeconds?: number;
   readonly exits?: Readonly<Record<string, { readonly reason: ExitReason; readonly restarts: number }>>;
   /** Members whose Pods find no node, with the scheduler's words; they are to be named in `silent` too. */
   readonly unschedulable?: Readonly<Record<string, string>>;
@@ -51,7 +51,7 @@ export interface Situation {
   readonly releases?: Readonly<Record<string, string>>;
   /** Further volumes. */
   readonly volumes?: readonly string[];
-  readonly strays?: readonly RosterEntry[];
+  readonly unknownEntries?: readonly MemberListEntry[];
   readonly secrets?: readonly SecretFact[];
   readonly annotations?: Readonly<Record<string, string>>;
   readonly users?: readonly User[];
@@ -88,8 +88,8 @@ export function observationOf(situation: Situation): Observation {
   const count = situation.replicas ?? 3;
   const names = situation.members ?? Array.from({ length: count }, (_, slot) => `c-${slot}`);
   const cluster = clusterOf(situation, names);
-  const silent = new Set([...(situation.silent ?? []), ...Object.keys(situation.exits ?? {})]);
-  const leader = situation.leader ?? names.find((name) => !silent.has(name));
+  const unreachable = new Set([...(situation.unreachable ?? []), ...Object.keys(situation.exits ?? {})]);
+  const leader = situation.leader ?? names.find((name) => !unreachable.has(name));
   const hasQuorum = situation.hasQuorum ?? names.length > 0;
   const entries = names.map((name, slot) => ({
     id: `a${slot}`,
@@ -105,10 +105,10 @@ export function observationOf(situation: Situation): Observation {
     return term === undefined || index === undefined ? {} : { lastLog: { term, index } };
   };
   const probeOf = (name: string): Probe =>
-    silent.has(name)
-      ? { isAnswered: false, error: "connection refused" }
+    unreachable.has(name)
+      ? { hasResponded: false, error: "connection refused" }
       : {
-          isAnswered: true,
+          hasResponded: true,
           clusterId: situation.foreign?.includes(name) === true ? "bad" : "c1",
           memberId: `a${names.indexOf(name)}`,
           leaderId: hasQuorum ? `a${names.indexOf(leader ?? "")}` : "0",
@@ -127,7 +127,7 @@ export function observationOf(situation: Situation): Observation {
     holder: "operator",
     cluster,
     members: names.map((name, slot) => memberOf(situation, name, slot)),
-    heldNames: [],
+    finalizedMemberNames: [],
     foreignMembers: situation.foreignMembers ?? [],
     defrags: situation.defrags ?? [],
     snapshots: situation.snapshots ?? [],
@@ -147,10 +147,10 @@ export function observationOf(situation: Situation): Observation {
       ...boundVolume,
     })),
     probes: Object.fromEntries(running.map((name) => [name, probeOf(name)])),
-    roster: hasQuorum
+    memberList: hasQuorum
       ? {
           clusterId: "c1",
-          members: [...entries, ...(situation.strays ?? [])],
+          members: [...entries, ...(situation.unknownEntries ?? [])],
           alarms: situation.alarms ?? [],
         }
       : undefined,
@@ -181,14 +181,14 @@ export function observationOf(situation: Situation): Observation {
         clusterUid: "uid",
         phase: "Running",
         isTerminating: false,
-        isReady: !silent.has(name),
+        isReady: !unreachable.has(name),
         ...(unschedulable === undefined
           ? { nodeName: `node-${name}`, address: `10.0.0.${names.indexOf(name)}` }
           : { unschedulable }),
         role: "voter",
         templateHash: situation.outdated?.includes(name) === true ? "old" : templateHashOf(observation, name),
         initialClusterState: "existing",
-        initialCluster: initialClusterOf(cluster, observation.roster?.members ?? []),
+        initialCluster: initialClusterOf(cluster, observation.memberList?.members ?? []),
         ...(exit === undefined ? {} : { exit: { code: 60, reason: exit.reason, message: "" } }),
         restarts: exit?.restarts ?? 0,
       };
@@ -208,14 +208,14 @@ export function objectsOf(observation: Observation, voters: number): Observation
 }
 
 function clusterOf(situation: Situation, names: readonly string[]): Cluster {
-  const since = new Date(nowMs - (situation.awaySeconds ?? 0) * 1000).toISOString();
-  const silent = [...(situation.silent ?? []), ...Object.keys(situation.exits ?? {})];
+  const since = new Date(nowMs - (situation.unhealthySeconds ?? 0) * 1000).toISOString();
+  const unreachable = [...(situation.unreachable ?? []), ...Object.keys(situation.exits ?? {})];
   const status = {
     clusterId: "c1",
     votingMembers: names.length,
     members: names.map((name) => ({
       name,
-      health: silent.includes(name) ? ("Unreachable" as const) : ("Healthy" as const),
+      health: unreachable.includes(name) ? ("Unreachable" as const) : ("Healthy" as const),
       since,
     })),
     ...situation.status,

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { schemaRevisionAnnotation } from "../api/group.ts";
 import { ApiError, type KubeClient } from "../kube/client.ts";
-import { CrdRevision } from "./definitions.ts";
+import { CrdRevision } from "./crds.ts";
 
 test("the CRD's revision is cached for 10 s, and only a fresh read fails with the API server", async () => {
   let [revision, status, nowMs] = [12, 200, 0];

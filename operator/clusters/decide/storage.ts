@@ -1,7 +1,7 @@
 // Volumes follow spec.storage.size upwards. Whether a volume can grow is the storage class's business: the API
 // server refuses at once where it cannot, and that refusal is kept on the claim, so it is not asked for all the time.
 import type { ClusterStatus } from "../../api/cluster-status.ts";
-import type { ClusterVerdictOf } from "../../api/reasons.ts";
+import type { ClusterConditionOf } from "../../api/reasons.ts";
 import { amountOf } from "../../lib/quantity.ts";
 import type { VolumeFact } from "../../model/observation.ts";
 import { isUsable } from "../../model/volumes.ts";
@@ -9,10 +9,10 @@ import { act, type Step } from "./decision.ts";
 import type { MemberView, View } from "./view.ts";
 
 /** How long a refusal counts: somebody may have changed the class since. */
-const refusalMs = 600_000;
+const rejectionRetryMs = 600_000;
 
 /** Nothing is stopped for it, so it goes on beside operations and without a quorum. */
-export function stepToGrow(view: View): Step | undefined {
+export function stepToExpandVolume(view: View): Step | undefined {
   const { size } = view.observation.cluster.spec.storage;
   const wantedBytes = amountOf(size);
   for (const { name, member, volume } of view.members) {
@@ -25,7 +25,7 @@ export function stepToGrow(view: View): Step | undefined {
     const { requestedBytes, capacityBytes } = volume.bound;
     // Kubernetes lets a claim ask for less as long as that is more than it has.
     const isTooLarge = requestedBytes > wantedBytes && wantedBytes > capacityBytes;
-    if (!(requestedBytes < wantedBytes || isTooLarge) || isRefused(view, volume)) continue;
+    if (!(requestedBytes < wantedBytes || isTooLarge) || isRejected(view, volume)) continue;
     const why = `the PVC requests ${requestedBytes} bytes, but spec.storage.size is ${size}`;
     return act({ kind: "ResizeVolume", name: volume.name, size, why });
   }
@@ -53,22 +53,22 @@ export function storageRecordOf(view: View): Pick<ClusterStatus, "storageSize"> 
 }
 
 /** Whether every member has the storage that spec asks for, and what is in the way. */
-export function storageVerdict(view: View): ClusterVerdictOf<"StorageReady"> {
+export function storageConditionOf(view: View): ClusterConditionOf<"StorageReady"> {
   const type = "StorageReady";
   const { size } = view.observation.cluster.spec.storage;
   const wantedBytes = amountOf(size);
   const volumes = view.members.flatMap(({ volume }) => (isUsable(volume) ? [volume] : []));
   const small = (volume: VolumeFact) => (volume.bound?.requestedBytes ?? wantedBytes) < wantedBytes;
-  const refused = volumes.find((volume) => small(volume) && volume.resizeRefusal !== undefined);
-  if (refused?.resizeRefusal !== undefined) {
-    const message = `PVC ${refused.name} cannot be resized to ${size}: ${refused.resizeRefusal.message}`;
-    return { type, holds: false, reason: "ResizeRefused", message };
+  const rejected = volumes.find((volume) => small(volume) && volume.resizeRejection !== undefined);
+  if (rejected?.resizeRejection !== undefined) {
+    const message = `PVC ${rejected.name} cannot be resized to ${size}: ${rejected.resizeRejection.message}`;
+    return { type, isTrue: false, reason: "ResizeRefused", message };
   }
   const unbound = volumes.find((volume) => volume.bound === undefined);
   if (unbound !== undefined) {
     return {
       type,
-      holds: false,
+      isTrue: false,
       reason: "NotBound",
       message: `PVC ${unbound.name} is not bound yet${unbound.problem === undefined ? "" : `: ${unbound.problem.message}`}`,
     };
@@ -76,29 +76,29 @@ export function storageVerdict(view: View): ClusterVerdictOf<"StorageReady"> {
   const moving = view.members.find((one) => hasOtherClass(view, one));
   if (moving !== undefined) {
     const message = `${moving.name} is not on StorageClass ${view.observation.cluster.spec.storage.storageClassName} yet`;
-    return { type, holds: false, reason: "ChangingClass", message };
+    return { type, isTrue: false, reason: "ChangingClass", message };
   }
   const growing = volumes.find((volume) => small(volume) || (volume.bound?.capacityBytes ?? 0) < wantedBytes);
   if (growing?.bound !== undefined) {
     const { capacityBytes, isFileSystemPending } = growing.bound;
     const rest = isFileSystemPending ? "; the file system resize is pending on the node" : "";
     const message = `PVC ${growing.name} has ${capacityBytes} bytes and is being expanded to ${size}${rest}`;
-    return { type, holds: false, reason: "Resizing", message };
+    return { type, isTrue: false, reason: "Resizing", message };
   }
   const isComplete = view.members.length > 0 && volumes.length === view.members.length;
-  const asking = volumes.find(({ bound }) => (bound?.requestedBytes ?? 0) > (bound?.capacityBytes ?? 0));
+  const expanding = volumes.find(({ bound }) => (bound?.requestedBytes ?? 0) > (bound?.capacityBytes ?? 0));
   const rest =
-    asking === undefined
+    expanding === undefined
       ? ""
-      : `; PVC ${asking.name} still requests ${asking.bound?.requestedBytes} bytes, because Kubernetes ` +
+      : `; PVC ${expanding.name} still requests ${expanding.bound?.requestedBytes} bytes, because Kubernetes ` +
         "cannot lower a request back to the current capacity";
   return isComplete
-    ? { type, holds: true, reason: "Sized", message: `every member has a volume of ${size}${rest}` }
-    : { type, holds: false, reason: "Incomplete", message: "not every member has a PVC" };
+    ? { type, isTrue: true, reason: "Sized", message: `every member has a volume of ${size}${rest}` }
+    : { type, isTrue: false, reason: "Incomplete", message: "not every member has a PVC" };
 }
 
-function isRefused(view: View, { resizeRefusal: refusal }: VolumeFact): boolean {
+function isRejected(view: View, { resizeRejection: rejection }: VolumeFact): boolean {
   const { nowMs, cluster } = view.observation;
-  if (refusal === undefined || refusal.size !== String(cluster.spec.storage.size)) return false;
-  return nowMs - refusal.atMs < refusalMs;
+  if (rejection === undefined || rejection.size !== String(cluster.spec.storage.size)) return false;
+  return nowMs - rejection.atMs < rejectionRetryMs;
 }

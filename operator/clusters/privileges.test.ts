@@ -6,7 +6,7 @@ import type { Observation } from "../model/observation.ts";
 import { renderedObjects } from "../render/objects.ts";
 import { decide } from "./decide/decide.ts";
 import { observationOf, type Situation } from "./decide/testing/situation.ts";
-import { givenSecretFactOf } from "./secrets.ts";
+import { userSecretFactOf } from "./secrets.ts";
 
 test("a Secret of another cluster, or with the key of an authority, is not given to members", () => {
   const { cluster } = observationOf({});
@@ -17,7 +17,7 @@ test("a Secret of another cluster, or with the key of an authority, is not given
     },
   });
   const problemOf = (...of: Parameters<typeof secretOf>) =>
-    givenSecretFactOf(secretOf(...of), cluster).problem;
+    userSecretFactOf(secretOf(...of), cluster).problem;
   assert.match(problemOf("uid-x") ?? "", /belongs to EtcdLikeCluster x/);
   assert.match(
     problemOf("uid", { "etcdlike.io/authority-phase": "Steady" }) ?? "",
@@ -35,8 +35,8 @@ test("an image outside of the allowed repositories is not started", () => {
     const allowedImageRepositories = ["registry.example/team/"];
     return decide({ ...observation, settings: { ...observation.settings, allowedImageRepositories } }).step;
   };
-  const refused = stepFor("registry.example/teammate/reader");
-  assert.ok(refused.kind === "Wait" && refused.reason === "ImageNotAllowed", JSON.stringify(refused));
+  const rejected = stepFor("registry.example/teammate/reader");
+  assert.ok(rejected.kind === "Wait" && rejected.reason === "ImageNotAllowed", JSON.stringify(rejected));
   assert.equal(stepFor("registry.example/team/etcdlike").kind, "Act");
 });
 
@@ -48,7 +48,7 @@ function policyOf(observation: Observation): unknown {
   ).spec;
 }
 
-function reach(situation: Situation): readonly [string | undefined, string] {
+function access(situation: Situation): readonly [string | undefined, string] {
   const observation = observationOf(situation);
   const { status } = decide(observation);
   const policy = policyOf(observation);
@@ -61,14 +61,14 @@ function reach(situation: Situation): readonly [string | undefined, string] {
 }
 
 test("new clusters are open to their namespace, those of before to everybody until spec says otherwise", () => {
-  assert.deepEqual(reach({}), ["Anywhere", undefined]);
-  const [reason, from] = reach({ status: { accessFrom: "OwnNamespace" } });
+  assert.deepEqual(access({}), ["Anywhere", undefined]);
+  const [reason, from] = access({ status: { accessFrom: "OwnNamespace" } });
   assert.equal(reason, "OwnNamespace");
   assert.match(from, /^\[\{"podSelector":\{\}\},.*"kubernetes.io\/metadata.name":"system"/);
   const peers = [{ namespaceSelector: { matchLabels: { team: "shop" } } }];
-  assert.match(reach({ spec: { access: { from: "Listed", peers } } })[1], /"team":"shop"/);
+  assert.match(access({ spec: { access: { from: "Listed", peers } } })[1], /"team":"shop"/);
   const outside = { spec: { services: { client: { type: "LoadBalancer" } } } };
-  assert.equal(reach({ ...outside, status: { accessFrom: "OwnNamespace" } })[0], "Anywhere");
+  assert.equal(access({ ...outside, status: { accessFrom: "OwnNamespace" } })[0], "Anywhere");
 });
 
 test("without a policy of ours no Pod is selected by it", () => {

@@ -4,18 +4,19 @@
 import type { Operation } from "../../api/cluster-status.ts";
 import { annotations } from "../../api/group.ts";
 import { must } from "../../lib/assert.ts";
-import { type Answer, codes, type Defragmentation, type Endpoint, type Members } from "../../member/port.ts";
-import type { Roster, RosterEntry } from "../../model/observation.ts";
+import type { Defragmentation, Endpoint, Members, ProbeResult } from "../../member/port.ts";
+import { codes } from "../../member/port.ts";
+import type { MemberList, MemberListEntry } from "../../model/observation.ts";
 import { Accounts } from "./accounts.ts";
 import { Certificates } from "./certificates.ts";
 import {
-  claimOf,
   containerOf,
   failToPull,
   failToRestore,
   isFirst,
   peerUrlOf,
-  provide,
+  provision,
+  pvcNameOf,
   setContainer,
   variableOf,
 } from "./kubelet.ts";
@@ -26,13 +27,15 @@ import {
   dbQuotaBytes,
   defragmentTicks,
   type Running,
-  refusal,
+  rejection,
   type Source,
 } from "./member-model.ts";
 import { MemoryApi, type StoredObject } from "./memory-api.ts";
 import { Violation } from "./violation.ts";
 
-export class World implements Omit<Members, "readAuth" | "changeAuth" | "fenceWrites" | "hashAll"> {
+export class SimulatedCluster
+  implements Omit<Members, "readAuth" | "changeAuth" | "fenceWrites" | "hashAll">
+{
   readonly api = new MemoryApi();
   readonly certificates = new Certificates(this.api);
   nowMs = 1_700_000_000_000;
@@ -54,7 +57,7 @@ export class World implements Omit<Members, "readAuth" | "changeAuth" | "fenceWr
   /** What members had that stopped for a restore. */
   readonly #former = new Set<Disk>();
   #clusterId = "";
-  #entries: RosterEntry[] = [];
+  #entries: MemberListEntry[] = [];
   #leaderId = "";
   #ids = 0;
   /** Pods, by uid, that neither run nor go away. */
@@ -75,7 +78,7 @@ export class World implements Omit<Members, "readAuth" | "changeAuth" | "fenceWr
     this.api.wallMs = () => this.nowMs;
   }
 
-  get entries(): readonly RosterEntry[] {
+  get entries(): readonly MemberListEntry[] {
     return this.#entries;
   }
 
@@ -84,7 +87,7 @@ export class World implements Omit<Members, "readAuth" | "changeAuth" | "fenceWr
   }
 
   /** Adds a voter that no operator has added. The first one forms the cluster. */
-  addForeign(entry: Omit<RosterEntry, "id" | "isLearner">, address?: string): void {
+  addForeign(entry: Omit<MemberListEntry, "id" | "isLearner">, address?: string): void {
     const id = this.#newId();
     if (this.#entries.length === 0) [this.#clusterId, this.#leaderId, this.#formations] = ["e7cd", id, 1];
     this.#entries = [...this.#entries, { ...entry, id, isLearner: false }];
@@ -111,8 +114,8 @@ export class World implements Omit<Members, "readAuth" | "changeAuth" | "fenceWr
       else if (!this.#running.has(pod.metadata.uid)) this.#start(pod);
     }
     for (const volume of this.api.all("persistentvolumeclaims")) {
-      provide(this.api, volume, this.volumeBytesMax);
-      const isUsed = this.api.all("pods").some((pod) => claimOf(pod) === volume.metadata.name);
+      provision(this.api, volume, this.volumeBytesMax);
+      const isUsed = this.api.all("pods").some((pod) => pvcNameOf(pod) === volume.metadata.name);
       if (volume.metadata.deletionTimestamp !== undefined && !isUsed) {
         this.#disks.delete(volume.metadata.uid);
         this.api.erase("persistentvolumeclaims", volume.metadata.name);
@@ -130,8 +133,8 @@ export class World implements Omit<Members, "readAuth" | "changeAuth" | "fenceWr
   }
 
   #start(pod: StoredObject): void {
-    const claim = this.api.get("persistentvolumeclaims", claimOf(pod));
-    if (claim?.["status"] === undefined || claim.metadata.deletionTimestamp !== undefined) return;
+    const pvc = this.api.get("persistentvolumeclaims", pvcNameOf(pod));
+    if (pvc?.["status"] === undefined || pvc.metadata.deletionTimestamp !== undefined) return;
     if (!this.certificates.mount(pod, this.nowMs)) return;
     const { image = "" } = containerOf(pod) ?? {};
     if (this.missingImages.has(image)) {
@@ -145,8 +148,8 @@ export class World implements Omit<Members, "readAuth" | "changeAuth" | "fenceWr
       spec: { nodeName: "node" },
       status: { phase: "Running", podIP: address },
     });
-    const disk = this.#disks.get(claim.metadata.uid) ?? { isDamaged: false, dbSizeBytes: 1_000_000 };
-    this.#disks.set(claim.metadata.uid, disk);
+    const disk = this.#disks.get(pvc.metadata.uid) ?? { isDamaged: false, dbSizeBytes: 1_000_000 };
+    this.#disks.set(pvc.metadata.uid, disk);
     const damaged = [...this.damagedFiles].find((file) => JSON.stringify(pod["spec"]).includes(`/${file}"`));
     if (damaged !== undefined) {
       failToRestore(this.api, pod, `${damaged} is damaged`);
@@ -165,7 +168,7 @@ export class World implements Omit<Members, "readAuth" | "changeAuth" | "fenceWr
 
   /** What a member does with its disk and what it was told: it runs, or says why it ends. */
   #boot(pod: StoredObject, disk: Disk): Running | string {
-    const notes = pod.metadata.annotations ?? {};
+    const annotated = pod.metadata.annotations ?? {};
     if (disk.isDamaged) return "STORE_DAMAGED";
     if (disk.memberId !== undefined) {
       const isMember = this.#entries.some((entry) => entry.id === disk.memberId);
@@ -178,7 +181,7 @@ export class World implements Omit<Members, "readAuth" | "changeAuth" | "fenceWr
       const isRestored = agent !== undefined;
       if (isRestored) this.restorations++;
       if (isRestored) this.accounts.restore(variableOf(this.api, agent, "ETCDLIKE_ROOT_PASSWORD"));
-      if (this.#formations > 1) this.#leaveFormer(isRestored);
+      if (this.#formations > 1) this.#checkRestoreFormation(isRestored);
       this.#clusterId = (0xc000 + this.#formations).toString(16);
       const id = this.#newId();
       this.#entries = [{ id, name: pod.metadata.name, peerUrl, isLearner: false }];
@@ -188,12 +191,12 @@ export class World implements Omit<Members, "readAuth" | "changeAuth" | "fenceWr
     }
     const entry = this.#entries.find((one) => one.peerUrl === peerUrl);
     if (entry === undefined) return "not a member";
-    const told = (notes[annotations.initialCluster] ?? "").split(",").map((pair) => pair.split("=")[1]);
-    const asked = this.#entries.filter((one) => one !== entry && told.includes(one.peerUrl));
-    if (!asked.some((one) => this.#runs(one.id))) return "no member answers";
+    const urls = (annotated[annotations.initialCluster] ?? "").split(",").map((pair) => pair.split("=")[1]);
+    const peers = this.#entries.filter((one) => one !== entry && urls.includes(one.peerUrl));
+    if (!peers.some((one) => this.#runs(one.id))) return "no member answers";
     if (entry.name !== "") return "DATA_LOST";
     const known = this.#entries.map((one) => one.peerUrl);
-    if (told.toSorted().join() !== known.toSorted().join()) return "the member count is unequal";
+    if (urls.toSorted().join() !== known.toSorted().join()) return "the member count is unequal";
     disk.memberId = entry.id;
     this.#entries = this.#entries.map((one) =>
       one.id === entry.id ? { ...one, name: pod.metadata.name } : one,
@@ -202,7 +205,7 @@ export class World implements Omit<Members, "readAuth" | "changeAuth" | "fenceWr
   }
 
   /** Only a restore on record forms a cluster where there was one, when nothing of it can answer any more. */
-  #leaveFormer(isRestored: boolean): void {
+  #checkRestoreFormation(isRestored: boolean): void {
     if (this.#operation()?.type !== "Restore" || !isRestored)
       throw new Violation("a second cluster was formed");
     const left = this.api.all("pods").filter((pod) => this.#lostPods.has(pod.metadata.uid) && !isFirst(pod));
@@ -219,7 +222,7 @@ export class World implements Omit<Members, "readAuth" | "changeAuth" | "fenceWr
     return [...this.#running.values()].some((one) => one.memberId === id);
   }
 
-  get #voters(): readonly RosterEntry[] {
+  get #voters(): readonly MemberListEntry[] {
     return this.#entries.filter((entry) => !entry.isLearner);
   }
 
@@ -233,8 +236,8 @@ export class World implements Omit<Members, "readAuth" | "changeAuth" | "fenceWr
   }
 
   #elect(): void {
-    const isLed = this.#voters.some((entry) => entry.id === this.#leaderId) && this.#runs(this.#leaderId);
-    if (isLed || !this.hasQuorum) return;
+    const hasLeader = this.#voters.some((entry) => entry.id === this.#leaderId) && this.#runs(this.#leaderId);
+    if (hasLeader || !this.hasQuorum) return;
     this.#leaderId = this.#voters.find((entry) => this.#runs(entry.id))?.id ?? "";
   }
 
@@ -259,7 +262,7 @@ export class World implements Omit<Members, "readAuth" | "changeAuth" | "fenceWr
   }
 
   /** Its kubelet ends what was to end. */
-  findNodeOf(podName: string): void {
+  recoverNodeOf(podName: string): void {
     const pod = this.api.get("pods", podName);
     if (pod !== undefined) this.#lostPods.delete(pod.metadata.uid);
   }
@@ -278,8 +281,8 @@ export class World implements Omit<Members, "readAuth" | "changeAuth" | "fenceWr
 
   #changeDisk(podName: string, change: (disk: Disk) => void): void {
     const pod = this.api.get("pods", podName);
-    const claim = pod && this.api.get("persistentvolumeclaims", claimOf(pod));
-    const disk = claim && this.#disks.get(claim.metadata.uid);
+    const pvc = pod && this.api.get("persistentvolumeclaims", pvcNameOf(pod));
+    const disk = pvc && this.#disks.get(pvc.metadata.uid);
     if (disk !== undefined) change(disk);
     this.kill(podName);
   }
@@ -310,10 +313,10 @@ export class World implements Omit<Members, "readAuth" | "changeAuth" | "fenceWr
 
   /** One that is to form another cluster: until then everything of before has stopped. */
   checkPodCreation(pod: StoredObject): void {
-    const isGivenUp = (one: StoredObject) => isFirst(one) && one.metadata.deletionTimestamp !== undefined;
+    const isAbandoned = (one: StoredObject) => isFirst(one) && one.metadata.deletionTimestamp !== undefined;
     const other = this.api
       .all("pods")
-      .find((one) => one.metadata.name !== pod.metadata.name && !isGivenUp(one));
+      .find((one) => one.metadata.name !== pod.metadata.name && !isAbandoned(one));
     this.source?.checkPodCreation(pod);
     if (isFirst(pod) && this.#formations > 0 && other !== undefined) {
       throw new Violation(`${pod.metadata.name} is to form a cluster while ${other.metadata.name} may run`);
@@ -321,8 +324,8 @@ export class World implements Omit<Members, "readAuth" | "changeAuth" | "fenceWr
   }
 
   checkVolumeDeletion(name: string): void {
-    const claim = must(this.api.get("persistentvolumeclaims", name), "what is deleted is there");
-    const disk = this.#disks.get(claim.metadata.uid);
+    const pvc = must(this.api.get("persistentvolumeclaims", name), "what is deleted is there");
+    const disk = this.#disks.get(pvc.metadata.uid);
     if (disk?.memberId === undefined) return;
     if (this.#former.has(disk)) throw new Violation(`volume ${name} of before a restore is deleted`);
     if (this.#voters.some((entry) => entry.id === disk.memberId)) {
@@ -337,21 +340,21 @@ export class World implements Omit<Members, "readAuth" | "changeAuth" | "fenceWr
 
   // ---- Members, as the operator calls them ----
 
-  async ask(at: Endpoint): Promise<Answer> {
+  async probeMember(at: Endpoint): Promise<ProbeResult> {
     const running = this.#at(at);
-    if (running === undefined) return { probe: { isAnswered: false, error: "connection refused" } };
+    if (running === undefined) return { probe: { hasResponded: false, error: "connection refused" } };
     const entry = this.#entries.find((one) => one.id === running.memberId);
     if (entry?.isLearner === true && this.accounts.isEnabled && at.loginAt === undefined) {
-      return { probe: { isAnswered: false, error: "rpc not supported for learner", needsVoter: true } };
+      return { probe: { hasResponded: false, error: "rpc not supported for learner", needsVoter: true } };
     }
     if (!this.accounts.admits(at)) {
-      return { probe: { isAnswered: false, error: "wrong password", isLoginRefused: true } };
+      return { probe: { hasResponded: false, error: "wrong password", isLoginRejected: true } };
     }
-    if (entry === undefined) return { probe: { isAnswered: false, error: "removed" } };
+    if (entry === undefined) return { probe: { hasResponded: false, error: "removed" } };
     const isParticipating = !entry.isLearner && this.hasQuorum;
     const hasCaughtUp = !entry.isLearner || this.#tick - running.startedTick >= catchUpTicks;
     const probe = {
-      isAnswered: true as const,
+      hasResponded: true as const,
       clusterId: this.#clusterId,
       memberId: entry.id,
       leaderId: this.hasQuorum ? this.#leaderId : "0",
@@ -363,7 +366,7 @@ export class World implements Omit<Members, "readAuth" | "changeAuth" | "fenceWr
       dbInUseBytes,
       dbQuotaBytes,
     };
-    const roster: Roster = {
+    const memberList: MemberList = {
       clusterId: this.#clusterId,
       members: structuredClone(this.#entries),
       alarms: [
@@ -372,21 +375,21 @@ export class World implements Omit<Members, "readAuth" | "changeAuth" | "fenceWr
       ],
     };
     return isParticipating
-      ? { probe, roster, ...(this.accounts.isEnabled && { token: "simple.1" }) }
+      ? { probe, memberList, ...(this.accounts.isEnabled && { token: "simple.1" }) }
       : { probe };
   }
 
   async addLearner(at: Endpoint, peerUrl: string): Promise<void> {
     this.#change(at, `add ${peerUrl}`);
     if (this.#entries.some((entry) => entry.peerUrl === peerUrl)) {
-      throw refusal("etcdserver: Peer URLs already exists");
+      throw rejection("etcdserver: Peer URLs already exists");
     }
     const pod = this.#podAt(at);
     const learnersMax = Number(variableOf(this.api, pod && containerOf(pod), "ETCD_MAX_LEARNERS") ?? 1);
     if (this.#entries.length - this.#voters.length >= learnersMax)
-      throw refusal("etcdserver: too many learner members in cluster");
+      throw rejection("etcdserver: too many learner members in cluster");
     if (this.isStrict && this.#voters.some((entry) => !this.#runs(entry.id))) {
-      throw refusal("etcdserver: unhealthy cluster");
+      throw rejection("etcdserver: unhealthy cluster");
     }
     this.#entries = [...this.#entries, { id: this.#newId(), name: "", peerUrl, isLearner: true }];
   }
@@ -394,11 +397,11 @@ export class World implements Omit<Members, "readAuth" | "changeAuth" | "fenceWr
   async promote(at: Endpoint, id: string): Promise<void> {
     this.#change(at, `promote ${id}`);
     const entry = this.#entries.find((one) => one.id === id);
-    if (entry === undefined) throw refusal("etcdserver: member not found");
-    if (!entry.isLearner) throw refusal("etcdserver: can only promote a learner member");
+    if (entry === undefined) throw rejection("etcdserver: member not found");
+    if (!entry.isLearner) throw rejection("etcdserver: can only promote a learner member");
     const running = [...this.#running.values()].find((one) => one.memberId === id);
     if (running === undefined || this.#tick - running.startedTick < catchUpTicks) {
-      throw refusal("etcdserver: can only promote a learner member which is in sync with leader");
+      throw rejection("etcdserver: can only promote a learner member which is in sync with leader");
     }
     this.#entries = this.#entries.map((one) => (one.id === id ? { ...one, isLearner: false } : one));
     if (!this.hasQuorum) throw new Violation(`promoting ${id} loses the quorum`);
@@ -408,7 +411,7 @@ export class World implements Omit<Members, "readAuth" | "changeAuth" | "fenceWr
   async remove(at: Endpoint, id: string): Promise<void> {
     this.#change(at, `remove ${id}`);
     const entry = this.#entries.find((one) => one.id === id);
-    if (entry === undefined) throw refusal("etcdserver: member not found");
+    if (entry === undefined) throw rejection("etcdserver: member not found");
     if (id === this.#leaderId && this.#voters.length > 1) throw new Violation(`the leader ${id} is removed`);
     this.#entries = this.#entries.filter((one) => one.id !== id);
     if (!this.hasQuorum) throw new Violation(`removing ${id} loses the quorum`);
@@ -424,8 +427,8 @@ export class World implements Omit<Members, "readAuth" | "changeAuth" | "fenceWr
 
   async moveLeader(at: Endpoint, toId: string): Promise<void> {
     this.#change(at, `move leader to ${toId}`);
-    if (this.#at(at)?.memberId !== this.#leaderId) throw refusal("etcdserver: not leader");
-    if (!this.#runs(toId)) throw refusal("etcdserver: bad leader transferee");
+    if (this.#at(at)?.memberId !== this.#leaderId) throw rejection("etcdserver: not leader");
+    if (!this.#runs(toId)) throw rejection("etcdserver: bad leader transferee");
     this.#leaderId = toId;
   }
 
@@ -458,7 +461,7 @@ export class World implements Omit<Members, "readAuth" | "changeAuth" | "fenceWr
   async disarm(at: Endpoint, id: string, alarm: string): Promise<void> {
     this.beforeCall(`disarm ${id}`);
     this.history.push(`disarm ${id}`);
-    if (this.#at(at) === undefined || !this.hasQuorum) throw refusal("etcdserver: no leader");
+    if (this.#at(at) === undefined || !this.hasQuorum) throw rejection("etcdserver: no leader");
     (alarm === "NOSPACE" ? this.fullMembers : this.corruptMembers).delete(id);
   }
 
@@ -470,7 +473,7 @@ export class World implements Omit<Members, "readAuth" | "changeAuth" | "fenceWr
     this.beforeCall(what);
     this.history.push(what);
     const running = this.#at(at);
-    if (running === undefined || !this.hasQuorum) throw refusal("etcdserver: no leader", codes.unavailable);
+    if (running === undefined || !this.hasQuorum) throw rejection("etcdserver: no leader", codes.unavailable);
     if (this.source?.permits(what) !== true && this.#operation() === undefined)
       throw new Violation(`${what} without an operation on record`);
   }

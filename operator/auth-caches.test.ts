@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { AccountCopies } from "./account-copies.ts";
+import { AuthCaches } from "./auth-caches.ts";
 import { ApiError, type KubeClient } from "./kube/client.ts";
 import { silentLogger } from "./lib/testing/silent-logger.ts";
 import { Reflector } from "./runtime/reflector.ts";
@@ -10,10 +10,10 @@ test("users are followed from when they can be listed, and unknown again when th
   let status = 404;
   const client: KubeClient = {
     async request({ path }) {
-      const isDefinition = path.includes("/customresourcedefinitions/");
-      const isRefused = status === 403 ? path === "/users" : status !== 200;
-      if (isRefused) throw new ApiError({ status, reason: "Refused", message: path });
-      if (isDefinition) return { metadata: { annotations: { "etcdlike.io/schema-revision": "7" } } };
+      const isCrd = path.includes("/customresourcedefinitions/");
+      const isRejected = status === 403 ? path === "/users" : status !== 200;
+      if (isRejected) throw new ApiError({ status, reason: "Refused", message: path });
+      if (isCrd) return { metadata: { annotations: { "etcdlike.io/schema-revision": "7" } } };
       return {
         metadata: { resourceVersion: "1" },
         items: [{ metadata: { name: "shop", resourceVersion: "1" } }],
@@ -25,12 +25,12 @@ test("users are followed from when they can be listed, and unknown again when th
       }),
   };
   const clock = new ManualClock();
-  const said: string[] = [];
-  const note = (message: string) => void said.push(message);
+  const messages: string[] = [];
+  const note = (message: string) => void messages.push(message);
   const log = { ...silentLogger, info: note, warn: note };
-  const copies = new AccountCopies({
+  const caches = new AuthCaches({
     ...{ client, clock, log, paths: ["/users"] },
-    follow: () => [
+    createCaches: () => [
       {
         name: "users",
         reflector: new Reflector({
@@ -40,24 +40,24 @@ test("users are followed from when they can be listed, and unknown again when th
     ],
   });
   const names = () =>
-    copies.watched.flatMap(({ reflector }) => [...reflector.all()].map(({ metadata }) => metadata.name));
-  assert.equal(copies.missing, "users and roles");
+    caches.watched.flatMap(({ reflector }) => [...reflector.all()].map(({ metadata }) => metadata.name));
+  assert.equal(caches.missing, "users and roles");
   const stop = new AbortController();
-  const running = copies.run(stop.signal);
+  const running = caches.run(stop.signal);
   await clock.advance(600_000);
-  assert.deepEqual([said.length, copies.missing, names()], [1, undefined, []]);
-  assert.match(copies.obstacle ?? "", /404/);
+  assert.deepEqual([messages.length, caches.missing, names()], [1, undefined, []]);
+  assert.match(caches.obstacle ?? "", /404/);
 
   status = 200;
   await clock.advance(60_000);
-  assert.deepEqual([copies.obstacle, copies.missing, names()], [undefined, undefined, ["shop"]]);
+  assert.deepEqual([caches.obstacle, caches.missing, names()], [undefined, undefined, ["shop"]]);
   status = 500;
   await clock.advance(60_000);
-  assert.deepEqual([copies.obstacle, names()], [undefined, ["shop"]]);
+  assert.deepEqual([caches.obstacle, names()], [undefined, ["shop"]]);
   status = 403;
   await clock.advance(60_000);
-  assert.match(copies.obstacle ?? "", /403/);
-  assert.deepEqual([said.length, names()], [3, []]);
+  assert.match(caches.obstacle ?? "", /403/);
+  assert.deepEqual([messages.length, names()], [3, []]);
 
   stop.abort();
   await settled();

@@ -7,15 +7,15 @@ import { Run } from "./testing/run.ts";
 
 test("members of the cluster before are finished off, and the new one forms without them", async () => {
   const run = new Run({ spec: { storage: { size: "1Gi", reclaimPolicy: "Delete" } } });
-  const { api } = run.world;
+  const { api } = run.sim;
   await run.until(() => run.isReady());
-  const [before, uid] = [run.world.podNames(), run.cluster().metadata.uid];
+  const [before, uid] = [run.sim.podNames(), run.cluster().metadata.uid];
   await run.replace();
-  await run.passes();
+  await run.reconcileUntilIdle();
   assert.deepEqual(api.all("etcdlikemembers"), [], "nobody holds the old members back");
   assert.match(JSON.stringify(run.cluster().status?.conditions), /PVCs of a previous cluster with this name/);
   await run.until(() => run.isReady());
-  assert.ok(before.every((name) => !run.world.podNames().includes(name)));
+  assert.ok(before.every((name) => !run.sim.podNames().includes(name)));
   assert.notEqual(run.cluster().metadata.uid, uid);
   const spec = api.get("services", "c-client")?.["spec"] as { selector: object } | undefined;
   assert.deepEqual(spec?.selector, {
@@ -29,14 +29,14 @@ test("members that outlive their cluster go on serving under the one that is dec
   const run = new Run({
     spec: { auth: { enabled: true }, storage: { size: "8Gi", reclaimPolicy: "Delete" } },
   });
-  const { api } = run.world;
+  const { api } = run.sim;
   await run.until(() => run.isReady());
   const uids = () => api.all("pods").map(({ metadata }) => metadata.uid);
   const kept = ({ clusterId, clusterToken, quotaBackendBytes, accessFrom } = run.cluster().status ?? {}) => ({
     ...{ clusterId, clusterToken, accessFrom, hasQuota: quotaBackendBytes !== undefined },
   });
   const before = [uids(), kept(), run.certificates()];
-  await run.replaceAlone();
+  await run.recreateWithOrphans();
   const { beforeChange } = api;
   api.beforeChange = (request) => {
     beforeChange(request);
@@ -64,18 +64,18 @@ test("members that outlive their cluster go on serving under the one that is dec
 test("clients in other namespaces keep a cluster that was open to them, and get no other", async () => {
   for (const isOlder of [true, false]) {
     const run = new Run({ spec: {} });
-    const { api } = run.world;
+    const { api } = run.sim;
     await run.until(() => run.isReady());
     // As an operator left it that knew no limit.
     if (isOlder) api.edit("etcdlikeclusters", "c", { status: { accessFrom: null } });
-    await run.passes();
+    await run.reconcileUntilIdle();
     const isOpen = () =>
       api.all("networkpolicies").every((policy) => {
         const { ingress } = policy["spec"] as { ingress: { from?: object[]; ports: { port: string }[] }[] };
         return ingress.some(({ from, ports }) => from === undefined && ports[0]?.port === "client");
       });
     assert.equal(isOpen(), isOlder);
-    await run.replaceAlone();
+    await run.recreateWithOrphans();
     const seen = new Set<boolean>();
     const { beforeChange } = api;
     api.beforeChange = (request) => {
@@ -99,8 +99,8 @@ test("a store of volumes that are taken over may grow as large as before, whatev
     await run.until(() => run.isReady());
     const { clusterId, quotaBackendBytes } = run.cluster().status ?? {};
     assert.ok(quotaBackendBytes !== undefined);
-    run.world.volumeBytesMax = amountOf(size);
-    await run.declareAgain();
+    run.sim.volumeBytesMax = amountOf(size);
+    await run.recreate();
     run.set({ bootstrap: { adoptFrom: { clusterId } }, storage: { size: sizeAfter } });
     await run.until(() => run.isReady());
     assert.equal(run.cluster().status?.quotaBackendBytes, quotaBackendBytes, `${size}, then ${sizeAfter}`);

@@ -26,7 +26,7 @@ interface Column {
   readonly priority?: number;
 }
 
-interface Definition {
+interface CrdSource {
   readonly resource: (typeof resources)[keyof typeof resources];
   readonly description: string;
   readonly spec: Schema<unknown>;
@@ -70,7 +70,7 @@ const accountColumns: readonly Column[] = [
   { name: "Reason", type: "string", jsonPath: '.status.conditions[?(@.type=="Ready")].message', priority: 1 },
 ];
 
-const definitions: readonly Definition[] = [
+const crds: readonly CrdSource[] = [
   {
     resource: resources.cluster,
     description: "An etcd-compatible cluster of etcdlike members, managed by the operator.",
@@ -309,7 +309,7 @@ export type CustomResourceDefinition = Readonly<Record<string, Json>> & {
 };
 
 export function customResourceDefinitions(): readonly CustomResourceDefinition[] {
-  return definitions.map((definition) => {
+  return crds.map((definition) => {
     const { kind, plural, shortName } = definition.resource;
     return {
       apiVersion: "apiextensions.k8s.io/v1",
@@ -356,7 +356,7 @@ const scale = {
   labelSelectorPath: ".status.selector",
 };
 
-function rootSchema(definition: Definition): Json {
+function rootSchema(definition: CrdSource): Json {
   return {
     type: "object",
     description: definition.description,

@@ -1,7 +1,7 @@
 // Copies of users and roles. Clusters do without these kinds, so the operator works while their definitions are missing
 // or roles that somebody else wrote do not allow to list them. It looks again now and then, and follows them once it
 // can. Tested in account-copies.test.ts.
-import { accountsObstacleOf, isRefusedOrMissing } from "./clusters/definitions.ts";
+import { accountsObstacleOf, isForbiddenOrMissing } from "./clusters/crds.ts";
 import type { KubeClient } from "./kube/client.ts";
 import type { KubeObject } from "./kube/objects.ts";
 import { type Clock, pause } from "./lib/clock.ts";
@@ -12,28 +12,28 @@ import type { Reflector } from "./runtime/reflector.ts";
 const firstPauseMs = 1_000;
 const longestPauseMs = 60_000;
 
-export interface AccountCopiesOptions<W extends Followed> {
+export interface AuthCachesOptions<W extends Cache> {
   readonly client: KubeClient;
   readonly clock: Clock;
   readonly log: Logger;
   /** The API paths of the lists. */
   readonly paths: readonly string[];
   /** Makes empty copies of these lists. */
-  readonly follow: () => readonly W[];
+  readonly createCaches: () => readonly W[];
 }
 
-interface Followed {
+interface Cache {
   readonly name: string;
   readonly reflector: Reflector<KubeObject>;
 }
 
-export class AccountCopies<W extends Followed> {
-  readonly #options: AccountCopiesOptions<W>;
+export class AuthCaches<W extends Cache> {
+  readonly #options: AuthCachesOptions<W>;
   #watched: readonly W[] = [];
   #obstacle: string | undefined = "they have not been listed yet";
   #isDecided = false;
 
-  constructor(options: AccountCopiesOptions<W>) {
+  constructor(options: AuthCachesOptions<W>) {
     this.#options = options;
   }
 
@@ -44,15 +44,15 @@ export class AccountCopies<W extends Followed> {
 
   /** Why the copies do not tell which users and roles there are; undefined when they do. */
   get obstacle(): string | undefined {
-    return this.#obstacle ?? this.#unread;
+    return this.#obstacle ?? this.#unsynced;
   }
 
   /** Names a list that is still to be read. Lists that are out of reach are not waited for. */
   get missing(): string | undefined {
-    return this.#isDecided ? this.#unread : "users and roles";
+    return this.#isDecided ? this.#unsynced : "users and roles";
   }
 
-  get #unread(): string | undefined {
+  get #unsynced(): string | undefined {
     const names = this.#watched.filter(({ reflector }) => !reflector.hasSynced).map(({ name }) => name);
     return names.length === 0 ? undefined : names.join(", ");
   }
@@ -61,11 +61,11 @@ export class AccountCopies<W extends Followed> {
   async run(signal: AbortSignal): Promise<void> {
     const { clock, log } = this.#options;
     let stopped = new AbortController();
-    let following: Promise<unknown> = Promise.resolve();
+    let watching: Promise<unknown> = Promise.resolve();
     let pauseMs = firstPauseMs;
     while (!signal.aborted) {
-      const found = await this.#look(signal);
-      if (found.isAnswered && !(this.#isDecided && found.obstacle === this.#obstacle)) {
+      const found = await this.#poll(signal);
+      if (found.hasResponded && !(this.#isDecided && found.obstacle === this.#obstacle)) {
         const { obstacle } = found;
         this.#isDecided = true;
         if (obstacle !== undefined) {
@@ -77,37 +77,37 @@ export class AccountCopies<W extends Followed> {
             effect,
           });
           stopped.abort();
-          await following;
+          await watching;
           this.#watched = [];
         } else {
           log.info("watching EtcdLikeUser and EtcdLikeRole objects");
           stopped = new AbortController();
           const either = AbortSignal.any([signal, stopped.signal]);
-          this.#watched = this.#options.follow();
-          following = Promise.all(this.#watched.map(({ reflector }) => reflector.run(either)));
+          this.#watched = this.#options.createCaches();
+          watching = Promise.all(this.#watched.map(({ reflector }) => reflector.run(either)));
           this.#obstacle = undefined;
         }
       }
-      await pause(clock, found.isAnswered ? pauseMs : firstPauseMs, signal);
-      if (found.isAnswered) pauseMs = Math.min(2 * pauseMs, longestPauseMs);
+      await pause(clock, found.hasResponded ? pauseMs : firstPauseMs, signal);
+      if (found.hasResponded) pauseMs = Math.min(2 * pauseMs, longestPauseMs);
     }
-    await following;
+    await watching;
   }
 
-  async #look(
+  async #poll(
     signal: AbortSignal,
-  ): Promise<{ readonly isAnswered: false } | { readonly isAnswered: true; readonly obstacle?: string }> {
+  ): Promise<{ readonly hasResponded: false } | { readonly hasResponded: true; readonly obstacle?: string }> {
     const { client, paths } = this.#options;
     try {
       const obstacle = await accountsObstacleOf(client, signal);
-      if (obstacle !== undefined) return { isAnswered: true, obstacle };
+      if (obstacle !== undefined) return { hasResponded: true, obstacle };
       for (const path of paths) await client.request({ method: "GET", path, query: { limit: "1" }, signal });
-      return { isAnswered: true };
+      return { hasResponded: true };
     } catch (error) {
       // The API server may be away; the copies of all other kinds tell that.
-      return isRefusedOrMissing(error)
-        ? { isAnswered: true, obstacle: describeError(error) }
-        : { isAnswered: false };
+      return isForbiddenOrMissing(error)
+        ? { hasResponded: true, obstacle: describeError(error) }
+        : { hasResponded: false };
     }
   }
 }

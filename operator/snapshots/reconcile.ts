@@ -5,7 +5,7 @@
 import { labels, snapshotFinalizer } from "../api/group.ts";
 import { fieldManager, isStatus, patchTypes } from "../kube/client.ts";
 import { kinds, type Resource, resourcePath } from "../kube/objects.ts";
-import { refusalOf } from "../kube/refusal.ts";
+import { rejectionOf } from "../kube/rejection.ts";
 import { canonical } from "../lib/canonical.ts";
 import { isInPhase } from "../model/migration.ts";
 import type { Cluster } from "../model/objects.ts";
@@ -23,7 +23,7 @@ import {
   type RestoreDecision,
   type RestoreObservation,
   sourceOfRestore,
-  statusOfRefusedProof,
+  statusOfRejectedTrial,
 } from "./decide/decide-restore.ts";
 import { decideSchedule, type ScheduleAction, type ScheduleObservation } from "./decide/decide-schedule.ts";
 import {
@@ -32,23 +32,23 @@ import {
   type SnapshotAction,
   type SnapshotDecision,
   type SnapshotObservation,
-  statusOfRefusal,
+  statusOfRejectedJob,
 } from "./decide/decide-snapshot.ts";
-import { findObstacle, isAnothers, jobsFor, type SnapshotPorts } from "./ports.ts";
+import { findObstacle, isManagedByOtherOperator, jobsFor, type SnapshotPorts } from "./ports.ts";
 import { clusterOf, findIn, snapshotsOf } from "./read.ts";
-import { create, createJob, remove, unless, withOrigin } from "./requests.ts";
-import { findSilentVolumes } from "./silent-volumes.ts";
+import { create, createJob, ignoreStatuses, remove, withOrigin } from "./requests.ts";
+import { findUnreachableVolumes } from "./unreachable-volumes.ts";
 
 /** Returns after how many milliseconds the snapshot needs another pass; undefined waits for a change. */
-export async function snapshotPass(
+export async function reconcileSnapshot(
   ports: SnapshotPorts,
   namespace: string,
   name: string,
 ): Promise<number | undefined> {
-  const found = findIn<Snapshot>(ports.copies.snapshots(), { namespace, name });
+  const found = findIn<Snapshot>(ports.caches.snapshots(), { namespace, name });
   if (found === undefined) return undefined;
-  const cluster = clusterOf(ports.copies, found);
-  if (isAnothers(ports, cluster)) return otherOperatorMs;
+  const cluster = clusterOf(ports.caches, found);
+  if (isManagedByOtherOperator(ports, cluster)) return otherOperatorMs;
   const snapshot = await withOrigin(ports.client, kinds.snapshot, found, snapshotOriginToWrite(found));
   const observation: SnapshotObservation = {
     nowMs: ports.clock.wallMs(),
@@ -67,28 +67,28 @@ export async function snapshotPass(
   }
   const written = await writeStatus(ports, kinds.snapshot, snapshot, decision.status);
   if (written === undefined) return undefined;
-  announce(ports, kinds.snapshot, snapshot, decision);
+  emitEvents(ports, kinds.snapshot, snapshot, decision);
   const { action } = decision;
   if (action === undefined) return decision.requeueAfterMs;
   try {
     await actOnSnapshot(ports, observation, action);
   } catch (error) {
-    const refusal = refusalOf(error);
-    if (refusal === undefined || action.kind !== "CreateJob") throw error;
-    if (refusal.reason === "NamespaceTerminating" && snapshot.metadata.deletionTimestamp !== undefined) {
-      await leaveBehind(ports, { ...observation, snapshot: written });
+    const rejection = rejectionOf(error);
+    if (rejection === undefined || action.kind !== "CreateJob") throw error;
+    if (rejection.reason === "NamespaceTerminating" && snapshot.metadata.deletionTimestamp !== undefined) {
+      await releaseWithoutDeletingFile(ports, { ...observation, snapshot: written });
       return decision.requeueAfterMs;
     }
-    const status = statusOfRefusal({ ...observation, snapshot: written }, action.task, refusal);
+    const status = statusOfRejectedJob({ ...observation, snapshot: written }, action.task, rejection);
     await writeStatus(ports, kinds.snapshot, written, status);
-    announce(ports, kinds.snapshot, written, { ...decision, status });
-    return refusedMs;
+    emitEvents(ports, kinds.snapshot, written, { ...decision, status });
+    return rejectedRetryMs;
   }
   return decision.requeueAfterMs;
 }
 
 /** The API server refuses a Job until somebody changes something. */
-const refusedMs = 10_000;
+const rejectedRetryMs = 10_000;
 
 const otherOperatorMs = 60_000;
 /** Tells whether the status says that something is missing. This has to be taken back once it is there. */
@@ -103,11 +103,14 @@ function isMissing({ status }: Snapshot | Restore): boolean {
  * Removes the finalizer and leaves the stored file. No Job can be created in a namespace that is being deleted, and the
  * namespace stays until this finalizer is gone.
  */
-async function leaveBehind(ports: SnapshotPorts, observation: SnapshotObservation): Promise<void> {
+async function releaseWithoutDeletingFile(
+  ports: SnapshotPorts,
+  observation: SnapshotObservation,
+): Promise<void> {
   const { snapshot } = observation;
   const { name, namespace } = snapshot.metadata;
   // An event in this namespace would be refused, too, so it is written about the namespace itself.
-  ports.tell(
+  ports.recordEvent(
     kinds.namespace,
     { metadata: { name: namespace } },
     {
@@ -144,7 +147,7 @@ async function actOnSnapshot(
       // With the resourceVersion, this fails when somebody else has changed the finalizers meanwhile.
       const body = { metadata: { resourceVersion, finalizers: wanted } };
       const path = resourcePath(kinds.snapshot, { namespace, name });
-      await unless([404, 409], () =>
+      await ignoreStatuses([404, 409], () =>
         client.request({
           method: "PATCH",
           path,
@@ -186,22 +189,22 @@ async function actOnSnapshot(
   }
 }
 
-export async function schedulePass(
+export async function reconcileSchedule(
   ports: SnapshotPorts,
   namespace: string,
   name: string,
 ): Promise<number | undefined> {
-  const schedule = findIn<Schedule>(ports.copies.schedules(), { namespace, name });
+  const schedule = findIn<Schedule>(ports.caches.schedules(), { namespace, name });
   if (schedule === undefined) return undefined;
-  const cluster = findIn<Cluster>(ports.copies.clusters(), {
+  const cluster = findIn<Cluster>(ports.caches.clusters(), {
     namespace,
     name: schedule.spec.clusterRef.name,
   });
-  if (isAnothers(ports, cluster)) return otherOperatorMs;
+  if (isManagedByOtherOperator(ports, cluster)) return otherOperatorMs;
   const observation: ScheduleObservation = {
     nowMs: ports.clock.wallMs(),
     schedule,
-    ...snapshotsOf(ports.copies, schedule),
+    ...snapshotsOf(ports.caches, schedule),
   };
   const { status, action, requeueAfterMs } = decideSchedule(observation);
   if (action !== undefined) await actOnSchedule(ports, schedule, action);
@@ -220,14 +223,14 @@ async function actOnSchedule(
     case "CreateSnapshot": {
       const { clusterRef, template } = schedule.spec;
       // The snapshot has no owner, so that it stays when the schedule is deleted.
-      const isMade = await create(client, kinds.snapshot, namespace, {
+      const isCreated = await create(client, kinds.snapshot, namespace, {
         apiVersion: kinds.snapshot.apiVersion,
         kind: kinds.snapshot.kind,
         metadata: { name: action.name, namespace, labels: { [labels.schedule]: name } },
         spec: { clusterRef, ...template },
       });
-      if (!isMade) return;
-      ports.tell(kinds.schedule, schedule, {
+      if (!isCreated) return;
+      ports.recordEvent(kinds.schedule, schedule, {
         type: "Normal",
         reason: "SnapshotStarted",
         message: action.name,
@@ -236,7 +239,7 @@ async function actOnSchedule(
     }
     case "DeleteSnapshot":
       await remove(client, resourcePath(kinds.snapshot, { namespace, name: action.name }), action.uid);
-      ports.tell(kinds.schedule, schedule, {
+      ports.recordEvent(kinds.schedule, schedule, {
         type: "Normal",
         reason: "SnapshotDeleted",
         message: `${action.name}: ${action.why}`,
@@ -245,26 +248,26 @@ async function actOnSchedule(
   }
 }
 
-export async function restorePass(
+export async function reconcileRestore(
   ports: SnapshotPorts,
   namespace: string,
   name: string,
 ): Promise<number | undefined> {
-  const { copies, client, settings } = ports;
-  const found = findIn<Restore>(copies.restores(), { namespace, name });
+  const { caches, client, settings } = ports;
+  const found = findIn<Restore>(caches.restores(), { namespace, name });
   if (found === undefined) return undefined;
-  const cluster = findIn<Cluster>(copies.clusters(), { namespace, name: found.spec.clusterRef.name });
-  if (isAnothers(ports, cluster)) return otherOperatorMs;
+  const cluster = findIn<Cluster>(caches.clusters(), { namespace, name: found.spec.clusterRef.name });
+  if (isManagedByOtherOperator(ports, cluster)) return otherOperatorMs;
   const restore = await withOrigin(client, kinds.restore, found, restoreOriginToWrite(found));
   const observation: RestoreObservation = {
     nowMs: ports.clock.wallMs(),
     restore,
     cluster,
-    snapshots: ([...copies.snapshots()] as unknown as Snapshot[]).filter(
+    snapshots: ([...caches.snapshots()] as unknown as Snapshot[]).filter(
       ({ metadata }) => metadata.namespace === namespace,
     ),
     jobs: await jobsFor(ports, restore),
-    ...(await silentVolumesFor(ports, restore, cluster)),
+    ...(await unreachableVolumesFor(ports, restore, cluster)),
   };
   let decision = decideRestore(observation);
   const source = sourceOfRestore(observation);
@@ -274,7 +277,7 @@ export async function restorePass(
   }
   const written = await writeStatus(ports, kinds.restore, restore, decision.status);
   if (written === undefined) return undefined;
-  announce(ports, kinds.restore, restore, decision);
+  emitEvents(ports, kinds.restore, restore, decision);
   const { action } = decision;
   if (action?.kind === "InspectVolume" && cluster !== undefined) {
     const body = inspectJobOf({ restore, kind: kinds.restore.kind, cluster, ...action.volume, settings });
@@ -298,12 +301,12 @@ export async function restorePass(
     try {
       await createJob(client, body, restore);
     } catch (error) {
-      const refusal = refusalOf(error);
-      if (refusal === undefined) throw error;
-      const status = statusOfRefusedProof({ ...observation, restore: written }, refusal);
+      const rejection = rejectionOf(error);
+      if (rejection === undefined) throw error;
+      const status = statusOfRejectedTrial({ ...observation, restore: written }, rejection);
       await writeStatus(ports, kinds.restore, written, status);
-      announce(ports, kinds.restore, written, { ...decision, status });
-      return refusedMs;
+      emitEvents(ports, kinds.restore, written, { ...decision, status });
+      return rejectedRetryMs;
     }
   }
   return decision.requeueAfterMs;
@@ -313,11 +316,11 @@ export async function restorePass(
  * Finds the volumes of members that do not answer. They are not needed while there is a quorum, whose members have
  * everything, nor when the user accepts a loss.
  */
-async function silentVolumesFor(
+async function unreachableVolumesFor(
   { client, settings }: SnapshotPorts,
   restore: Restore,
   cluster: Cluster | undefined,
-): Promise<Pick<RestoreObservation, "silentVolumes">> {
+): Promise<Pick<RestoreObservation, "unreachableVolumes">> {
   const { survivor } = restore.spec;
   const hasEnded = restore.status?.completedAt !== undefined;
   if (cluster === undefined || survivor === undefined || hasEnded) return {};
@@ -326,7 +329,7 @@ async function silentVolumesFor(
   );
   if (hasQuorum === true || survivor.acceptBehind !== undefined) return {};
   if (problemOfImage(cluster, settings) !== undefined) return {};
-  return { silentVolumes: await findSilentVolumes(client, cluster) };
+  return { unreachableVolumes: await findUnreachableVolumes(client, cluster) };
 }
 
 /**
@@ -355,7 +358,7 @@ async function writeStatus<T extends Snapshot | Schedule | Restore>(
 }
 
 /** Writes events for conditions that have changed. */
-function announce(
+function emitEvents(
   ports: SnapshotPorts,
   resource: Resource,
   object: Snapshot | Restore,
@@ -367,6 +370,6 @@ function announce(
     if (now !== "True" && (reason === "Running" || reason === "Restoring" || reason === "Verifying"))
       continue;
     const eventType = now === "True" ? "Normal" : "Warning";
-    ports.tell(resource, object, { type: eventType, reason: `${type}${reason}`, message });
+    ports.recordEvent(resource, object, { type: eventType, reason: `${type}${reason}`, message });
   }
 }

@@ -2,7 +2,7 @@
 // answer until somebody changes something. `reason` is for programs, and the server's own text is for people.
 import { ApiError, isStatus } from "./client.ts";
 
-export type RefusalReason =
+export type RejectionReason =
   | "NameTaken"
   | "NamespaceTerminating"
   | "QuotaExceeded"
@@ -14,12 +14,12 @@ export type RefusalReason =
   | "NotAllowed"
   | "Refused";
 
-export interface Refusal {
-  readonly reason: RefusalReason;
+export interface Rejection {
+  readonly reason: RejectionReason;
   readonly message: string;
 }
 
-const patterns: readonly (readonly [RefusalReason, RegExp])[] = [
+const patterns: readonly (readonly [RejectionReason, RegExp])[] = [
   ["NamespaceTerminating", /because it is being terminated/],
   ["QuotaExceeded", /exceeded quota|failed quota|insufficient quota|status unknown for quota/],
   ["LimitRange", /(maximum|minimum) \S+ (usage|limit)|limit to request ratio/i],
@@ -37,27 +37,27 @@ const patterns: readonly (readonly [RefusalReason, RegExp])[] = [
  * Returns undefined for errors that may well pass by themselves: the server is away or busy, or the object has just
  * changed.
  */
-export function refusalOf(error: unknown): Refusal | undefined {
+export function rejectionOf(error: unknown): Rejection | undefined {
   if (!(error instanceof ApiError)) return undefined;
   const { message, reason } = error;
   if (reason === "NameTaken") return { reason, message };
   const known = knownReasonOf(message);
   if (known !== undefined) return { reason: known, message };
   // The API server answers 504 after 34 s, however long it would take webhooks that it asks one after the other.
-  const isRefused = isStatus(error, 400, 403, 422, 504) || mistypedField.test(message);
-  return isRefused ? { reason: "Refused", message } : undefined;
+  const isRejected = isStatus(error, 400, 403, 422, 504) || mistypedField.test(message);
+  return isRejected ? { reason: "Refused", message } : undefined;
 }
 
 /** The API server answers an apply of an object with such a field with status 500. */
 const mistypedField = /failed to create typed patch object/;
 
 /** Reads from an event why a Job's Pod was refused. Each attempt has another name for the Pod. */
-export function refusalOfPod(event: string): Refusal {
+export function rejectionOfPod(event: string): Rejection {
   const message = event.replace(/^Error creating: /, "").replace(/^pods "[^"]*" is/, "its Pod is");
   return { reason: knownReasonOf(message) ?? "Refused", message };
 }
 
-function knownReasonOf(message: string): RefusalReason | undefined {
+function knownReasonOf(message: string): RejectionReason | undefined {
   return patterns.find(([, pattern]) => pattern.test(message))?.[0];
 }
 

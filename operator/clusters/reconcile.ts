@@ -12,9 +12,9 @@
 
 import type { ClusterStatus } from "../api/cluster-status.ts";
 import { archiveFinalizer, memberFinalizer } from "../api/group.ts";
-import { isAnother, isStatus, type KubeClient, patchTypes } from "../kube/client.ts";
+import { isGoneOrReplaced, isStatus, type KubeClient, patchTypes } from "../kube/client.ts";
 import { kinds, resourcePath } from "../kube/objects.ts";
-import { type Refusal, refusalOf } from "../kube/refusal.ts";
+import { type Rejection, rejectionOf } from "../kube/rejection.ts";
 import { must } from "../lib/assert.ts";
 import { canonical } from "../lib/canonical.ts";
 import { describeError } from "../lib/log.ts";
@@ -26,7 +26,7 @@ import type { Observation } from "../model/observation.ts";
 import { reportsWithoutCluster, writeAccountStatuses } from "./account-status.ts";
 import { type ActPorts, perform } from "./act.ts";
 import { deleteBinding } from "./bindings.ts";
-import { type Action, isAboutCertificates, isGrave, memberOf, subjectOf } from "./decide/action.ts";
+import { type Action, actionKeyOf, isAboutCertificates, isDestructive, memberOf } from "./decide/action.ts";
 import { decide } from "./decide/decide.ts";
 import type { Decision, Step } from "./decide/decision.ts";
 import { statusWithoutCluster } from "./decide/defragment.ts";
@@ -34,35 +34,39 @@ import { hasOwnFinalizer, updateFinalizers } from "./finalizers.ts";
 import { stopMembers, warnOfLastWrites } from "./last-writes.ts";
 import { memberStatusesOf } from "./member-status.ts";
 import { compareMembers, type ObservePorts, observe } from "./observe.ts";
-import type { Remains } from "./readers.ts";
+import type { RemainingObjects } from "./readers.ts";
 import type { ClusterState } from "./state.ts";
 
-export interface PassPorts extends ObservePorts, ActPorts {
+export interface ReconcilePorts extends ObservePorts, ActPorts {
   /** Refuses changes while this operator does not lead. */
   readonly client: KubeClient;
   readonly readCached: (namespace: string, name: string) => ClusterState;
   readonly readFresh: (namespace: string, name: string) => Promise<ClusterState>;
   /** Reads the remains of a cluster that the cached copies say is gone. */
-  readonly readRemains: (namespace: string, name: string) => Promise<Remains>;
+  readonly readRemainingObjects: (namespace: string, name: string) => Promise<RemainingObjects>;
   readonly onAction: (cluster: Cluster, action: ActionSummary, result: "success" | "error") => void;
 }
 
 type ActionSummary = Pick<Action, "kind" | "why"> & { readonly member: string | undefined };
 
-const refusedMs = 1_000;
-const refusedByOthersMs = 10_000;
+const notYetRetryMs = 1_000;
+const rejectedRetryMs = 10_000;
 const otherOperatorMs = 30_000;
 /** A deletion is held up for this long by requests that fail. */
 const finalizeRetryMs = 60_000;
 
 /** Returns after how many milliseconds the cluster wants another pass; undefined waits for a change. */
-export async function pass(ports: PassPorts, namespace: string, name: string): Promise<number | undefined> {
+export async function reconcile(
+  ports: ReconcilePorts,
+  namespace: string,
+  name: string,
+): Promise<number | undefined> {
   const cached = ports.readCached(namespace, name);
   if (isGone(cached)) {
-    const remains = await ports.readRemains(namespace, name);
-    if (!isGone(remains)) return 0;
-    if (hasOwnFinalizer(remains.cluster)) return finalize(ports, remains.cluster);
-    await releaseMembers(ports, remains.members);
+    const remaining = await ports.readRemainingObjects(namespace, name);
+    if (!isGone(remaining)) return 0;
+    if (hasOwnFinalizer(remaining.cluster)) return finalize(ports, remaining.cluster);
+    await releaseMembers(ports, remaining.members);
     for (const { metadata } of cached.deliveries ?? []) {
       await deleteBinding(
         ports.client,
@@ -70,14 +74,14 @@ export async function pass(ports: PassPorts, namespace: string, name: string): P
         metadata.uid ?? "",
       );
     }
-    await tellRuns(ports, remains.defrags);
-    await writeAccountStatuses(ports, reportsWithoutCluster(name, remains));
+    await reportMissingCluster(ports, remaining.defrags);
+    await writeAccountStatuses(ports, reportsWithoutCluster(name, remaining));
     return undefined;
   }
   const other = otherOperatorOf(ports, cached.cluster);
   if (other !== undefined) return otherOperatorMs;
   if (cached.cluster !== undefined && (await updateFinalizers(ports, cached.cluster))) return 0;
-  await releaseMembers(ports, ofEarlier(cached));
+  await releaseMembers(ports, membersOfPreviousCluster(cached));
   let observation = await observe(ports, cached);
   let decision = decide(observation);
   if (decision.step.kind === "Wait" && decision.step.needsComparison === true) {
@@ -86,7 +90,7 @@ export async function pass(ports: PassPorts, namespace: string, name: string): P
   }
   // The observation's cluster already has some fields of the new status.
   let stored = must(cached.cluster, "a cluster that is not gone exists");
-  if (needsFreshReading(decision)) {
+  if (needsUncachedRead(decision)) {
     const fresh = await ports.readFresh(namespace, name);
     if (isGone(fresh)) return 0;
     const isSame = fresh.cluster?.metadata.resourceVersion === stored.metadata.resourceVersion;
@@ -101,7 +105,7 @@ export async function pass(ports: PassPorts, namespace: string, name: string): P
   if (cluster === undefined) return 0;
   await writeMemberStatuses(ports, observation, decision.status);
   await writeAccountStatuses(ports, decision.accounts);
-  announce(ports, stored, decision);
+  emitEvents(ports, stored, decision);
   if (decision.action === undefined) return decision.requeueAfterMs;
   // A binding is rendered from what its decision saw: the new status may already lack a password.
   const isBinding = decision.action.kind === "WriteBinding";
@@ -109,7 +113,7 @@ export async function pass(ports: PassPorts, namespace: string, name: string): P
 }
 
 /** Stops the members of a cluster that is being deleted while its archiver still runs, and lets the deletion go on. */
-async function finalize(ports: PassPorts, cluster: Cluster): Promise<number> {
+async function finalize(ports: ReconcilePorts, cluster: Cluster): Promise<number> {
   const { namespace, name, uid, finalizers = [], deletionTimestamp = "" } = cluster.metadata;
   // With --cascade=orphan the members go on. Once that finalizer is gone, the cluster owns none of them any more.
   try {
@@ -132,12 +136,12 @@ async function finalize(ports: PassPorts, cluster: Cluster): Promise<number> {
   return 0;
 }
 
-async function act(ports: PassPorts, observation: Observation, action: Action): Promise<number> {
+async function act(ports: ReconcilePorts, observation: Observation, action: Action): Promise<number> {
   const summary = { kind: action.kind, why: action.why, member: memberOf(action) };
   try {
     const outcome = await perform(ports, observation, action);
     ports.onAction(observation.cluster, summary, "success");
-    ports.memory.refuse(observation.cluster, subjectOf(action), undefined);
+    ports.memory.recordRejection(observation.cluster, actionKeyOf(action), undefined);
     if (action.kind === "ChangeAccounts") {
       const { accounts: _, ...status } = observation.cluster.status ?? {};
       const accounts = action.record === undefined ? {} : { accounts: action.record };
@@ -145,7 +149,7 @@ async function act(ports: PassPorts, observation: Observation, action: Action): 
     }
     if (outcome.kind === "Done") {
       if (outcome.warning !== undefined)
-        ports.tell(observation.cluster, { type: "Warning", ...outcome.warning });
+        ports.recordEvent(observation.cluster, { type: "Warning", ...outcome.warning });
       return 0;
     }
     const operation = observation.cluster.status?.operation;
@@ -157,16 +161,16 @@ async function act(ports: PassPorts, observation: Observation, action: Action): 
       };
       await writeStatus(ports, observation.cluster, status);
     }
-    return refusedMs;
+    return notYetRetryMs;
   } catch (error) {
     ports.onAction(observation.cluster, summary, "error");
-    const refusal = tellRefusal(ports, observation, action, error);
-    if (isAboutCertificates(action) && refusal !== "Known") {
+    const rejection = reportRejection(ports, observation, action, error);
+    if (isAboutCertificates(action) && rejection !== "Known") {
       const message = `${action.why}: ${describeError(error)}`;
-      ports.tell(observation.cluster, { type: "Warning", reason: "CertificateFailed", message });
+      ports.recordEvent(observation.cluster, { type: "Warning", reason: "CertificateFailed", message });
     }
     // The pauses after failures would grow, and members wait to be healed.
-    if (refusal !== "None") return refusedByOthersMs;
+    if (rejection !== "None") return rejectedRetryMs;
     throw error;
   }
 }
@@ -175,48 +179,48 @@ async function act(ports: PassPorts, observation: Observation, action: Action): 
  * It stands in the status from the next pass on, until the action is done. `None`: the error may pass by itself. `Known`: the
  * same was refused before.
  */
-function tellRefusal(
-  ports: PassPorts,
-  { cluster, refusals = [] }: Observation,
+function reportRejection(
+  ports: ReconcilePorts,
+  { cluster, rejections = [] }: Observation,
   action: Action,
   error: unknown,
 ): "None" | "Known" | "New" {
-  const refusal = refusalOf(error) ?? refusalOfAccounts(action, error);
-  const subject = subjectOf(action);
-  ports.memory.refuse(cluster, subject, refusal);
-  if (refusal === undefined) return "None";
-  if (refusals.some((one) => one.action === subject && one.reason === refusal.reason)) return "Known";
-  const message = `${action.why}: ${refusal.message}`;
-  ports.tell(cluster, { type: "Warning", reason: refusal.reason, message });
+  const rejection = rejectionOf(error) ?? rejectionOfAuthChange(action, error);
+  const actionKey = actionKeyOf(action);
+  ports.memory.recordRejection(cluster, actionKey, rejection);
+  if (rejection === undefined) return "None";
+  if (rejections.some((one) => one.action === actionKey && one.reason === rejection.reason)) return "Known";
+  const message = `${action.why}: ${rejection.message}`;
+  ports.recordEvent(cluster, { type: "Warning", reason: rejection.reason, message });
   return "New";
 }
 
 /** Members refuse the same change again, whereas other calls to them are decided anew. */
-function refusalOfAccounts(action: Action, error: unknown): Refusal | undefined {
+function rejectionOfAuthChange(action: Action, error: unknown): Rejection | undefined {
   if (action.kind !== "ChangeAccounts" || !(error instanceof MemberError)) return undefined;
   return { reason: "Refused", message: error.message };
 }
 
 /** Two would undo each other's work for ever. */
-function otherOperatorOf(ports: PassPorts, cluster: Cluster | undefined): string | undefined {
+function otherOperatorOf(ports: ReconcilePorts, cluster: Cluster | undefined): string | undefined {
   if (cluster === undefined) return undefined;
   const { memory, settings, clock } = ports;
   const now = { nowMs: clock.nowMs(), wallMs: clock.wallMs() };
   const other = memory.otherOperatorOf(cluster, settings.operator, now);
   if (other === undefined) return undefined;
   const message = `this cluster is managed by ${other}, so ${settings.operator} ignores it`;
-  ports.tell(cluster, { type: "Warning", reason: "ManagedByAnother", message });
+  ports.recordEvent(cluster, { type: "Warning", reason: "ManagedByAnother", message });
   return other;
 }
 
 /** Cached copies may be a moment old, so a step that begins or removes something is decided from a fresh reading. */
-function needsFreshReading({ step, status }: Decision): boolean {
+function needsUncachedRead({ step, status }: Decision): boolean {
   if (step.kind === "Act") {
     // Members that a restore has stopped must not start again.
     const isRestoring = status.operation?.type === "Restore";
-    return isGrave(step.action) || (isRestoring && step.action.kind === "CreatePod");
+    return isDestructive(step.action) || (isRestoring && step.action.kind === "CreatePod");
   }
-  return step.kind !== "Wait" && step.kind !== "Rest";
+  return step.kind !== "Wait" && step.kind !== "Idle";
 }
 
 function isGone({ cluster }: Pick<ClusterState, "cluster">): boolean {
@@ -226,13 +230,13 @@ function isGone({ cluster }: Pick<ClusterState, "cluster">): boolean {
 }
 
 /** Members of a cluster that was deleted, and declared again before they were gone. */
-function ofEarlier({ cluster, members }: ClusterState): readonly Member[] {
+function membersOfPreviousCluster({ cluster, members }: ClusterState): readonly Member[] {
   const uid = cluster?.metadata.uid;
   return members.filter(({ metadata }) => !metadata.ownerReferences?.some((owner) => owner.uid === uid));
 }
 
 /** A cluster goes as a whole: its members need not leave it one by one. Owner references do the rest. */
-async function releaseMembers({ client }: PassPorts, members: readonly Member[]): Promise<void> {
+async function releaseMembers({ client }: ReconcilePorts, members: readonly Member[]): Promise<void> {
   for (const { metadata } of members) {
     const { namespace, name, uid, finalizers = [] } = metadata;
     if (metadata.deletionTimestamp === undefined || !finalizers.includes(memberFinalizer)) continue;
@@ -244,13 +248,13 @@ async function releaseMembers({ client }: PassPorts, members: readonly Member[])
         body: { metadata: { uid, finalizers: finalizers.filter((one) => one !== memberFinalizer) } },
       });
     } catch (error) {
-      if (!isAnother(error)) throw error;
+      if (!isGoneOrReplaced(error)) throw error;
     }
   }
 }
 
 /** Runs that name a cluster which is not there say so; they begin when it comes. */
-async function tellRuns({ client }: PassPorts, runs: readonly Defrag[]): Promise<void> {
+async function reportMissingCluster({ client }: ReconcilePorts, runs: readonly Defrag[]): Promise<void> {
   for (const run of runs) {
     const status = statusWithoutCluster(run);
     if (status === undefined) continue;
@@ -270,7 +274,7 @@ async function tellRuns({ client }: PassPorts, runs: readonly Defrag[]): Promise
 
 /** Writes it if it differs. Returns the cluster as it is now; undefined when somebody else wrote meanwhile. */
 async function writeStatus(
-  { client }: PassPorts,
+  { client }: ReconcilePorts,
   cluster: Cluster,
   status: ClusterStatus,
 ): Promise<Cluster | undefined> {
@@ -289,7 +293,7 @@ async function writeStatus(
 }
 
 async function writeMemberStatuses(
-  { client }: PassPorts,
+  { client }: ReconcilePorts,
   observation: Observation,
   status: ClusterStatus,
 ): Promise<void> {
@@ -312,55 +316,55 @@ async function writeMemberStatuses(
 }
 
 /** Says whether a problem is new, that is, not yet in the status. */
-function isNews({ status }: Cluster, { reason, message }: Step & { readonly kind: "Wait" }): boolean {
+function isUnreported({ status }: Cluster, { reason, message }: Step & { readonly kind: "Wait" }): boolean {
   if (reason === "Waiting" || reason === "Paused" || reason === "MigrationPaused") return false;
-  const told = status?.conditions?.find(({ type }) => type === "Progressing")?.message;
-  return told !== message;
+  const reported = status?.conditions?.find(({ type }) => type === "Progressing")?.message;
+  return reported !== message;
 }
 
 /** Events for what changed: an operation that began or ended, and conditions that turned bad or good. */
-function announce(ports: PassPorts, cluster: Cluster, { status, step }: Decision): void {
-  if (step.warning !== undefined) ports.tell(cluster, { type: "Warning", ...step.warning });
+function emitEvents(ports: ReconcilePorts, cluster: Cluster, { status, step }: Decision): void {
+  if (step.warning !== undefined) ports.recordEvent(cluster, { type: "Warning", ...step.warning });
   if (step.kind === "Begin") {
     const { type, member, reason } = step.operation;
-    ports.tell(cluster, { type: "Normal", reason: `${type}Started`, message: `${member}: ${reason}` });
+    ports.recordEvent(cluster, { type: "Normal", reason: `${type}Started`, message: `${member}: ${reason}` });
   } else if (step.kind === "Finish" && cluster.status?.operation !== undefined) {
     const { type, member, isAbandoned } = cluster.status.operation;
     const isWarning = isAbandoned === true || step.isUndone === true;
     const reason = `${type}${isWarning ? "Abandoned" : "Finished"}`;
-    ports.tell(cluster, { type: isWarning ? "Warning" : "Normal", reason, message: member });
+    ports.recordEvent(cluster, { type: isWarning ? "Warning" : "Normal", reason, message: member });
   } else if (step.kind === "Migrate" && step.migration.phase !== cluster.status?.migration?.phase) {
     const { phase } = step.migration;
-    ports.tell(cluster, {
+    ports.recordEvent(cluster, {
       type: "Normal",
       reason: `Migration${phase}`,
       message: `the migration is in phase ${phase}`,
     });
-  } else if (step.kind === "Wait" && isNews(cluster, step)) {
-    ports.tell(cluster, { type: "Warning", reason: step.reason, message: step.message });
+  } else if (step.kind === "Wait" && isUnreported(cluster, step)) {
+    ports.recordEvent(cluster, { type: "Warning", reason: step.reason, message: step.message });
   }
   if (step.kind === "Act" && step.action.kind === "RotateAuthority") {
-    ports.tell(cluster, { type: "Normal", reason: "RotatingAuthority", message: step.action.why });
+    ports.recordEvent(cluster, { type: "Normal", reason: "RotatingAuthority", message: step.action.why });
   } else if (step.kind === "Act" && step.action.kind === "IssueCertificate") {
-    ports.tell(cluster, { type: "Normal", reason: "IssuingCertificate", message: step.action.why });
+    ports.recordEvent(cluster, { type: "Normal", reason: "IssuingCertificate", message: step.action.why });
   }
   for (const { name, missingOriginal } of status.secretCopies ?? []) {
     const before = cluster.status?.secretCopies?.find((one) => one.name === name);
     if (missingOriginal === undefined || missingOriginal === before?.missingOriginal) continue;
     const message = `Secret ${missingOriginal} was deleted. The cluster is not affected, because it uses the copy ${name}`;
-    ports.tell(cluster, { type: "Warning", reason: "OriginalSecretDeleted", message });
+    ports.recordEvent(cluster, { type: "Warning", reason: "OriginalSecretDeleted", message });
   }
   for (const { type, status: now, reason, message } of status.conditions ?? []) {
     const before = cluster.status?.conditions?.find((one) => one.type === type)?.status;
     if (before === undefined || before === now) continue;
     // Only an aborted migration leads back to Bootstrapping, and it has its own Event.
     if (type === "Available" && reason !== "Bootstrapping") {
-      ports.tell(cluster, { type: now === "True" ? "Normal" : "Warning", reason, message });
+      ports.recordEvent(cluster, { type: now === "True" ? "Normal" : "Warning", reason, message });
     } else if (type === "AuthReady") {
       const isFine = now === "True" || reason === "Changing";
-      ports.tell(cluster, { type: isFine ? "Normal" : "Warning", reason: `Auth${reason}`, message });
+      ports.recordEvent(cluster, { type: isFine ? "Normal" : "Warning", reason: `Auth${reason}`, message });
     } else if ((type === "Degraded" && now === "True") || (type === "HistoryCompacted" && now === "False")) {
-      ports.tell(cluster, { type: "Warning", reason, message });
+      ports.recordEvent(cluster, { type: "Warning", reason, message });
     }
   }
 }

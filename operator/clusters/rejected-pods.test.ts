@@ -12,8 +12,8 @@ const noClass = new ApiError({
 const wrong = { template: { priorityClassName: "missing" } };
 
 /** Refuses Pods of the priority class `missing`, trials too. */
-function refuseMissing(run: Run, error = noClass): void {
-  const { api } = run.world;
+function rejectMissingClass(run: Run, error = noClass): void {
+  const { api } = run.sim;
   const { beforeChange } = api;
   api.beforeChange = (request) => {
     if (request.path.endsWith("/pods") && JSON.stringify(request.body).includes('"missing"')) {
@@ -28,28 +28,28 @@ function progressing(run: Run) {
 }
 
 function uids(run: Run): readonly string[] {
-  return run.world.api.all("pods").map(({ metadata }) => metadata.uid);
+  return run.sim.api.all("pods").map(({ metadata }) => metadata.uid);
 }
 
 /** Containers of all members end at once, as after a power cut, and start again. */
 async function restartAll(run: Run): Promise<void> {
-  const { api } = run.world;
-  for (const name of run.world.podNames()) {
+  const { api } = run.sim;
+  for (const name of run.sim.podNames()) {
     const state = { waiting: { reason: "CrashLoopBackOff" } };
     api.edit("pods", name, { status: { containerStatuses: [{ name: "etcdlike", restartCount: 1, state }] } });
-    run.world.kill(name);
+    run.sim.kill(name);
   }
-  await run.passes();
+  await run.reconcileUntilIdle();
 }
 
 test("no member stops for a Pod that Kubernetes refuses", async () => {
   const run = new Run({ spec: { replicas: 1 } });
-  refuseMissing(run);
+  rejectMissingClass(run);
   await run.until(() => run.isReady());
   const before = uids(run);
   run.set(wrong);
   await run.until(() => progressing(run)?.reason === "PriorityClassNotFound", 30);
-  await run.passFor(30);
+  await run.runFor(30);
   assert.deepEqual(uids(run), before);
   run.set({ template: { priorityClassName: "there" } });
   await run.until(() => run.isReady(), 60);
@@ -58,15 +58,15 @@ test("no member stops for a Pod that Kubernetes refuses", async () => {
 
 test("members whose containers restart keep their Pods while others would be refused", async () => {
   const run = new Run({ spec: {} });
-  refuseMissing(run);
+  rejectMissingClass(run);
   await run.until(() => run.isReady());
   const before = uids(run);
   run.set(wrong);
   await run.until(() => progressing(run)?.reason === "PriorityClassNotFound", 30);
   await restartAll(run);
-  await run.passFor(30);
+  await run.runFor(30);
   assert.deepEqual(uids(run), before);
-  assert.ok(run.world.hasQuorum);
+  assert.ok(run.sim.hasQuorum);
   assert.equal(progressing(run)?.reason, "PriorityClassNotFound");
 });
 
@@ -77,16 +77,16 @@ test("no member stops for a Pod that the API server cannot make, as webhooks are
     [500, "InternalError", "Internal error occurred: resource quota evaluation timed out"],
   ] as const) {
     const run = new Run({ spec: {} });
-    refuseMissing(run, new ApiError({ status, reason, message }));
+    rejectMissingClass(run, new ApiError({ status, reason, message }));
     await run.until(() => run.isReady());
     const before = uids(run);
     run.set(wrong);
-    await run.passFor(60);
+    await run.runFor(60);
     assert.deepEqual(uids(run), before, message);
     if (status === 504) {
       assert.match(progressing(run)?.message ?? "", /did not complete within/);
       run.set({ replicas: 1 });
-      await run.until(() => run.world.entries.length === 1, 60);
+      await run.until(() => run.sim.entries.length === 1, 60);
     }
     run.set({ template: { priorityClassName: null } });
     await run.until(() => run.isReady(), 60);
@@ -95,39 +95,39 @@ test("no member stops for a Pod that the API server cannot make, as webhooks are
 
 test("a member that is about to be updated keeps its Pod once spec asks for one that is not made", async () => {
   const run = new Run({ spec: { replicas: 1 } });
-  refuseMissing(run);
+  rejectMissingClass(run);
   await run.until(() => run.isReady());
   const before = uids(run);
   run.set(wrong);
   await run.until(() => progressing(run)?.reason === "PriorityClassNotFound", 30);
   run.set({ template: { priorityClassName: "there", pod: { spec: { dnsPolicy: "None" } } } });
-  await run.passFor(30);
+  await run.runFor(30);
   assert.deepEqual(uids(run), before);
   assert.match(progressing(run)?.message ?? "", /spec.template.pod/);
 });
 
 test("a member stays where a quota has no room for its next Pod, and goes where it has", async () => {
-  const refusals: readonly (readonly [string, boolean])[] = [
+  const rejections: readonly (readonly [string, boolean])[] = [
     ["failed quota: q: must specify limits.memory for: etcdlike", false],
     ["exceeded quota: q, requested: memory=4Gi, used: memory=1Gi, limited: memory=2Gi", false],
     ["exceeded quota: q, requested: pods=1, used: pods=1, limited: pods=1", true],
   ];
-  for (const [text, hasRoom] of refusals) {
+  for (const [text, fits] of rejections) {
     const run = new Run({ spec: { replicas: 1 } });
     await run.until(() => run.isReady());
     const before = uids(run);
-    const { api } = run.world;
+    const { api } = run.sim;
     const { beforeChange } = api;
     api.beforeChange = (request) => {
-      if (request.path.endsWith("/pods") && (api.all("pods").length > 0 || !hasRoom)) {
+      if (request.path.endsWith("/pods") && (api.all("pods").length > 0 || !fits)) {
         throw new ApiError({ status: 403, reason: "Forbidden", message: `pods "c" is forbidden: ${text}` });
       }
       beforeChange(request);
     };
     run.set({ options: { snapshotCount: 5_000 } });
-    await run.passFor(30);
-    assert.deepEqual([uids(run).length, uids(run)[0] === before[0]], [1, !hasRoom], text);
-    assert.equal(progressing(run)?.reason, hasRoom ? "Idle" : "QuotaExceeded");
+    await run.runFor(30);
+    assert.deepEqual([uids(run).length, uids(run)[0] === before[0]], [1, !fits], text);
+    assert.equal(progressing(run)?.reason, fits ? "Idle" : "QuotaExceeded");
   }
 });
 
@@ -137,17 +137,17 @@ for (const [what, spec] of [
 ] as const) {
   test(`an update to Pods ${what} holds up neither a defragmentation nor fewer members`, async () => {
     const run = new Run({ spec: {} });
-    refuseMissing(run);
+    rejectMissingClass(run);
     await run.until(() => run.isReady());
     run.set(spec);
     await run.until(() => progressing(run)?.status === "False", 30);
     await run.defragment("run");
-    await run.until(() => run.world.api.get("etcdlikedefrags", "run")?.["status"] !== undefined, 60);
-    await run.until(() => run.world.history.filter((what) => what.startsWith("defragment ")).length >= 3, 60);
+    await run.until(() => run.sim.api.get("etcdlikedefrags", "run")?.["status"] !== undefined, 60);
+    await run.until(() => run.sim.history.filter((what) => what.startsWith("defragment ")).length >= 3, 60);
     run.set({ replicas: 1 });
-    await run.until(() => run.world.entries.length === 1 && run.world.podNames().length === 1, 60);
-    const givenUp = run.warnings.filter((warning) => warning.startsWith("UpdateAbandoned"));
-    assert.ok(givenUp.length <= 1, run.warnings.join("\n"));
+    await run.until(() => run.sim.entries.length === 1 && run.sim.podNames().length === 1, 60);
+    const abandoned = run.warnings.filter((warning) => warning.startsWith("UpdateAbandoned"));
+    assert.ok(abandoned.length <= 1, run.warnings.join("\n"));
     run.set({ template: { priorityClassName: null, pod: null } });
     await run.until(() => run.isReady(), 60);
   });
@@ -157,7 +157,7 @@ test("an update that is refused the deletion of a Pod is given up once, and done
   for (const replicas of [1, 3]) {
     const run = new Run({ spec: { replicas } });
     await run.until(() => run.isReady());
-    const { api } = run.world;
+    const { api } = run.sim;
     const { beforeChange } = api;
     api.beforeChange = (request) => {
       // A webhook that is not asked about trials.
@@ -170,11 +170,11 @@ test("an update that is refused the deletion of a Pod is given up once, and done
     };
     const before = uids(run);
     run.set({ options: { snapshotCount: 5_000 } });
-    await run.passFor(120);
+    await run.runFor(120);
     assert.deepEqual(uids(run), before);
     assert.equal(progressing(run)?.reason, "WebhookRefused");
     assert.deepEqual(
-      [...run.told, ...run.warnings].filter((one) => one.startsWith("UpdateStarted")).length,
+      [...run.events, ...run.warnings].filter((one) => one.startsWith("UpdateStarted")).length,
       1,
     );
     api.beforeChange = beforeChange;

@@ -6,9 +6,9 @@ import { MemoryApi, type StoredObject } from "../../clusters/testing/memory-api.
 import type { ApiRequest, KubeClient } from "../../kube/client.ts";
 import { type KubeObject, kinds } from "../../kube/objects.ts";
 import type { Cluster } from "../../model/objects.ts";
-import { archivePass, rememberedArchive } from "../archive-pass.ts";
-import { restorePass, schedulePass, snapshotPass } from "../pass.ts";
 import type { ArchiveMemory, SnapshotPorts } from "../ports.ts";
+import { reconcileRestore, reconcileSchedule, reconcileSnapshot } from "../reconcile.ts";
+import { reconcileArchive, rememberedArchive } from "../reconcile-archive.ts";
 
 export class Violation extends Error {
   override readonly name = "Violation";
@@ -18,7 +18,7 @@ class Crash extends Error {
   override readonly name = "Crash";
 }
 
-export interface SnapshotWorldOptions {
+export interface SnapshotSimulationOptions {
   readonly cluster: Cluster;
   /** The change at which the operator crashes, and whether this change is still made. */
   readonly crashAt?: { readonly change: number; readonly isDone: boolean };
@@ -30,7 +30,7 @@ interface Artifact {
 
 const namespace = "default";
 
-export class SnapshotWorld {
+export class SnapshotSimulation {
   readonly api = new MemoryApi();
   nowMs = Date.parse("2026-03-10T02:59:30Z");
   /** The stored artifacts, by the location that the agent is given. */
@@ -38,16 +38,16 @@ export class SnapshotWorld {
   /** How many changes the operator has asked for. */
   changes = 0;
   crashes = 0;
-  readonly told: string[] = [];
+  readonly events: string[] = [];
   /** Called for every change that the operator asks for. */
   onRequest: (request: ApiRequest) => void = () => {};
   cluster: Cluster;
   /** The response of every archiver to /status. */
   report: object | undefined;
   readonly #archives: ArchiveMemory = new Map();
-  readonly #options: SnapshotWorldOptions;
+  readonly #options: SnapshotSimulationOptions;
 
-  constructor(options: SnapshotWorldOptions) {
+  constructor(options: SnapshotSimulationOptions) {
     this.#options = options;
     this.cluster = options.cluster;
     this.api.wallMs = () => this.nowMs;
@@ -83,7 +83,7 @@ export class SnapshotWorld {
    */
   async until(done: () => boolean, ticksMax = 300): Promise<void> {
     for (let tick = 0; tick < ticksMax; tick++) {
-      for (let round = 0; round < 2; round++) await this.pass();
+      for (let round = 0; round < 2; round++) await this.reconcile();
       if (done()) return;
       this.#tick();
     }
@@ -92,21 +92,21 @@ export class SnapshotWorld {
   }
 
   /** Runs one pass over every object. */
-  async pass(): Promise<void> {
-    for (const name of this.names(kinds.schedule.plural)) await this.#pass(schedulePass, name);
-    for (const name of this.names(kinds.snapshot.plural)) await this.#pass(snapshotPass, name);
-    for (const name of this.names(kinds.restore.plural)) await this.#pass(restorePass, name);
+  async reconcile(): Promise<void> {
+    for (const name of this.names(kinds.schedule.plural)) await this.#reconcile(reconcileSchedule, name);
+    for (const name of this.names(kinds.snapshot.plural)) await this.#reconcile(reconcileSnapshot, name);
+    for (const name of this.names(kinds.restore.plural)) await this.#reconcile(reconcileRestore, name);
   }
 
   /** Reconciles the cluster's archive once, and returns its status. */
   async reconcileArchive(): Promise<ArchiveStatus | undefined> {
-    await this.#pass(archivePass, this.cluster.metadata.name);
+    await this.#reconcile(reconcileArchive, this.cluster.metadata.name);
     return rememberedArchive(this.#archives, this.cluster);
   }
 
-  async #pass(pass: typeof snapshotPass, name: string): Promise<void> {
+  async #reconcile(reconcile: typeof reconcileSnapshot, name: string): Promise<void> {
     try {
-      await pass(this.#ports(), namespace, name);
+      await reconcile(this.#ports(), namespace, name);
     } catch (error) {
       if (!(error instanceof Crash)) throw error;
       this.crashes++;
@@ -126,7 +126,7 @@ export class SnapshotWorld {
     };
     return {
       client,
-      copies: {
+      caches: {
         clusters: () => [this.cluster as unknown as KubeObject],
         snapshots: all(kinds.snapshot.plural),
         schedules: all(kinds.schedule.plural),
@@ -138,8 +138,8 @@ export class SnapshotWorld {
       settings: { memberImageRepository: "etcdlike", operator: "system/operator" },
       archives: this.#archives,
       fetchPage: async () => this.report && JSON.stringify(this.report),
-      tell: (_resource, { metadata }, { reason, message }) =>
-        this.told.push(`${metadata.name} ${reason}: ${message}`),
+      recordEvent: (_resource, { metadata }, { reason, message }) =>
+        this.events.push(`${metadata.name} ${reason}: ${message}`),
     };
   }
 

@@ -5,7 +5,7 @@ import { annotations } from "../api/group.ts";
 import { observationOf } from "../clusters/decide/testing/situation.ts";
 import { crashPoints } from "../clusters/testing/crash-points.ts";
 import { ApiError } from "../kube/client.ts";
-import { SnapshotWorld, type SnapshotWorldOptions } from "./testing/world.ts";
+import { SnapshotSimulation, type SnapshotSimulationOptions } from "./testing/simulation.ts";
 
 const { cluster } = observationOf({});
 const s3 = {
@@ -19,99 +19,99 @@ const spec = {
 };
 const [snapshots, schedules] = ["etcdlikesnapshots", "etcdlikesnapshotschedules"] as const;
 
-type Options = Omit<SnapshotWorldOptions, "cluster">;
+type Options = Omit<SnapshotSimulationOptions, "cluster">;
 
-function verified(world: SnapshotWorld, name: string): string | undefined {
-  const { conditions = [] } = world.status(snapshots, name) as {
+function verified(sim: SnapshotSimulation, name: string): string | undefined {
+  const { conditions = [] } = sim.status(snapshots, name) as {
     conditions?: { type: string; status: string }[];
   };
   return conditions.find(({ type }) => type === "Verified")?.status;
 }
 
 /** Taken, damaged, found out, and deleted with its file. */
-async function oneSnapshot(options: Options): Promise<SnapshotWorld> {
-  const world = new SnapshotWorld({ cluster, ...options });
-  await world.create(snapshots, "one", { spec });
-  await world.until(() => verified(world, "one") === "True");
-  const [location] = [...world.artifacts.keys()];
+async function oneSnapshot(options: Options): Promise<SnapshotSimulation> {
+  const sim = new SnapshotSimulation({ cluster, ...options });
+  await sim.create(snapshots, "one", { spec });
+  await sim.until(() => verified(sim, "one") === "True");
+  const [location] = [...sim.artifacts.keys()];
   assert.ok(location !== undefined);
   assert.match(location, /^s3:\/\/backups\/c\/one-uid-/);
-  assert.equal(world.artifacts.size, 1);
-  world.artifacts.set(location, { isDamaged: true });
-  world.api.edit(snapshots, "one", { metadata: { annotations: { [annotations.verify]: "now" } } });
-  await world.until(() => verified(world, "one") === "False");
-  assert.equal(world.artifacts.size, 1, "a damaged one is kept for whoever looks into it");
-  await world.api.request({
+  assert.equal(sim.artifacts.size, 1);
+  sim.artifacts.set(location, { isDamaged: true });
+  sim.api.edit(snapshots, "one", { metadata: { annotations: { [annotations.verify]: "now" } } });
+  await sim.until(() => verified(sim, "one") === "False");
+  assert.equal(sim.artifacts.size, 1, "a damaged one is kept for whoever looks into it");
+  await sim.api.request({
     method: "DELETE",
     path: `/apis/etcdlike.io/v1alpha1/namespaces/default/${snapshots}/one`,
   });
-  await world.until(() => world.names(snapshots).length === 0);
-  assert.equal(world.artifacts.size, 0);
-  return world;
+  await sim.until(() => sim.names(snapshots).length === 0);
+  assert.equal(sim.artifacts.size, 0);
+  return sim;
 }
 
 /** Four times with two kept: the files are as many as the records. */
-async function aSchedule(options: Options): Promise<SnapshotWorld> {
-  const world = new SnapshotWorld({ cluster, ...options });
+async function aSchedule(options: Options): Promise<SnapshotSimulation> {
+  const sim = new SnapshotSimulation({ cluster, ...options });
   const { clusterRef, ...template } = spec;
   const times = { schedule: "*/5 * * * *", timeZone: "Etc/UTC", suspend: false, concurrencyPolicy: "Forbid" };
   const retention = { keepLast: 2 };
-  await world.create(schedules, "often", { spec: { clusterRef, ...times, template, retention } });
+  await sim.create(schedules, "often", { spec: { clusterRef, ...times, template, retention } });
   const nameAt = (time: string) => `often-${Date.parse(`2026-03-10T${time}:00Z`) / 1000}`;
-  await world.until(() => verified(world, nameAt("03:15")) === "True");
-  await world.until(() => world.names(snapshots).length === 2);
-  assert.deepEqual(world.names(snapshots), ["03:10", "03:15"].map(nameAt));
-  assert.equal(world.artifacts.size, 2);
-  assert.equal(world.status(schedules, "often")["lastScheduleTime"], "2026-03-10T03:15:00Z");
-  return world;
+  await sim.until(() => verified(sim, nameAt("03:15")) === "True");
+  await sim.until(() => sim.names(snapshots).length === 2);
+  assert.deepEqual(sim.names(snapshots), ["03:10", "03:15"].map(nameAt));
+  assert.equal(sim.artifacts.size, 2);
+  assert.equal(sim.status(schedules, "often")["lastScheduleTime"], "2026-03-10T03:15:00Z");
+  return sim;
 }
 
 test("a missing Secret or claim is told at once, and the snapshot taken when it is there", async () => {
-  const world = new SnapshotWorld({ cluster });
-  await world.add("secrets", { metadata: { name: "other" }, data: { accessKey: "YQ==" } });
+  const sim = new SnapshotSimulation({ cluster });
+  await sim.add("secrets", { metadata: { name: "other" }, data: { accessKey: "YQ==" } });
   const complete = (name: string) => {
-    const { conditions = [] } = world.status(snapshots, name) as { conditions?: Record<string, string>[] };
+    const { conditions = [] } = sim.status(snapshots, name) as { conditions?: Record<string, string>[] };
     return conditions.find(({ type }) => type === "Complete");
   };
   const to = (destination: object) => ({ spec: { ...spec, destination } });
-  await world.create(snapshots, "no-secret", to({ s3: { ...s3, credentialsSecretRef: { name: "late" } } }));
-  await world.create(snapshots, "no-claim", to({ pvc: { claimName: "backupz" } }));
-  await world.create(snapshots, "of-member", to({ pvc: { claimName: "data-x-0" } }));
-  await world.add("persistentvolumeclaims", {
+  await sim.create(snapshots, "no-secret", to({ s3: { ...s3, credentialsSecretRef: { name: "late" } } }));
+  await sim.create(snapshots, "no-claim", to({ pvc: { claimName: "backupz" } }));
+  await sim.create(snapshots, "of-member", to({ pvc: { claimName: "data-x-0" } }));
+  await sim.add("persistentvolumeclaims", {
     metadata: { name: "data-x-0", labels: { "etcdlike.io/member": "x-0" } },
   });
-  await world.create(snapshots, "wrong-keys", to({ s3: { ...s3, credentialsSecretRef: { name: "other" } } }));
+  await sim.create(snapshots, "wrong-keys", to({ s3: { ...s3, credentialsSecretRef: { name: "other" } } }));
   // The first adds finalizers.
-  for (let round = 0; round < 2; round++) await world.pass();
+  for (let round = 0; round < 2; round++) await sim.reconcile();
   assert.equal(complete("wrong-keys")?.["reason"], "SecretUnfit");
   assert.equal(complete("no-secret")?.["reason"], "SecretMissing");
   assert.equal(complete("no-claim")?.["message"], "PersistentVolumeClaim backupz does not exist");
   assert.equal(complete("of-member")?.["reason"], "ClaimInUse");
-  assert.deepEqual(world.names("jobs"), ["no-claim-take", "no-secret-take"], "their Pods wait");
+  assert.deepEqual(sim.names("jobs"), ["no-claim-take", "no-secret-take"], "their Pods wait");
   const data = { AWS_ACCESS_KEY_ID: "YQ==", AWS_SECRET_ACCESS_KEY: "Yg==" };
-  await world.add("secrets", { metadata: { name: "late" }, data });
-  await world.pass();
+  await sim.add("secrets", { metadata: { name: "late" }, data });
+  await sim.reconcile();
   assert.equal(complete("no-secret")?.["reason"], "Running");
-  await world.until(() => verified(world, "no-secret") === "True");
+  await sim.until(() => verified(sim, "no-secret") === "True");
 });
 
 test("a restore from what is left asks the volume of a member that does not answer, by a Job that only reads", async () => {
   const since = "2026-03-10T02:50:00Z";
   const members = ["c-0", "c-1"].map((name) => ({ name, health: "Unreachable" as const, since }));
   const left = { ...cluster, status: { ...cluster.status, members } };
-  const world = new SnapshotWorld({ cluster: left });
-  const marks = { "etcdlike.io/cluster": "c" };
+  const sim = new SnapshotSimulation({ cluster: left });
+  const labelSet = { "etcdlike.io/cluster": "c" };
   const { apiVersion, kind } = { apiVersion: "etcdlike.io/v1alpha1", kind: "EtcdLikeCluster" };
   const ownerReferences = [{ apiVersion, kind, name: "c", uid: cluster.metadata.uid }];
   for (const { name } of members) {
-    const metadata = { name, namespace: "default", labels: marks, ownerReferences };
-    await world.create("etcdlikemembers", name, { metadata, spec: { volumeName: `data-${name}` } });
+    const metadata = { name, namespace: "default", labels: labelSet, ownerReferences };
+    await sim.create("etcdlikemembers", name, { metadata, spec: { volumeName: `data-${name}` } });
   }
-  await world.add("persistentvolumeclaims", { metadata: { name: "data-c-1", labels: marks } });
+  await sim.add("persistentvolumeclaims", { metadata: { name: "data-c-1", labels: labelSet } });
   const restore = { clusterRef: { name: "c" }, consent: "c", survivor: {}, bumpRevision: 1 };
-  await world.create("etcdlikerestores", "go-on", { spec: { ...restore, activeDeadlineSeconds: 60 } });
-  for (let round = 0; round < 3; round++) await world.pass();
-  const jobs = world.api.all("jobs").map((job) => JSON.stringify(job["spec"]));
+  await sim.create("etcdlikerestores", "go-on", { spec: { ...restore, activeDeadlineSeconds: 60 } });
+  for (let round = 0; round < 3; round++) await sim.reconcile();
+  const jobs = sim.api.all("jobs").map((job) => JSON.stringify(job["spec"]));
   assert.equal(jobs.length, 1, "c-0 has no volume");
   assert.match(jobs[0] ?? "", /"args":\["inspect","\/survivor\/data"/);
   assert.match(jobs[0] ?? "", /"name":"survivor","mountPath":"\/survivor","readOnly":true/);
@@ -127,26 +127,26 @@ test("snapshots of a cluster that another operator looks after are left to it, w
     ["2026-03-10T02:59:00Z", []],
     ["2026-03-10T02:30:00Z", ["one-take"]],
   ] as const) {
-    const world = new SnapshotWorld({ cluster: at(lastProbeTime) });
-    await world.create(snapshots, "one", { spec });
-    for (let round = 0; round < 3; round++) await world.pass();
-    assert.deepEqual(world.names("jobs"), jobs);
+    const sim = new SnapshotSimulation({ cluster: at(lastProbeTime) });
+    await sim.create(snapshots, "one", { spec });
+    for (let round = 0; round < 3; round++) await sim.reconcile();
+    assert.deepEqual(sim.names("jobs"), jobs);
   }
 });
 
 test("a snapshot whose namespace is being deleted goes without its file, which is told", async () => {
-  const world = new SnapshotWorld({ cluster });
-  await world.create(snapshots, "one", { spec });
-  await world.until(() => verified(world, "one") === "True");
-  world.onRequest = ({ method, path }) => {
+  const sim = new SnapshotSimulation({ cluster });
+  await sim.create(snapshots, "one", { spec });
+  await sim.until(() => verified(sim, "one") === "True");
+  sim.onRequest = ({ method, path }) => {
     if (method !== "POST" || !path.endsWith("/jobs")) return;
     const message = "jobs.batch is forbidden: unable to create new content because it is being terminated";
     throw new ApiError({ status: 403, reason: "Forbidden", message });
   };
-  world.api.edit(snapshots, "one", { metadata: { deletionTimestamp: "2026-03-10T03:00:00Z" } });
-  await world.until(() => world.names(snapshots).length === 0);
-  assert.equal(world.artifacts.size, 1);
-  assert.match(world.told.at(-1) ?? "", /^default SnapshotLeftBehind: .* s3:\/\/backups\/c\/one-uid-/);
+  sim.api.edit(snapshots, "one", { metadata: { deletionTimestamp: "2026-03-10T03:00:00Z" } });
+  await sim.until(() => sim.names(snapshots).length === 0);
+  assert.equal(sim.artifacts.size, 1);
+  assert.match(sim.events.at(-1) ?? "", /^default SnapshotLeftBehind: .* s3:\/\/backups\/c\/one-uid-/);
 });
 
 for (const [name, play, stride] of [
@@ -168,28 +168,28 @@ for (const [name, play, stride] of [
 }
 
 test("a snapshot that comes back from a backup takes none, finds its file, and is verified again", async () => {
-  const world = new SnapshotWorld({ cluster });
-  const { api } = world;
-  await world.create(snapshots, "one", { spec });
-  await world.until(() => verified(world, "one") === "True" && world.names("jobs").length === 0);
-  const { artifact, revision, startedAt } = world.status(snapshots, "one");
+  const sim = new SnapshotSimulation({ cluster });
+  const { api } = sim;
+  await sim.create(snapshots, "one", { spec });
+  await sim.until(() => verified(sim, "one") === "True" && sim.names("jobs").length === 0);
+  const { artifact, revision, startedAt } = sim.status(snapshots, "one");
   for (const isDamaged of [false, true]) {
-    const { name, annotations: notes } = api.get(snapshots, "one")?.metadata ?? {};
+    const { name, annotations: annotationSet } = api.get(snapshots, "one")?.metadata ?? {};
     api.objects.delete(`${snapshots}/one`);
-    for (const file of world.artifacts.values()) file.isDamaged = isDamaged;
-    await world.create(snapshots, "one", { metadata: { name, annotations: notes }, spec });
-    await world.until(
-      () => verified(world, "one") === (isDamaged ? "False" : "True") && world.names("jobs").length === 0,
+    for (const file of sim.artifacts.values()) file.isDamaged = isDamaged;
+    await sim.create(snapshots, "one", { metadata: { name, annotations: annotationSet }, spec });
+    await sim.until(
+      () => verified(sim, "one") === (isDamaged ? "False" : "True") && sim.names("jobs").length === 0,
     );
-    const status = world.status(snapshots, "one");
+    const status = sim.status(snapshots, "one");
     assert.deepEqual(
       [status["artifact"], status["revision"], status["startedAt"]],
       [artifact, revision, startedAt],
     );
-    assert.equal(world.artifacts.size, 1);
+    assert.equal(sim.artifacts.size, 1);
   }
   api.edit(snapshots, "one", { metadata: { deletionTimestamp: "2026-03-10T04:00:00Z" } });
-  await world.until(() => world.artifacts.size === 0);
+  await sim.until(() => sim.artifacts.size === 0);
 });
 
 test("the Job for a large database gets more time", async () => {
@@ -197,8 +197,8 @@ test("the Job for a large database gets more time", async () => {
     { name: "c-0", health: "Healthy", since: "2026-01-01T00:00:00Z", dbSizeBytes: 20 * 2 ** 30 },
   ];
   const status = { ...cluster.status, members } as NonNullable<typeof cluster.status>;
-  const world = new SnapshotWorld({ cluster: { ...cluster, status } });
-  await world.create(snapshots, "large", { spec });
-  await world.until(() => world.api.all("jobs").length > 0);
-  assert.match(JSON.stringify(world.api.all("jobs")), /"activeDeadlineSeconds":9000\b/);
+  const sim = new SnapshotSimulation({ cluster: { ...cluster, status } });
+  await sim.create(snapshots, "large", { spec });
+  await sim.until(() => sim.api.all("jobs").length > 0);
+  assert.match(JSON.stringify(sim.api.all("jobs")), /"activeDeadlineSeconds":9000\b/);
 });

@@ -6,7 +6,7 @@ import { labels } from "../api/group.ts";
 import { fieldManager, isStatus } from "../kube/client.ts";
 import { kinds, resourcePath } from "../kube/objects.ts";
 import { readSecret } from "../kube/references.ts";
-import { nameTaken, refusalOf } from "../kube/refusal.ts";
+import { nameTaken, rejectionOf } from "../kube/rejection.ts";
 import { publicKeysOf } from "../lib/age.ts";
 import { type ArchiverReport, archiverReportOf } from "../model/archiver-report.ts";
 import { hostPort, metricsPort } from "../model/names.ts";
@@ -16,9 +16,15 @@ import { archiveIn, archiveLabelOf, archiverNameOf, archiverOf, locationArgOf } 
 import { identityKey } from "../render/artifact.ts";
 import { type ArchiveObservation, decideArchive, withMessage } from "./decide/decide-archive.ts";
 import type { ArchiveAction } from "./decide/decide-archiver.ts";
-import { type ArchiveMemory, findObstacle, isAnothers, jobsFor, type SnapshotPorts } from "./ports.ts";
+import {
+  type ArchiveMemory,
+  findObstacle,
+  isManagedByOtherOperator,
+  jobsFor,
+  type SnapshotPorts,
+} from "./ports.ts";
 import { archiverFactOf, archiverPodsOf, type Deployment, findIn } from "./read.ts";
-import { create, createJob, remove, unless } from "./requests.ts";
+import { create, createJob, ignoreStatuses, remove } from "./requests.ts";
 
 /** Each new report changes the cluster's status. */
 const pollMs = 15_000;
@@ -32,20 +38,20 @@ export function rememberedArchive(
 }
 
 /** Returns after how many milliseconds the archive needs another reconcile; undefined waits for a change. */
-export async function archivePass(
+export async function reconcileArchive(
   ports: SnapshotPorts,
   namespace: string,
   name: string,
 ): Promise<number | undefined> {
-  const { copies, archives } = ports;
+  const { caches, archives } = ports;
   const key = `${namespace}/${name}`;
-  const cluster = findIn<Cluster>(copies.clusters(), { namespace, name });
-  if (cluster === undefined || isAnothers(ports, cluster)) {
+  const cluster = findIn<Cluster>(caches.clusters(), { namespace, name });
+  if (cluster === undefined || isManagedByOtherOperator(ports, cluster)) {
     archives.delete(key);
     return cluster?.spec.backup === undefined ? undefined : pollMs;
   }
   const observation = await observe(ports, cluster);
-  const { action, consent, ...decision } = decideArchive(observation);
+  const { action, adoptableClusterId, ...decision } = decideArchive(observation);
   const obstacle = action && (await act(ports, cluster, action));
   if (decision.status === undefined) {
     archives.delete(key);
@@ -53,18 +59,18 @@ export async function archivePass(
   }
   const status = obstacle === undefined ? decision.status : withMessage(decision.status, obstacle);
   archives.set(key, { uid: cluster.metadata.uid, status });
-  announce(ports, cluster, observation.before, status);
-  if (consent !== undefined && action?.kind === "PutDeployment" && obstacle === undefined) {
-    const message = `the archiver continues at ${status.uri} with cluster ID ${consent}, on a new timeline`;
-    ports.tell(kinds.cluster, cluster, { type: "Normal", reason: "ArchiveAdopted", message });
+  emitEvents(ports, cluster, observation.before, status);
+  if (adoptableClusterId !== undefined && action?.kind === "PutDeployment" && obstacle === undefined) {
+    const message = `the archiver continues at ${status.uri} with cluster ID ${adoptableClusterId}, on a new timeline`;
+    ports.recordEvent(kinds.cluster, cluster, { type: "Normal", reason: "ArchiveAdopted", message });
   }
   return pollMs;
 }
 
 async function observe(ports: SnapshotPorts, cluster: Cluster): Promise<ArchiveObservation> {
-  const { copies, archives, settings, clock } = ports;
+  const { caches, archives, settings, clock } = ports;
   const at = { namespace: cluster.metadata.namespace, name: archiveLabelOf(cluster.metadata.name) };
-  const pods = archiverPodsOf(copies, at);
+  const pods = archiverPodsOf(caches, at);
   const [jobs, deployment, publicKeys, report] = await Promise.all([
     jobsFor(ports, { metadata: at }),
     deploymentOf(ports, cluster),
@@ -150,25 +156,27 @@ async function act(
         metadata: { ...action.body.metadata, resourceVersion: action.replaces },
       };
       const path = resourcePath(kinds.deployment, { namespace, name });
-      await unless([404, 409], () => client.request({ method: "PUT", path, query: { fieldManager }, body }));
+      await ignoreStatuses([404, 409], () =>
+        client.request({ method: "PUT", path, query: { fieldManager }, body }),
+      );
     } else if (!(await create(client, kinds.deployment, namespace, action.body)))
       throw nameTaken(kinds.deployment.kind, name);
     return undefined;
   } catch (error) {
-    const refusal = refusalOf(error);
-    if (refusal === undefined) throw error;
-    return refusal.message;
+    const rejection = rejectionOf(error);
+    if (rejection === undefined) throw error;
+    return rejection.message;
   }
 }
 
-function announce(
-  { tell }: SnapshotPorts,
+function emitEvents(
+  { recordEvent }: SnapshotPorts,
   cluster: Cluster,
   before: ArchiveStatus | undefined,
   { uri, lastGapAt, lastDamageAt, damage = [], keyProblem, otherCluster, rehearsal }: ArchiveStatus,
 ): void {
   const warn = (reason: string, message: string) =>
-    tell(kinds.cluster, cluster, { type: "Warning", reason, message });
+    recordEvent(kinds.cluster, cluster, { type: "Warning", reason, message });
   if (lastGapAt !== undefined && lastGapAt !== before?.lastGapAt)
     warn("ArchiveGap", `the archive has a gap before ${lastGapAt}`);
   if (lastDamageAt !== undefined && lastDamageAt !== before?.lastDamageAt)
@@ -178,7 +186,7 @@ function announce(
     warn("ArchiveLocationInUse", `another cluster writes to ${uri}, so this one is not archived`);
   if (rehearsal === undefined || rehearsal.scheduledAt === before?.rehearsal?.scheduledAt) return;
   const { result, message } = rehearsal;
-  tell(kinds.cluster, cluster, {
+  recordEvent(kinds.cluster, cluster, {
     type: result === "Succeeded" ? "Normal" : "Warning",
     reason: `Rehearsal${result}`,
     message,

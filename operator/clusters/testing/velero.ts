@@ -2,9 +2,9 @@
 import type { MemoryApi } from "./memory-api.ts";
 
 /** Returns a function that brings back the objects of some kinds, by their plurals. PVCs only lose their owners. */
-export function takeAway(api: MemoryApi): (...plurals: readonly string[]) => Promise<void> {
-  const isClaim = (key: string) => key.startsWith("persistentvolumeclaims/");
-  const backup = [...api.objects].filter(([key]) => !isClaim(key));
+export function backUpAndDelete(api: MemoryApi): (...plurals: readonly string[]) => Promise<void> {
+  const isPvc = (key: string) => key.startsWith("persistentvolumeclaims/");
+  const backup = [...api.objects].filter(([key]) => !isPvc(key));
   for (const [key] of backup) api.objects.delete(key);
   for (const { metadata } of api.all("persistentvolumeclaims")) {
     api.edit("persistentvolumeclaims", metadata.name, { metadata: { ownerReferences: [] } });

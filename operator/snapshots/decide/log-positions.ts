@@ -7,25 +7,25 @@ import type { JobFact, Restore } from "../../model/snapshot-objects.ts";
 import { inspectJobNameOf, inspectSeconds } from "../../render/inspect-job.ts";
 
 /** The volume of a member that does not answer. */
-export interface SilentVolume {
+export interface UnreachableVolume {
   readonly member: string;
   readonly volumeName: string;
 }
 
-export interface Survey {
+export interface LogPositions {
   readonly members: NonNullable<RestoreStatus["members"]>;
   /** The volumes that have not been read yet, but still may be. `hasJob` is true when a Job is reading the volume. */
-  readonly awaited: readonly { readonly volume: SilentVolume; readonly hasJob: boolean }[];
+  readonly awaited: readonly { readonly volume: UnreachableVolume; readonly hasJob: boolean }[];
 }
 
-export function surveyOf(of: {
+export function logPositionsOf(of: {
   readonly nowMs: number;
   readonly restore: Restore;
   readonly cluster: Cluster | undefined;
   readonly jobs: readonly JobFact[];
-  readonly silentVolumes: readonly SilentVolume[];
-}): Survey {
-  const { nowMs, restore, cluster, jobs, silentVolumes } = of;
+  readonly unreachableVolumes: readonly UnreachableVolume[];
+}): LogPositions {
+  const { nowMs, restore, cluster, jobs, unreachableVolumes } = of;
   const before = restore.status?.members ?? [];
   const jobOf = (member: string) =>
     jobs.find(
@@ -48,7 +48,7 @@ export function surveyOf(of: {
     return [{ name, ...seen, seenAt: secondTime(nowMs) }];
   });
   const ageMs = nowMs - Date.parse(restore.metadata.creationTimestamp ?? "");
-  const awaited = silentVolumes.flatMap((volume) => {
+  const awaited = unreachableVolumes.flatMap((volume) => {
     const job = jobOf(volume.member);
     // The result of the first Pod counts. When the store is damaged, that Pod ends with exit code 1, and Kubernetes
     // starts another one.

@@ -19,18 +19,18 @@ const neededKinds: readonly Resource[] = [
   ...[kinds.cluster, kinds.member, kinds.snapshot, kinds.schedule, kinds.restore, kinds.defrag],
 ];
 
-export interface DefinitionProblem {
+export interface CrdProblem {
   readonly definition: string;
   readonly problem: string;
 }
 
 /** Why the operator cannot work with the definitions that are there; undefined when it can. */
-export async function problemOfDefinitions(client: KubeClient): Promise<DefinitionProblem | undefined> {
+export async function problemOfCrds(client: KubeClient): Promise<CrdProblem | undefined> {
   const revisions: number[] = [];
   for (const resource of neededKinds) {
     const definition = nameOf(resource);
     try {
-      const { revision } = await readDefinition(client, resource);
+      const { revision } = await readCrd(client, resource);
       if (!(revision >= schemaRevisionMin)) {
         const problem = `its schema revision is ${revision}, but at least ${schemaRevisionMin} is required`;
         return { definition, problem };
@@ -60,12 +60,12 @@ export async function accountsObstacleOf(
     [...accountKinds, kinds.cluster].map(async (resource) => {
       const name = nameOf(resource);
       try {
-        const { revision, isTerminating } = await readDefinition(client, resource, signal);
+        const { revision, isTerminating } = await readCrd(client, resource, signal);
         if (isTerminating) return `the CRD ${name} is being deleted`;
         if (revision >= accountsRevision) return undefined;
         return `the CRD ${name} has schema revision ${revision}, but ${accountsRevision} is required`;
       } catch (error) {
-        if (isRefusedOrMissing(error)) return `the CRD ${name} cannot be read: ${describeError(error)}`;
+        if (isForbiddenOrMissing(error)) return `the CRD ${name} cannot be read: ${describeError(error)}`;
         throw error;
       }
     }),
@@ -94,9 +94,9 @@ export class CrdRevision {
   async read({ isFresh }: { readonly isFresh: boolean }): Promise<number | undefined> {
     if (!isFresh && this.#clock.nowMs() - this.#readAtMs < revisionFreshMs) return this.#revision;
     try {
-      this.#revision = (await readDefinition(this.#client, kinds.cluster)).revision;
+      this.#revision = (await readCrd(this.#client, kinds.cluster)).revision;
     } catch (error) {
-      if (isFresh && !isRefusedOrMissing(error)) throw error;
+      if (isFresh && !isForbiddenOrMissing(error)) throw error;
     }
     this.#readAtMs = this.#clock.nowMs();
     return this.#revision;
@@ -104,7 +104,7 @@ export class CrdRevision {
 }
 
 /** Whether the answer to a list says that there is no such kind, or that the operator may not read it. */
-export function isRefusedOrMissing(error: unknown): boolean {
+export function isForbiddenOrMissing(error: unknown): boolean {
   return isStatus(error, 403, 404);
 }
 
@@ -112,7 +112,7 @@ function nameOf({ plural }: Resource): string {
   return `${plural}.${group}`;
 }
 
-async function readDefinition(
+async function readCrd(
   client: KubeClient,
   resource: Resource,
   signal?: AbortSignal,

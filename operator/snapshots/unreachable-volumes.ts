@@ -3,33 +3,33 @@ import { labels } from "../api/group.ts";
 import type { KubeClient } from "../kube/client.ts";
 import { type KubeObject, kinds, type Resource, resourcePath } from "../kube/objects.ts";
 import type { Cluster, Member } from "../model/objects.ts";
-import type { SilentVolume } from "./decide/survey.ts";
+import type { UnreachableVolume } from "./decide/log-positions.ts";
 
-type Claim = KubeObject & { readonly status?: { readonly phase?: string } };
+type Pvc = KubeObject & { readonly status?: { readonly phase?: string } };
 
-export async function findSilentVolumes(
+export async function findUnreachableVolumes(
   client: KubeClient,
   { metadata, status }: Cluster,
-): Promise<readonly SilentVolume[]> {
-  const silent = (status?.members ?? []).filter(({ raftIndex }) => raftIndex === undefined);
-  if (silent.length === 0) return [];
+): Promise<readonly UnreachableVolume[]> {
+  const unreachable = (status?.members ?? []).filter(({ raftIndex }) => raftIndex === undefined);
+  if (unreachable.length === 0) return [];
   const list = async (resource: Resource): Promise<readonly KubeObject[]> => {
     const path = resourcePath(resource, { namespace: metadata.namespace });
     const query = { labelSelector: `${labels.cluster}=${metadata.name}` };
     return ((await client.request({ method: "GET", path, query })) as { items: KubeObject[] }).items;
   };
-  const [members, claims] = await Promise.all([list(kinds.member), list(kinds.volumeClaim)]);
-  const usable = new Set((claims as readonly Claim[]).filter(isUsable).map((claim) => claim.metadata.name));
+  const [members, pvcs] = await Promise.all([list(kinds.member), list(kinds.pvc)]);
+  const usable = new Set((pvcs as readonly Pvc[]).filter(isUsable).map((pvc) => pvc.metadata.name));
   return (members as unknown as readonly Member[])
     .filter(({ metadata: own }) => own.ownerReferences?.some(({ uid }) => uid === metadata.uid) === true)
     .filter(
       ({ metadata: own, spec }) =>
-        silent.some(({ name }) => name === own.name) && usable.has(spec.volumeName),
+        unreachable.some(({ name }) => name === own.name) && usable.has(spec.volumeName),
     )
     .map(({ metadata: own, spec }) => ({ member: own.name, volumeName: spec.volumeName }));
 }
 
-function isUsable({ metadata, status }: Claim): boolean {
+function isUsable({ metadata, status }: Pvc): boolean {
   const isQuarantined = metadata.labels?.[labels.quarantined] === "true";
   return metadata.deletionTimestamp === undefined && !isQuarantined && status?.phase !== "Lost";
 }

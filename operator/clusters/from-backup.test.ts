@@ -1,44 +1,44 @@
 // Objects that come back from a backup or from Git have new uids and no status.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { takeAway } from "./testing/move.ts";
 import { Run } from "./testing/run.ts";
+import { backUpAndDelete } from "./testing/velero.ts";
 
 const beforeUsers = ["secrets", "services", "poddisruptionbudgets", "networkpolicies", "etcdlikeclusters"];
 
 /** Moves everything but restores, with reconciles between the kinds. */
 async function move(run: Run, ...first: readonly string[]): Promise<void> {
-  const bringBack = takeAway(run.world.api);
-  run.world.stopAll();
-  run.world.tick(60);
-  await bringBack(...first, ...beforeUsers);
-  await run.passFor(3);
-  await bringBack("etcdlikemembers");
+  const restoreObjects = backUpAndDelete(run.sim.api);
+  run.sim.stopAll();
+  run.sim.tick(60);
+  await restoreObjects(...first, ...beforeUsers);
+  await run.runFor(3);
+  await restoreObjects("etcdlikemembers");
   await run.until(() => run.isReady());
-  await bringBack("etcdlikeroles", "etcdlikeusers");
-  await run.passFor(5);
+  await restoreObjects("etcdlikeroles", "etcdlikeusers");
+  await run.runFor(5);
 }
 
 function podHashes(run: Run): unknown[] {
-  return run.world.api.all("pods").map(({ metadata }) => metadata.annotations?.["etcdlike.io/template-hash"]);
+  return run.sim.api.all("pods").map(({ metadata }) => metadata.annotations?.["etcdlike.io/template-hash"]);
 }
 
 test("a restore that is created again does not run again, before or after a move; one with another name does", async () => {
   const run = new Run({ spec: { storage: { size: "1Gi", reclaimPolicy: "Retain" } } });
-  const { api } = run.world;
+  const { api } = run.sim;
   await run.until(() => run.isReady());
   await run.restore("back");
   await run.until(() => run.cluster().status?.lastRestore?.name === "back" && run.isReady());
   for (const isMoved of [false, true]) {
     api.erase("etcdlikerestores", "back");
     if (isMoved) await move(run);
-    run.world.tick();
+    run.sim.tick();
     await run.restore("back");
-    await run.passFor(30);
-    assert.equal(run.world.restorations, 1);
+    await run.runFor(30);
+    assert.equal(run.sim.restorations, 1);
   }
   await run.restore("back-again");
-  await run.until(() => run.world.restorations === 2);
+  await run.until(() => run.sim.restorations === 2);
 });
 
 test("a restore that was carried out is still known when only the volumes are left", async () => {
@@ -47,13 +47,13 @@ test("a restore that was carried out is still known when only the volumes are le
   await run.restore("back");
   await run.until(() => run.cluster().status?.lastRestore?.name === "back" && run.isReady());
   const { clusterId } = run.cluster().status ?? {};
-  run.world.api.erase("etcdlikerestores", "back");
-  await run.declareAgain();
+  run.sim.api.erase("etcdlikerestores", "back");
+  await run.recreate();
   run.set({ bootstrap: { adoptFrom: { clusterId } } });
   await run.restore("back");
   await run.until(() => run.isReady());
-  await run.passFor(30);
-  assert.equal(run.world.restorations, 1);
+  await run.runFor(30);
+  assert.equal(run.sim.restorations, 1);
 });
 
 for (const [what, recorded] of [
@@ -63,21 +63,21 @@ for (const [what, recorded] of [
   for (const hasPods of [false, true]) {
     test(`a cluster keeps ${what} in a move ${hasPods ? "with" : "without"} its Pods`, async () => {
       const run = new Run({ spec: { storage: { size: "100Mi", reclaimPolicy: "Retain" } } });
-      const { api } = run.world;
+      const { api } = run.sim;
       await run.until(() => run.isReady());
       const status = {
         quotaBackendBytes: recorded.quotaBackendBytes ?? null,
         accessFrom: recorded.accessFrom ?? null,
       };
       api.edit("etcdlikeclusters", "c", { status });
-      await run.passes();
+      await run.reconcileUntilIdle();
       await run.until(() => run.isReady());
       const hashes = podHashes(run).toSorted();
       await move(run, ...(hasPods ? ["pods"] : []));
       const { quotaBackendBytes, accessFrom } = run.cluster().status ?? {};
       assert.deepEqual({ quotaBackendBytes, accessFrom }, recorded);
       assert.deepEqual(podHashes(run).toSorted(), hashes);
-      assert.equal(run.world.formations, 1);
+      assert.equal(run.sim.formations, 1);
     });
   }
 }
@@ -97,19 +97,19 @@ for (const order of [
     await run.until(() => run.isReady());
     const before = recorded();
     run.set({ replicas: 0 });
-    await run.until(() => run.world.podNames().length === 0);
+    await run.until(() => run.sim.podNames().length === 0);
 
-    const bringBack = takeAway(run.world.api);
-    run.world.tick(60);
+    const restoreObjects = backUpAndDelete(run.sim.api);
+    run.sim.tick(60);
     for (const plural of order) {
-      await bringBack(plural);
-      await run.passFor(3);
+      await restoreObjects(plural);
+      await run.runFor(3);
     }
-    assert.deepEqual(run.world.podNames(), []);
+    assert.deepEqual(run.sim.podNames(), []);
     run.set({ replicas: 3 });
     await run.until(() => run.isReady());
     assert.deepEqual(recorded(), before);
-    assert.equal(run.world.formations, 1);
+    assert.equal(run.sim.formations, 1);
   });
 }
 
@@ -117,7 +117,7 @@ test("users and roles are still the operator's after a move, and none is deleted
   const run = new Run({
     spec: { auth: { enabled: true }, storage: { size: "1Gi", reclaimPolicy: "Retain" } },
   });
-  const { api, accounts } = run.world;
+  const { api, accounts } = run.sim;
   await run.declare("etcdlikeroles", "orders", { permissions: [], adopt: false });
   await run.declare("etcdlikeusers", "shop", { roles: ["orders"], authentication: "Password", adopt: false });
   await run.until(() => run.isReady() && accounts.users.has("shop"));

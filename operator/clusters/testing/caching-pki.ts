@@ -1,0 +1,19 @@
+// Real certificates, each made once: thousands of runs ask for the same ones, and making them would take most of
+// their time.
+import { createPki } from "../../pki/issuer.ts";
+import type { KeyPair, Pki } from "../../pki/port.ts";
+
+export function cachingPki(): Pki {
+  const pki = createPki();
+  const issued = new Map<string, Promise<KeyPair>>();
+  const remember = (key: unknown, make: () => Promise<KeyPair>): Promise<KeyPair> => {
+    const text = JSON.stringify(key);
+    const pair = issued.get(text) ?? make();
+    issued.set(text, pair);
+    return pair;
+  };
+  return {
+    createCa: (...request) => remember(request, () => pki.createCa(...request)),
+    issue: (...request) => remember(request, () => pki.issue(...request)),
+  };
+}

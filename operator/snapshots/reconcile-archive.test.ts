@@ -1,0 +1,275 @@
+// Reconciles of a continuous archive against a simulated API server: the upgrade from the Job of 0.2.0, consent, and health.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { generateX25519Identity, identityToRecipient } from "age-encryption";
+import type { ArchiveStatus, ContinuousSpec } from "../api/backup-spec.ts";
+import { decide } from "../clusters/decide/decide.ts";
+import { observationOf } from "../clusters/decide/testing/situation.ts";
+import { ApiError } from "../kube/client.ts";
+import { secondTime } from "../lib/time.ts";
+import { archiveMetricValues } from "../object-metrics.ts";
+import { SnapshotSimulation } from "./testing/simulation.ts";
+
+const observation = observationOf({});
+const label = { "etcdlike.io/snapshot": "c.archive" };
+const [own, other] = ["a1", "b2"];
+
+class ArchiveSimulation extends SnapshotSimulation {
+  archive: ArchiveStatus | undefined;
+
+  constructor() {
+    super({ cluster: observation.cluster });
+    this.set({});
+    this.becomes(own);
+  }
+
+  set(change: Partial<ContinuousSpec>): void {
+    const continuous = {
+      destination: { pvc: { claimName: "backups" } },
+      window: "7d",
+      baseInterval: "24h",
+      ...change,
+    };
+    this.cluster = {
+      ...this.cluster,
+      spec: { ...this.cluster.spec, version: "0.3.0", backup: { continuous } },
+    };
+  }
+
+  becomes(clusterId: string): void {
+    this.cluster = { ...this.cluster, status: { ...this.cluster.status, clusterId } };
+  }
+
+  /** Creates the Pod of the Deployment's current template. */
+  async startPod(): Promise<void> {
+    const { template } = Object(this.api.get("deployments", "c-archiver")?.["spec"]);
+    if (this.api.get("pods", "archiver") !== undefined) this.api.erase("pods", "archiver");
+    await this.add("pods", {
+      ...template,
+      metadata: { ...template.metadata, name: "archiver" },
+      status: { podIP: "10.0.0.1" },
+    });
+  }
+
+  async addJobOf020(name: string, command: string): Promise<void> {
+    await this.add("jobs", { metadata: { name, labels: label } });
+    const ownerReferences = [{ uid: this.api.get("jobs", name)?.metadata.uid, controller: true }];
+    await this.add("pods", {
+      metadata: { name, labels: label, ownerReferences },
+      spec: { containers: [{ name: "agent", args: ["archive", command, "/artifacts/default.c.archive"] }] },
+      status: { podIP: "10.0.0.2" },
+    });
+  }
+
+  /** Reconciles every 15 s for so long, with the report that the function returns at that time. */
+  async run(seconds: number, report: () => object | undefined = () => undefined): Promise<void> {
+    for (let passed = 0; passed < seconds; passed += 15) {
+      this.nowMs += 15_000;
+      this.report = report();
+      this.archive = await this.reconcileArchive();
+    }
+  }
+
+  /** Returns a report of an intact archive that this cluster has written until `lastMs`. */
+  written(clusterId: string, lastMs = this.nowMs) {
+    const [first, last] = [Date.parse("2026-03-01T00:00:00Z"), lastMs].map((ms) => ({
+      time: secondTime(ms),
+      revision: 5,
+    }));
+    return {
+      first,
+      last,
+      completeAt: last?.time,
+      isRestorable: true,
+      damage: [],
+      ranges: [{ timeline: 1, clusterId, first, last }],
+    };
+  }
+
+  rejecting(foreignCluster: string, owner: string, lastMs: number, ...problems: readonly string[]) {
+    return { ...this.written(owner, lastMs), foreignCluster, problems: ["another cluster", ...problems] };
+  }
+
+  get adoptableClusterId(): string | undefined {
+    return /"ETCDLIKE_ADOPT_CLUSTER","value":"(\w+)"/.exec(
+      JSON.stringify(this.api.get("deployments", "c-archiver")),
+    )?.[1];
+  }
+
+  /** Returns the status and the reason of ArchiveReady, and the metric. */
+  health(crdRevision?: number): string {
+    const { cluster, nowMs, archive } = this;
+    const { status } = decide({ ...observation, cluster, nowMs, archive, crdRevision });
+    const condition = status.conditions?.find(({ type }) => type === "ArchiveReady");
+    return `${condition?.status} ${condition?.reason} ${archiveMetricValues({ ...cluster, status }, nowMs)?.isRestorable}`;
+  }
+
+  get reasons(): readonly string[] {
+    return this.events.map((text) => text.split(/[ :]/)[1] ?? "");
+  }
+}
+
+async function started(change: Partial<ContinuousSpec> = {}): Promise<ArchiveSimulation> {
+  const sim = new ArchiveSimulation();
+  sim.set(change);
+  await sim.run(15);
+  await sim.startPod();
+  return sim;
+}
+
+test("the Job of 0.2.0 runs and reports until the Deployment has a Pod, and goes after a running rehearsal", async () => {
+  const sim = new ArchiveSimulation();
+  await sim.addJobOf020("c-archive-x", "run");
+  await sim.addJobOf020("c-rehearse-7", "rehearse");
+  const old = () => ({ completeAt: secondTime(sim.nowMs) });
+  sim.onRequest = () => {
+    throw new ApiError({ status: 403, reason: "Forbidden", message: 'cannot create resource "deployments"' });
+  };
+  await sim.run(30, old);
+  assert.match(sim.archive?.message ?? "", /cannot create resource "deployments"/);
+  assert.equal(sim.archive?.archivedUntil, secondTime(sim.nowMs));
+  sim.onRequest = () => {};
+  await sim.run(15, old);
+  const conditions = [{ type: "ReplicaFailure", status: "True", message: "exceeded quota" }];
+  sim.api.edit("deployments", "c-archiver", { status: { conditions } });
+  await sim.run(30, old);
+  assert.equal(sim.archive?.message, "the archiver's Pod is rejected: exceeded quota");
+  assert.deepEqual(sim.names("jobs"), ["c-archive-x", "c-rehearse-7"]);
+  await sim.startPod();
+  await sim.run(15, old);
+  assert.deepEqual(sim.names("jobs"), ["c-archive-x"]);
+  sim.api.erase("pods", "c-rehearse-7");
+  await sim.run(15, old);
+  assert.deepEqual(sim.names("jobs"), []);
+  assert.equal(sim.health(), "Unknown NoReport undefined");
+});
+
+test("somebody else's Deployment with the archiver's name is left alone", async () => {
+  const sim = new ArchiveSimulation();
+  await sim.add("deployments", { metadata: { name: "c-archiver" }, spec: { replicas: 3 } });
+  await sim.run(15);
+  assert.match(sim.archive?.message ?? "", /Deployment c-archiver already exists/);
+  sim.cluster = { ...sim.cluster, spec: { ...sim.cluster.spec, backup: {} } };
+  await sim.run(15);
+  assert.deepEqual(sim.api.get("deployments", "c-archiver")?.["spec"], { replicas: 3 });
+});
+
+test("an archiver that writes to the previous destination is not asked", async () => {
+  const sim = await started();
+  sim.set({ destination: { pvc: { claimName: "backups", subPath: "new" } } });
+  await sim.run(30, () => sim.written(own));
+  assert.equal(sim.archive?.archivedUntil, undefined);
+});
+
+test("a cluster that was restored in place gets consent at once, and only if the archiver rejects it", async () => {
+  const sim = await started();
+  await sim.run(15, () => sim.written(own));
+  sim.becomes("c3");
+  await sim.run(30, () => sim.written("c3"));
+  assert.equal(sim.adoptableClusterId, undefined);
+  const lastMs = sim.nowMs;
+  // The new first member responds before the operator has recorded its cluster ID.
+  await sim.run(15, () => sim.rejecting("d4", "c3", lastMs));
+  assert.equal(sim.adoptableClusterId, undefined);
+  sim.becomes("d4");
+  const { changes } = sim;
+  await sim.run(15, () => sim.rejecting("d4", "c3", lastMs));
+  assert.equal(sim.adoptableClusterId, "d4");
+  await sim.run(30, () => sim.rejecting("d4", "c3", lastMs));
+  await sim.run(30);
+  await sim.run(300, () => sim.written("d4"));
+  assert.equal(sim.changes, changes + 1, "the Deployment is updated once");
+  assert.deepEqual([sim.reasons, sim.archive?.otherCluster], [["ArchiveAdopted"], undefined]);
+  sim.set({ destination: { pvc: { claimName: "backups", subPath: "new" } } });
+  await sim.run(15);
+  assert.equal(sim.adoptableClusterId, undefined, "consent does not carry over to another location");
+});
+
+test("a cluster that was declared again gets consent after three minutes without a write or a failure", async () => {
+  const sim = await started();
+  // The time is old, but the other cluster's clock may be behind.
+  const lastMs = sim.nowMs - 86_400_000;
+  const silent = () => sim.rejecting(own, other, lastMs);
+  await sim.run(165, silent);
+  await sim.run(15);
+  await sim.run(165, silent);
+  await sim.run(300, () => sim.rejecting(own, other, lastMs, "the storage is unreachable"));
+  await sim.run(165, silent);
+  assert.deepEqual([sim.adoptableClusterId, sim.health()], [undefined, "False LocationInUse false"]);
+  assert.deepEqual([sim.archive?.archivedUntil, sim.archive?.lastRecoverableTime], [undefined, undefined]);
+  await sim.run(15, silent);
+  assert.equal(sim.adoptableClusterId, own);
+});
+
+test("a location where another cluster was seen writing is not taken over, even after a restore or a silence", async () => {
+  const sim = await started();
+  await sim.run(600, () => sim.rejecting(own, other, sim.nowMs - (sim.nowMs % 60_000)));
+  const lastMs = sim.nowMs;
+  await sim.run(60);
+  await sim.run(15, () => sim.written(other, lastMs));
+  sim.becomes("c3");
+  await sim.run(600, () => sim.rejecting("c3", other, lastMs));
+  assert.deepEqual([sim.adoptableClusterId, sim.health()], [undefined, "False LocationInUse false"]);
+  assert.deepEqual(sim.reasons, ["ArchiveLocationInUse"]);
+});
+
+test("another cluster's history does not count as this one's before the archiver has reached a member", async () => {
+  const sim = await started();
+  await sim.run(15, () => sim.written(other));
+  assert.deepEqual([sim.health(), sim.archive?.archivedUntil], ["False NotRestorable false", undefined]);
+  const ranges = [...sim.written(own).ranges, { ...sim.written(other).ranges[0], timeline: 2 }];
+  await sim.run(15, () => ({ ...sim.written(own), ranges, timeline: 1 }));
+  assert.equal(sim.health(), "True Restorable true", "the timeline that is being written counts");
+});
+
+test("damage shows in the status, the condition, the metric and one Event, also after it is healed", async () => {
+  const sim = await started();
+  await sim.run(15, () => sim.written(own));
+  assert.equal(sim.health(), "True Restorable true");
+  assert.equal(sim.health(16), "undefined undefined true", "the CRDs of 0.2.0 allow no further condition");
+  const found = { damage: ["bases/1.db is missing"], lastDamageAt: secondTime(sim.nowMs) };
+  await sim.run(30, () => ({ isRestorable: false, ranges: [], ...found }));
+  assert.deepEqual(
+    [sim.health(), sim.archive?.firstRecoverableTime],
+    ["False NotRestorable false", undefined],
+  );
+  await sim.run(30, () => ({ ...sim.written(own), ...found }));
+  assert.deepEqual([sim.health(), sim.archive?.damage], ["True Healed true", found.damage]);
+  assert.deepEqual(sim.events, [
+    "c ArchiveDamaged: the archive has missing or damaged files: bases/1.db is missing",
+  ]);
+  await sim.run(15);
+  assert.equal(sim.health(), "Unknown NoReport undefined");
+  await sim.run(15, () => sim.written(own));
+  assert.deepEqual([sim.health(), sim.archive?.lastDamageAt], ["True Healed true", found.lastDamageAt]);
+  sim.nowMs += 180_000;
+  assert.equal(sim.health(), "False Lagging true", "an old report does not keep the condition true");
+});
+
+test("a key that cannot decrypt the archive is reported, and never shown", async () => {
+  const [key, oldKey] = [await generateX25519Identity(), await generateX25519Identity()];
+  const [recipient, oldRecipient] = [await identityToRecipient(key), await identityToRecipient(oldKey)];
+  const sim = await started({
+    encryption: { recipients: [recipient], identitySecretRef: { name: "age" } },
+  });
+  const report = () => ({ ...sim.written(own), recipients: [[], [oldRecipient], [recipient]] });
+  await sim.run(15, report);
+  assert.match(sim.archive?.keyProblem ?? "", /Secret age is missing/);
+  await sim.add("secrets", { metadata: { name: "age" } });
+  for (const [text, problem] of [
+    ["", /is not an age identity file/],
+    [key.slice(0, -1), /is not an age identity file/],
+    [oldKey, /matches none of encryption.recipients/],
+    [key, new RegExp(`cannot decrypt the base snapshots that are encrypted to ${oldRecipient}`)],
+  ] as const) {
+    sim.api.edit("secrets", "age", { data: { identity: btoa(text) } });
+    await sim.run(30, report);
+    assert.match(sim.archive?.keyProblem ?? "", problem);
+    assert.equal(sim.health(), "False KeyUnfit false");
+  }
+  assert.deepEqual(sim.reasons, Array(4).fill("ArchiveKeyUnfit"));
+  assert.doesNotMatch(sim.events.join(), /AGE-SECRET-KEY/i);
+  sim.api.edit("secrets", "age", { data: { identity: btoa(`# created today\r\n${oldKey}\r\n${key}\n`) } });
+  await sim.run(15, report);
+  assert.equal(sim.health(), "True Restorable true");
+});
