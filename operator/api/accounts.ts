@@ -1,4 +1,4 @@
-// EtcdLikeUser and EtcdLikeRole: users and roles inside a cluster, each an object of its own, so that teams declare
+// EtcdLikeUser and EtcdLikeRole: the users and roles inside a cluster. Each is a separate object, so that teams can declare
 // theirs without the RBAC permission to change the cluster.
 import { secretRef } from "./auth-spec.ts";
 import { bindingStatus } from "./binding.ts";
@@ -126,7 +126,7 @@ const observedGeneration = optional(
   }),
 );
 
-/** They say that it is the operator's, even if the status of the cluster forgets it. */
+/** These fields mark the user or role as managed by the operator, even if the cluster's status loses its record. */
 const ownership = {
   clusterId: optional(
     string({ description: "ID of the cluster that holds this user or role, in hexadecimal.", maxLength: 16 }),

@@ -138,7 +138,7 @@ const folder = {
   ),
 };
 
-/** A place for snapshots. Each snapshot gets a name of its own there. */
+/** A destination for snapshots. Each snapshot gets a unique name in it. */
 export const destination = object(folder, {
   description: "Where the files are stored. Set exactly one of s3 and pvc.",
   rules: exactlyOne,
@@ -265,7 +265,7 @@ const choice = {
   before: optional(dateTime("If set, only snapshots taken before this time (RFC 3339) are considered.")),
 };
 
-/** The newest verified snapshot in a destination, which the agent finds by the manifests there. */
+/** The newest verified snapshot in a destination. The agent finds it by reading the manifests there. */
 export const latestSource = object(
   { ...folder, ...choice },
   {
@@ -278,7 +278,7 @@ export const latestSource = object(
 
 export type LatestSource = Infer<typeof latestSource>;
 
-/** One file that exists already. */
+/** An existing snapshot file. */
 export const artifactSource = object(
   {
     s3: optional(
@@ -323,10 +323,7 @@ export type ArtifactSource = Infer<typeof artifactSource>;
 
 export const defaultBumpRevision = 1_000_000_000;
 
-/**
- * A restored cluster skips this many revisions, because a client that watched before must not take the new history for
- * the old one.
- */
+/** A restored cluster skips this many revisions, so that watchers do not mistake the new history for the old one. */
 export const bumpRevision = integer({
   description:
     "Number of revisions to skip. An in-place restore counts them from the cluster's status.revisionCeiling, " +
@@ -339,7 +336,7 @@ export const bumpRevision = integer({
   format: "int64",
 });
 
-/** The source of a member's first data. It is decided when the member is created. */
+/** The source of a member's initial data. It is fixed when the member is created. */
 export const restoreOrigin = object(
   {
     source: optional(artifactSource),

@@ -7,7 +7,7 @@ export const secretRef = (description: string) =>
     { description },
   );
 
-/** Only keys that are meant for etcd can be named: whoever declares a cluster must not get at other passwords that way. */
+/** Only keys that start with "etcd" are allowed, so that creating a cluster gives no access to unrelated passwords. */
 export const credentialsRef = (description: string) =>
   object(
     {

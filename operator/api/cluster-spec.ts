@@ -1,4 +1,4 @@
-// The spec of EtcdLikeCluster: what a user declares.
+// The spec of EtcdLikeCluster.
 
 import type * as k8s from "../lib/manifests.ts";
 import { authSpec } from "./auth-spec.ts";
@@ -23,9 +23,7 @@ import { templateSpec } from "./template-spec.ts";
 import { smallText, stringMap } from "./text-fields.ts";
 import { tlsSpec } from "./tls-spec.ts";
 
-/**
- * The version of a cluster whose spec names none. It is stored with the object, so a later operator does not change it.
- */
+/** The default spec.version. The API server stores it in the object, so upgrading the operator does not change it. */
 export const defaultVersion = "0.3.0";
 
 const replicasMax = 9;

@@ -1,4 +1,4 @@
-// The status of EtcdLikeCluster: the state that was observed, and the record of the one operation that is under way.
+// The status of EtcdLikeCluster: the observed state, and the record of the operation in progress.
 
 import { archiveStatus } from "./backup-spec.ts";
 import { bindingStatus } from "./binding.ts";
@@ -7,10 +7,10 @@ import { migrationStatus } from "./migration-status.ts";
 import { boolean, dateTime, type Infer, integer, list, object, oneOf, optional, string } from "./schema.ts";
 import { certificatesStatus } from "./tls-status.ts";
 
-/** More users or more roles of one cluster are not made. */
+/** The maximum number of managed users, and of managed roles, per cluster. */
 export const accountsMax = 1_000;
 
-/** So many restores of one cluster are remembered. */
+/** The maximum number of restores in status.restored. */
 export const restoredMax = 1_000;
 
 export const operationReasonMax = 256;
@@ -18,7 +18,7 @@ export const operationReasonMax = 256;
 const name = (description: string) => string({ description, maxLength: 253 });
 const count = (description: string) => integer({ description, minimum: 0 });
 const large = (description: string) => integer({ description, minimum: 0, format: "int64" });
-/** Ids are strings, because they have 64 bits and would lose digits as JSON numbers. */
+/** IDs are strings, because 64-bit integers lose digits as JSON numbers. */
 const id = (description: string) => string({ description, maxLength: 16, pattern: "^[0-9a-f]*$" });
 
 const memberStatus = object(
@@ -129,7 +129,7 @@ const aliasStatus = object(
 
 export type AliasStatus = Infer<typeof aliasStatus>;
 
-/** The operator changes and deletes no user or role that is not here. */
+/** The operator only changes or deletes the users and roles that are listed here. */
 const accountsRecord = object(
   {
     clusterId: id("ID of the cluster that holds these users and roles, in hexadecimal."),

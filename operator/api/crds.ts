@@ -1,4 +1,4 @@
-// Builds the CustomResourceDefinitions in the form that the API server takes.
+// Builds the CustomResourceDefinitions.
 import { roleSpec, roleStatus, userSpec, userStatus } from "./accounts.ts";
 import { clusterSpec } from "./cluster-spec.ts";
 import { clusterStatus } from "./cluster-status.ts";
@@ -33,7 +33,7 @@ interface CrdSource {
   readonly status: Schema<unknown>;
   readonly rules?: readonly Rule[];
   readonly hasScale?: boolean;
-  /** Its status.binding names a Secret, as the Service Binding specification asks of a provisioned service. */
+  /** Whether status.binding names a Secret, as the Service Binding specification requires of a provisioned service. */
   readonly hasBinding?: boolean;
   readonly columns: readonly Column[];
 }
@@ -42,7 +42,7 @@ const age: Column = { name: "Age", type: "date", jsonPath: ".metadata.creationTi
 const condition = (type: string) => `.status.conditions[?(@.type=="${type}")].status`;
 
 const isUnformed = "(has(oldSelf.status) && !has(oldSelf.status.clusterId))";
-/** A mistake in turning TLS on can be corrected until the first member has been updated. */
+/** A mistake in enabling TLS can be corrected until the first member has been updated. */
 const hasNoClientTls =
   "(oldSelf.spec.tls.client.mode == 'None' || (has(oldSelf.status) && has(oldSelf.status.plaintextMembers) && " +
   "size(oldSelf.status.plaintextMembers) == oldSelf.status.replicas))";
@@ -60,7 +60,7 @@ const isUnchanged = (field: string) => {
   return `has(${now}) == has(${before}) && (!has(${now}) || ${now} == ${before})`;
 };
 
-/** The name of the Secret with the password is this name with an ending. */
+/** The limit leaves space for the suffix in the name of the user's password Secret. */
 const userNameMax = 200;
 
 const accountColumns: readonly Column[] = [
@@ -77,7 +77,7 @@ const crds: readonly CrdSource[] = [
     spec: clusterSpec,
     status: clusterStatus,
     rules: [
-      // The names of Pods and Services are made from this name, and have to fit a DNS label of 63 characters.
+      // Pod and Service names are derived from this name, and must fit a DNS label of 63 characters.
       {
         rule: "size(self.metadata.name) <= 43 && self.metadata.name.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$')",
         message: "metadata.name must be a DNS label of at most 43 characters that starts with a letter",
@@ -120,7 +120,7 @@ const crds: readonly CrdSource[] = [
           "!(alias.name in [self.metadata.name + '-client', self.metadata.name + '-peer']))",
         message: "an alias must not have the name of the cluster's client or peer Service",
       },
-      // Before the cluster is formed there is nothing on the volumes, so a mistake can simply be corrected.
+      // Before the cluster is formed, the volumes hold no data, so any version can be corrected.
       {
         rule: `${isUnformed} || ${partOf("self.spec.version", 0)} == ${partOf("oldSelf.spec.version", 0)}`,
         message: "the major version cannot change",
@@ -129,7 +129,7 @@ const crds: readonly CrdSource[] = [
       {
         rule:
           `${isUnformed} || ${isNextMinor("oldSelf.spec.version")} || ` +
-          // A version that members could not be given can be taken back.
+          // An upgrade that did not reach all members can be rolled back.
           `(has(oldSelf.status) && has(oldSelf.status.settledVersion) && ${isNextMinor("oldSelf.status.settledVersion")})`,
         message: "the minor version can only increase by one at a time, and cannot decrease",
         fieldPath: ".spec.version",
@@ -172,7 +172,7 @@ const crds: readonly CrdSource[] = [
       { name: "Updated", type: "integer", jsonPath: ".status.updatedReplicas", priority: 1 },
       { name: "Cluster ID", type: "string", jsonPath: ".status.clusterId", priority: 1 },
       { name: "Operation", type: "string", jsonPath: ".status.operation.type", priority: 1 },
-      // New columns come last, so that scripts find the others where they were.
+      // New columns come last, so that scripts that read columns by position keep working.
       { name: "Release", type: "string", jsonPath: ".status.currentRelease" },
       { name: "Last Backup", type: "date", jsonPath: ".status.lastBackup.takenAt", priority: 1 },
       { name: "Migration", type: "string", jsonPath: ".status.migration.phase", priority: 1 },

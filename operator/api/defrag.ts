@@ -1,5 +1,5 @@
-// EtcdLikeDefrag: one run over the members of a cluster that gives free space of their stores back to the disk. It is
-// created by a user, or by the operator if the cluster's spec.maintenance.defrag says so.
+// EtcdLikeDefrag: one defragmentation run over the members of a cluster. A user creates it, or the operator does according to the
+// cluster's spec.maintenance.defrag.
 import { conditions } from "./conditions.ts";
 import {
   boolean,
@@ -28,9 +28,7 @@ const space = (description: string, fallback?: string) =>
     ],
   });
 
-/**
- * The limits that say which members are worth a defragmentation. Single runs and the policy of a cluster share them.
- */
+/** The thresholds that select members for defragmentation. EtcdLikeDefrag and spec.maintenance.defrag share them. */
 export const thresholds = {
   freeSpaceAbove: optional(
     space(

@@ -1,5 +1,4 @@
-// Writes the definitions into crds/ and, for helm, into the chart: `npm run crds`. With --check it writes nothing, and
-// fails when the files differ.
+// `npm run crds` writes the CRDs into crds/ and into the Helm chart. With --check, it writes nothing and fails if they are stale.
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join, relative } from "node:path";
 import { stringify } from "yaml";

@@ -1,18 +1,17 @@
-// The names that users, charts and objects in clusters rely on.
+// The API group, labels, annotations and finalizers. Users, charts and stored objects depend on these names.
 
 export const group = "etcdlike.io";
 export const version = "v1alpha1";
 export const apiVersion = `${group}/${version}`;
 
-/** This number goes up with every change of a schema. */
+/** Increment this with every schema change. */
 export const schemaRevision = 19;
 /**
- * The revision of the first release. The operator refuses to act while the API server has definitions of a lower one.
- * They would prune fields that the operator depends on, such as its record of the operation in flight. It goes on
- * without the fields that came later.
+ * The revision of the first release. The operator does not act while older CRDs are installed, because they would prune fields
+ * that it depends on, such as status.operation. It can work without the fields of later revisions.
  */
 export const schemaRevisionMin = 4;
-/** From this revision on the definitions keep the record of users and roles, which nothing is changed without. */
+/** From this revision on, the CRDs keep status.accounts. Without that record, no user or role is changed. */
 export const accountsRevision = 7;
 /** Older CRDs allow only 16 conditions, and would reject a status that also has ArchiveReady. */
 export const archiveConditionRevision = 18;
@@ -38,16 +37,16 @@ export const resources = {
   role: { kind: "EtcdLikeRole", plural: "etcdlikeroles", shortName: "elro" },
 } as const;
 
-/** The user that the operator makes for itself where spec.auth.enabled is set. */
+/** The etcd user that the operator creates for itself if spec.auth.enabled is set. */
 export const operatorUser = "etcdlike-operator";
 
 export const labels = {
   cluster: `${group}/cluster`,
-  /** On Pods: the uid of their cluster. A later cluster of the same name has another one. */
+  /** On Pods: the UID of their cluster, which distinguishes it from a later cluster with the same name. */
   clusterUid: `${group}/cluster-uid`,
   member: `${group}/member`,
   slot: `${group}/slot`,
-  /** On Pods: `voter` for members that vote. The client Service sends clients only to these. */
+  /** On Pods: `voter` or `learner`. The client Service selects only voters. */
   role: `${group}/role`,
   quarantined: `${group}/quarantined`,
   /** On Pods: `false` if the chart's PodMonitor should ignore them. */
@@ -62,53 +61,51 @@ export const labels = {
 
 export const annotations = {
   templateHash: `${group}/template-hash`,
-  /** On Pods: the container reads this at each of its starts. It is `new` only until the cluster is formed. */
+  /** On Pods: the container reads this at every start. It is `new` only until the cluster is formed. */
   initialClusterState: `${group}/initial-cluster-state`,
   initialCluster: `${group}/initial-cluster`,
   clusterId: `${group}/cluster-id`,
   clusterUid: `${group}/cluster-uid`,
   clusterToken: `${group}/cluster-token`,
   memberId: `${group}/member-id`,
-  /** On volume claims: what the operator asked for when it made the claim. Webhooks may have changed it since. */
+  /** On PVCs: the size that the operator requested at creation. Webhooks may have changed the PVC's own request. */
   requestedBytes: `${group}/requested-bytes`,
-  /** On volume claims: size, time and text of a refused growth, as JSON. */
+  /** On PVCs: the size, time and message of a rejected expansion, as JSON. */
   resizeRejection: `${group}/resize-refusal`,
   /** On PVCs: the part of the cluster's status that must survive a backup of the objects, as JSON. */
   record: `${group}/record`,
-  /** On snapshots and restores: what tells a copy from a backup apart from a new object, as JSON. */
+  /** On snapshots and restores: JSON that distinguishes an object recreated from a backup from a new one. */
   origin: `${group}/origin`,
   /** On Pods: spec.restartedAt of the cluster. */
   restartedAt: `${group}/restarted-at`,
   /** On binding Secrets in other namespaces: the namespace of their cluster. */
   deliveredFrom: `${group}/delivered-from`,
-  /** On Services: an entry of spec.services.aliases asked for it. */
+  /** On Services: marks a Service of spec.services.aliases. */
   alias: `${group}/alias`,
-  /** On a migration's source StatefulSet, set by users: `disabled` says that its chart's pre-upgrade hook does not run. */
+  /** On the source StatefulSet of a migration, set by users: `disabled` confirms that its chart's pre-upgrade hook does not run. */
   preUpgradeHook: `${group}/pre-upgrade-hook`,
-  /** On clusters, set by users: `true` lets a deletion go on in the middle of a migration. */
+  /** On clusters, set by users: `true` lets a deletion proceed during a migration. */
   forceDelete: `${group}/force-delete`,
   /** On the copy of a Secret: the name of the original. */
   copyOf: `${group}/copy-of`,
   quarantineReason: `${group}/quarantine-reason`,
-  /** On a snapshot: a new value asks for another verification. */
+  /** On snapshots, set by users: a new value requests another verification. */
   verify: `${group}/verify`,
   /** On clusters, set by users: a new value renews all certificates of source Auto. */
   rotateCertificates: `${group}/rotate-certificates`,
-  /** On clusters, set by users: a new value replaces the certificate authorities of source Auto. */
+  /** On clusters, set by users: a new value rotates the CAs of source Auto. */
   rotateAuthorities: `${group}/rotate-authorities`,
-  /** On Secrets, like the next three: what the certificates were made from, and when. */
+  /** On Secrets, like the next three: the inputs from which the certificate was issued, and when. */
   certificateHosts: `${group}/certificate-hosts`,
   rotationRequest: `${group}/rotation-request`,
   writtenAt: `${group}/written-at`,
   authorityPhase: `${group}/authority-phase`,
 } as const;
 
-/**
- * Argo CD takes an object with this label for a leftover and deletes it, if the object has no owner and is not in Git.
- */
+/** Argo CD prunes an object with this label if the object has no owner and is not in Git. */
 export const instanceLabel = "app.kubernetes.io/instance";
 
-/** The labels of every object that the operator makes for a cluster. */
+/** The labels of every object that the operator creates for a cluster. */
 export function clusterLabels(cluster: string): Readonly<Record<string, string>> {
   return {
     "app.kubernetes.io/name": "etcdlike",
@@ -127,5 +124,5 @@ export const archiveFinalizer = `${group}/archive`;
 /** On clusters in a migration: the new members leave the source before they are deleted with the cluster. */
 export const migrationFinalizer = `${group}/migration`;
 
-/** On snapshots: the operator removes the stored file, if it is to go, before the object is deleted. */
+/** On snapshots with deletionPolicy Delete: the operator deletes the stored file before the object is deleted. */
 export const snapshotFinalizer = `${group}/snapshot`;

@@ -1,4 +1,4 @@
-// The page for people who look a condition up has every reason, and no other.
+// Checks that the troubleshooting page explains exactly the condition reasons that exist.
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -8,7 +8,7 @@ import { accountReasons, clusterReasons, snapshotReasons } from "./reasons.ts";
 const path = join(import.meta.dirname, "..", "..", "docs", "kubernetes", "troubleshooting.md");
 const page = readFileSync(path, "utf8");
 
-/** The cells of the table below a heading, without its head. */
+/** Returns the cells of the table below a heading, without its header row. */
 function rowsOf(heading: string): readonly (readonly string[])[] {
   const [, after = ""] = page.split(`## ${heading}\n`);
   const [table = ""] = after.split("\n\n");
@@ -18,12 +18,12 @@ function rowsOf(heading: string): readonly (readonly string[])[] {
 
 const words = (cell = ""): readonly string[] => cell.split(", ");
 
-test("every reason of a cluster's conditions is explained, and every one explained exists", () => {
+test("the troubleshooting page lists exactly the condition reasons of clusters", () => {
   const explained = new Map<string, string[]>();
   let current = "";
   for (const [, type = "", reasons] of rowsOf("Conditions of a cluster")) {
     current = type === "" ? current : type;
-    // It takes the others' reasons.
+    // Ready takes its reasons from the other conditions.
     if (current === "Ready") continue;
     explained.set(current, [...(explained.get(current) ?? []), ...words(reasons)]);
   }
@@ -36,7 +36,7 @@ for (const [kinds, reasons] of [
   ["snapshots, schedules and restores", snapshotReasons],
   ["users and roles", accountReasons],
 ] as const) {
-  test(`so are those of ${kinds}`, () => {
+  test(`the troubleshooting page lists exactly the condition reasons of ${kinds}`, () => {
     const explained = rowsOf(`Conditions of ${kinds}`).flatMap(([, cell]) => words(cell));
     assert.deepEqual(explained.toSorted(), reasons.toSorted());
   });

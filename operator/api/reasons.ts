@@ -1,7 +1,6 @@
-// The reasons that conditions give. Each is one word for programs. docs/kubernetes/troubleshooting.md says what they
-// mean and what to do; reasons.test.ts compares the two.
+// The reasons of all conditions. docs/kubernetes/troubleshooting.md explains each one, which reasons.test.ts checks.
 
-/** The reasons why a Pod does not run, in Kubernetes' words. */
+/** The reasons why a Pod does not run, as Kubernetes names them. */
 const problems = [
   "Unschedulable",
   "VolumeNotBound",
@@ -13,10 +12,7 @@ const problems = [
 ] as const;
 export type ProblemReason = (typeof problems)[number];
 
-/**
- * Why the API server, or a policy behind it, refuses something to the operator. These are the reasons of
- * kube/refusal.ts.
- */
+/** The reasons why the API server or an admission policy rejects a request. They match those in kube/rejection.ts. */
 export const rejectionReasons = [
   "NameTaken",
   "NamespaceTerminating",
@@ -81,7 +77,7 @@ export const clusterReasons = {
 
 type Reasons = typeof clusterReasons;
 
-/** A condition of a cluster before it gets its times. `Ready` takes its reason from the others. */
+/** A cluster condition without its generation and transition time. `Ready` takes its reason from the other conditions. */
 export type ClusterCondition =
   | { readonly [T in keyof Reasons]: ConditionOf<T, Reasons[T][number]> }[keyof Reasons]
   | ConditionOf<"Ready", "Ready" | "Incomplete" | Reasons[keyof Reasons][number]>;

@@ -1,6 +1,5 @@
-// EtcdLikeRestore: replaces the content of an existing cluster by that of a snapshot or an archive, or by what one of its members has
-// left. The old members are removed and their volumes are kept. New members begin as another cluster under the same
-// name.
+// EtcdLikeRestore: replaces the data of an existing cluster with that of a snapshot, an archive or a surviving member. The old
+// members are removed and their PVCs are kept. The new members form a cluster with a new ID under the same name.
 import {
   archivePosition,
   artifactSource,
@@ -13,7 +12,7 @@ import { conditions } from "./conditions.ts";
 import { dateTime, type Infer, integer, list, object, oneOf, optional, string } from "./schema.ts";
 import { clusterRef, deadline, snapshotRef } from "./snapshot.ts";
 
-/** The length is limited, because the name of the restore's Job is made from it. */
+/** The length is limited because the name of the restore's Job is derived from it. */
 export const restoreNameMax = 52;
 
 export const restoreSpec = object(

@@ -1,5 +1,5 @@
-// Structural OpenAPI schemas as typed values: one expression gives both the schema of a custom resource and the
-// TypeScript type of what the API server hands back after defaulting, so the two cannot drift apart.
+// Typed builders for structural OpenAPI schemas. One expression yields both the CRD schema and the TypeScript type of the object
+// after defaulting, so the two cannot drift apart.
 
 /** A rule in CEL, evaluated by the API server. `message` is what the user reads. */
 export interface Rule {
@@ -10,7 +10,7 @@ export interface Rule {
 
 export type Json = null | boolean | number | string | readonly Json[] | { readonly [key: string]: Json };
 
-/** Carries the type, and exists only for the compiler. */
+/** A phantom property that carries the type. It exists only at compile time. */
 declare const carried: unique symbol;
 
 export interface Schema<T> {
@@ -177,7 +177,7 @@ export function list<T>(
   };
 }
 
-/** A part of a Kubernetes object that is passed on as it is. The API server checks it where it is used. */
+/** An unvalidated part of a Kubernetes object. The API server validates it in the object that it is copied into. */
 export function unvalidated<T>(description: string): Schema<T> {
   return { json: { type: "object", description, "x-kubernetes-preserve-unknown-fields": true } };
 }

@@ -1,4 +1,4 @@
-// spec.services of EtcdLikeCluster: the Services that lead clients to the members.
+// spec.services of EtcdLikeCluster: the Services through which clients reach the members.
 import { type Infer, integer, list, object, oneOf, optional } from "./schema.ts";
 import { dnsLabel, smallText, stringMap } from "./text-fields.ts";
 

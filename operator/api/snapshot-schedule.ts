@@ -4,10 +4,7 @@ import { conditions } from "./conditions.ts";
 import { boolean, dateTime, type Infer, integer, list, object, oneOf, optional, string } from "./schema.ts";
 import { clusterRef, deadline, deletionPolicy } from "./snapshot.ts";
 
-/**
- * The length is limited, because the name of a snapshot is that of the schedule and the time of the run:
- * NAME-TTTTTTTTTT.
- */
+/** The length is limited because snapshots are named NAME-TIMESTAMP after their schedule. */
 export const scheduleNameMax = 41;
 
 const template = object(

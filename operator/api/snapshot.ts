@@ -1,12 +1,11 @@
-// EtcdLikeSnapshot: one snapshot of a cluster, which is taken once. It records where the snapshot is stored and whether
-// it is sound.
+// EtcdLikeSnapshot: a one-time snapshot of a cluster. Its status records where the file is stored and whether it is verified.
 import { destination, packing } from "./artifact.ts";
 import { conditions } from "./conditions.ts";
 import { dateTime, type Infer, integer, object, oneOf, optional, string } from "./schema.ts";
 
 const large = (description: string) => integer({ description, minimum: 0, format: "int64" });
 
-/** Longer names leave no room for what the names of Jobs and Pods add. */
+/** The limit leaves space for the suffixes of Job and Pod names. */
 export const snapshotNameMax = 52;
 
 export const clusterRef = object(

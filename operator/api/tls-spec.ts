@@ -1,4 +1,4 @@
-// The part spec.tls of EtcdLikeCluster. What cannot be changed member by member is fixed when the cluster is created.
+// spec.tls of EtcdLikeCluster. Settings that a rolling update cannot change are immutable.
 import { boolean, integer, list, object, oneOf, optional, string } from "./schema.ts";
 
 const daySeconds = 24 * 3_600;
@@ -51,7 +51,7 @@ const peer = object(
     rules: [
       ...sourceRules,
       {
-        // The scheme of a peer URL is part of a member's identity, and half of a cluster cannot trust another CA.
+        // The scheme of a peer URL is part of a member's identity, and members cannot switch to another CA one at a time.
         rule: "self == oldSelf",
         message:
           "tls.peer cannot change once the cluster exists; to use new certificates from the same CA, " +
@@ -129,7 +129,7 @@ const rotation = object(
         "Duration of each of the two phases of a client CA rotation, in seconds. In the first, clients " +
         "must load the new ca.crt before the new CA starts signing. In the second, they must load " +
         "their new certificate before the old CA is no longer trusted. Defaults to 604800 (7 days).",
-      // Kubelets need some time to bring a changed Secret into Pods. A shorter overlap would cut members off.
+      // Kubelets need time to update a mounted Secret. A shorter overlap would disconnect members.
       minimum: 300,
       maximum: 365 * daySeconds,
       default: 7 * daySeconds,

@@ -17,7 +17,7 @@ function setEnvironment(t: TestContext, values: Readonly<Record<string, string>>
   });
 }
 
-test("the API server of a Pod is where Kubernetes' variables say", (t) => {
+test("finds the API server from KUBERNETES_SERVICE_HOST and KUBERNETES_SERVICE_PORT", (t) => {
   const account = new ServiceAccount();
   const servers = [
     ["10.0.0.1", "443", "https://10.0.0.1:443"],
@@ -30,7 +30,7 @@ test("the API server of a Pod is where Kubernetes' variables say", (t) => {
   }
 });
 
-test("a token and an authority that Kubernetes has renewed are used within a minute", async (t) => {
+test("picks up a renewed token and CA within a minute", async (t) => {
   const folder = scratchFolder(t);
   const renew = (number: number): void => {
     writeFileSync(join(folder, "token"), `token ${number}\n`);

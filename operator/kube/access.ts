@@ -1,4 +1,4 @@
-// Finds the API server and the credentials for it: those of the Pod's service account, or of a kubeconfig.
+// Finds the API server and its credentials, from the Pod's ServiceAccount or a kubeconfig.
 
 import { existsSync, readFileSync } from "node:fs";
 import type { RequestOptions } from "node:https";
@@ -6,26 +6,26 @@ import { isIPv6 } from "node:net";
 import { homedir } from "node:os";
 import { join } from "node:path";
 
-/** client-node's KubeConfig is one, too. */
+/** client-node's KubeConfig also implements this interface. */
 export interface ApiAccess {
-  /** Null where a kubeconfig names none. */
+  /** Returns null if the kubeconfig names no cluster. */
   getCurrentCluster(): { readonly server: string } | null;
-  /** Adds what a request needs to be trusted, and to trust the server. Called for every request. */
+  /** Adds the credentials and the trusted CA to a request. Called for every request. */
   applyToHTTPSOptions(options: RequestOptions): Promise<void>;
 }
 
 /** Kubernetes mounts the files of a Pod's service account here. */
 const serviceAccountFolder = "/var/run/secrets/kubernetes.io/serviceaccount";
-/** Kubernetes renews the token long before it expires; its own clients read it again this often. */
+/** Kubernetes renews the token long before it expires. Its own clients reread the file at this interval. */
 const rereadMs = 60_000;
-/** As its own clients take them. */
+/** The ports for which Kubernetes' own client assumes plain HTTP. */
 const plainPorts = ["80", "8080", "8001"];
 
-/** Returns the access that KUBECONFIG names, else the user's own, else that of the Pod's service account. */
+/** Uses KUBECONFIG if it is set, then ~/.kube/config, then the Pod's ServiceAccount. */
 export async function defaultAccess(): Promise<ApiAccess> {
   const hasOwn = (process.env["KUBECONFIG"] ?? "") !== "" || hasKubeconfigAtHome();
   if (!hasOwn && existsSync(join(serviceAccountFolder, "token"))) return new ServiceAccount();
-  // It takes 15 MB of memory, mostly for every kind of object there is. An operator in a Pod does without.
+  // The package takes 15 MB of memory, mostly for its models, so an operator in a Pod does not load it.
   const { KubeConfig } = await import("@kubernetes/client-node");
   const config = new KubeConfig();
   config.loadFromDefault();

@@ -1,14 +1,14 @@
-// The port to the API server. Its adapter is transport.ts; tests that need faults use adapters of their own.
+// The interface to the API server. transport.ts implements it; tests that inject faults have their own implementations.
 
 export interface ApiRequest {
   readonly method: "GET" | "POST" | "PUT" | "PATCH" | "DELETE";
   readonly path: string;
   readonly query?: Readonly<Record<string, string>>;
   readonly body?: unknown;
-  /** The type of the body; JSON by default. Patches say here of which kind they are. */
+  /** Defaults to JSON. For a patch, it selects the patch type. */
   readonly contentType?: string;
   readonly signal?: AbortSignal;
-  /** The time limit for the whole exchange; 30 s by default. */
+  /** The timeout for the request and the whole response; 30 s by default. */
   readonly timeoutMs?: number;
 }
 
@@ -27,7 +27,7 @@ export interface WatchEvent {
 }
 
 export interface KubeClient {
-  /** Resolves with the parsed answer. Rejects with ApiError when the status is 400 or more. */
+  /** Resolves with the parsed response body. Rejects with ApiError when the status is 400 or more. */
   request(request: ApiRequest): Promise<unknown>;
   /** Resolves when the server ends the stream. Rejects with ApiError, or with the connection's error. */
   watch(request: WatchRequest): Promise<void>;
@@ -41,10 +41,7 @@ export const patchTypes = {
   apply: "application/apply-patch+yaml",
 } as const;
 
-/**
- * Thrown when the API server refuses a request. `reason` is Kubernetes' word, such as NotFound, AlreadyExists, Conflict
- * or Expired.
- */
+/** Thrown when the API server rejects a request. `reason` is the Status reason, such as NotFound, Conflict or Expired. */
 export class ApiError extends Error {
   override readonly name = "ApiError";
   readonly status: number;
@@ -68,14 +65,12 @@ export function isStatus(error: unknown, ...statuses: readonly number[]): error 
   return error instanceof ApiError && statuses.includes(error.status);
 }
 
-/**
- * True when a change was refused because the object with the given uid is gone, or another object has its name by now.
- */
+/** Whether a write failed because the object with the given UID was deleted, or was replaced by one with the same name. */
 export function isGoneOrReplaced(error: unknown): error is ApiError {
   return isStatus(error, 404, 409) || (isStatus(error, 422) && error.message.includes("metadata.uid"));
 }
 
-/** Returns the ApiError for a Status object, which the API server sends as an answer, and watches as an ERROR event. */
+/** Converts a Status object, from an error response or a watch's ERROR event, to an ApiError. */
 export function apiErrorOf(body: unknown, status: number, retryAfterMs?: number): ApiError {
   const given = typeof body === "object" && body !== null ? (body as Record<string, unknown>) : {};
   return new ApiError({

@@ -12,7 +12,7 @@ export interface KubeObject {
   readonly metadata: ObjectMeta;
 }
 
-/** The place of a kind of object in the API. */
+/** Identifies a kind of object in the Kubernetes API. */
 export interface Resource {
   readonly apiVersion: string;
   readonly kind: string;
@@ -88,10 +88,10 @@ export const kinds = {
   },
 } as const satisfies Record<string, Resource>;
 
-/** The kinds of the objects that a cluster has apart from its members. */
+/** The kinds that the operator maintains for a cluster with server-side apply. */
 export const appliedKinds = [kinds.service, kinds.disruptionBudget, kinds.networkPolicy] as const;
 
-/** Returns the resource of such an object, or of an EndpointSlice. Few clusters have slices, so these are not watched. */
+/** Returns the resource of an applied kind or of EndpointSlices. Few clusters have slices, so they are not watched. */
 export function appliedResourceOf(kind: string | undefined): Resource {
   const found = [...appliedKinds, kinds.endpointSlice].find((one) => one.kind === kind);
   return must(found, "objects of this kind are applied", { kind });

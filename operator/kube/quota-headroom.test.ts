@@ -9,7 +9,7 @@ function podOf(cpu: string, memory: string): CountedPod {
   return { containers: [{ resources: { requests: { cpu, memory }, limits: { memory } } }] };
 }
 
-test("there is room for a Pod where the one before it leaves enough", () => {
+test("a Pod fits the ResourceQuota if the Pod that it replaces frees enough", () => {
   const old = podOf("500m", "1Gi");
   const table: readonly (readonly [string, string, string, boolean])[] = [
     ["pods=1", "pods=1", "pods=1", true],
@@ -26,7 +26,7 @@ test("there is room for a Pod where the one before it leaves enough", () => {
   assert.ok(fitsQuotaWithout([old, old], rejection("memory=2Gi", "memory=2Gi", "memory=2Gi")));
 });
 
-test("containers that run before the others count where they need more", () => {
+test("counts init containers when they need more than the other containers", () => {
   const resources = { requests: { memory: "3Gi" } };
   const needs = (amount: string, pod: CountedPod) =>
     fitsQuotaWithout([pod], rejection(`memory=${amount}`, "memory=9Gi", "memory=9Gi"));
@@ -36,6 +36,6 @@ test("containers that run before the others count where they need more", () => {
   assert.deepEqual([needs("4Gi", besideOthers), needs("5Gi", besideOthers)], [true, false]);
 });
 
-test("a refusal without figures leaves no room", () => {
+test("assumes that a Pod does not fit if the quota error has no figures", () => {
   assert.ok(!fitsQuotaWithout([podOf("1", "1Gi")], "failed quota: q: must specify limits.memory"));
 });

@@ -1,5 +1,5 @@
-// A quota refuses the trial of a Pod while there is no room for it beside the Pods that it takes the place of. Its
-// message has the figures that tell whether there is room once they are gone.
+// A ResourceQuota rejects the dry run of a replacement Pod while the old Pods still count against it. The figures in the error
+// message show whether the Pod fits once they are gone.
 import { thousandthsOf } from "../lib/quantity.ts";
 
 type Amounts = Readonly<Record<string, string | number>>;
@@ -17,7 +17,7 @@ export interface CountedPod {
   readonly initContainers?: readonly { readonly resources?: Resources; readonly restartPolicy?: string }[];
 }
 
-/** False for refusals that name no figures, too: nobody knows then. */
+/** Also returns false if the message has no figures, because the result is then unknown. */
 export function fitsQuotaWithout(leaving: readonly CountedPod[], rejection: string): boolean {
   const [, requested, used, limited] =
     /exceeded quota: .*, requested: (\S+), used: (\S+), limited: (\S+)/.exec(rejection) ?? [];
@@ -29,13 +29,13 @@ export function fitsQuotaWithout(leaving: readonly CountedPod[], rejection: stri
   });
 }
 
-/** In thousandths, by the quota's name for the resource. */
+/** Returns the amounts in thousandths, by the quota's resource name. */
 function amountsIn(list: string): ReadonlyMap<string, number> {
   const pairs = [...list.matchAll(/([^,=]+)=([^,=]+)/g)];
   return new Map(pairs.map(([, name = "", amount = ""]) => [name, thousandthsOf(amount)]));
 }
 
-/** As Kubernetes counts: containers together, unless one of those that run before them needs more. */
+/** Counts as Kubernetes does: the sum of all containers, or an init container's amount if that is larger. */
 function shareOf(pod: CountedPod, name: string): number {
   if (name === "pods" || name === "count/pods") return thousandthsOf(1);
   const [, kind = "requests", resource = ""] = /^(?:(requests|limits)\.)?(.+)$/.exec(name) ?? [];

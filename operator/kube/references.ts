@@ -1,12 +1,11 @@
-// Checks the Secrets and volume claims that a Pod names and that somebody else has created. When one is missing, the
-// Pod would hang for as long as its Job may take. When one is not meant for it, the Pod could show its user data that
-// the user may not read.
+// Checks the user-provided Secrets and PVCs that a Pod references. If one is missing, the Pod would hang until its Job's
+// deadline. If one belongs to something else, the Pod could expose data that its user may not read.
 import { isStatus, type KubeClient } from "./client.ts";
 import { type KubeObject, kinds, listByName, resourcePath } from "./objects.ts";
 
 export interface References {
   readonly secrets: readonly SecretReference[];
-  /** A claim that has the label `foreignLabel` serves something else. */
+  /** A PVC with the label `foreignLabel` is in use for something else. */
   readonly pvcs: readonly { readonly name: string; readonly foreignLabel: string }[];
 }
 
@@ -15,10 +14,7 @@ export interface SecretReference {
   readonly keys: readonly string[];
   /** The Pod also runs without the Secret. */
   readonly isOptional?: boolean;
-  /**
-   * A Secret that belongs to another object of this API group is not meant for the Pod, nor is one that has the label with
-   * another value.
-   */
+  /** Rejects a Secret that another object of this API group owns, or that has this label with another value. */
   readonly onlyOf?: {
     readonly group: string;
     readonly uid: string;
@@ -31,7 +27,7 @@ export interface BrokenReference {
   readonly message: string;
 }
 
-/** Returns the first thing that is missing or unfit, or undefined when all is in order. */
+/** Returns the first reference that is missing or unusable, or undefined if there is none. */
 export async function findBrokenReference(
   client: KubeClient,
   namespace: string,

@@ -1,5 +1,5 @@
-// Recognizes requests that the API server, or a policy behind it, refuses for good: the same request gets the same
-// answer until somebody changes something. `reason` is for programs, and the server's own text is for people.
+// Recognizes permanent rejections by the API server or an admission policy: the same request gets the same response until someone
+// changes something. `reason` is machine-readable, and `message` is the server's own text.
 import { ApiError, isStatus } from "./client.ts";
 
 export type RejectionReason =
@@ -33,25 +33,22 @@ const patterns: readonly (readonly [RejectionReason, RegExp])[] = [
   ["NotAllowed", /cannot (get|list|create|update|patch|delete) resource/],
 ];
 
-/**
- * Returns undefined for errors that may well pass by themselves: the server is away or busy, or the object has just
- * changed.
- */
+/** Returns undefined for errors that may be transient, such as an unreachable or busy server, or a conflict. */
 export function rejectionOf(error: unknown): Rejection | undefined {
   if (!(error instanceof ApiError)) return undefined;
   const { message, reason } = error;
   if (reason === "NameTaken") return { reason, message };
   const known = knownReasonOf(message);
   if (known !== undefined) return { reason: known, message };
-  // The API server answers 504 after 34 s, however long it would take webhooks that it asks one after the other.
+  // The API server responds with 504 after 34 s if its admission webhooks, which it calls in sequence, take longer.
   const isRejected = isStatus(error, 400, 403, 422, 504) || mistypedField.test(message);
   return isRejected ? { reason: "Refused", message } : undefined;
 }
 
-/** The API server answers an apply of an object with such a field with status 500. */
+/** The API server responds with 500 to a server-side apply in which a field has the wrong type. */
 const mistypedField = /failed to create typed patch object/;
 
-/** Reads from an event why a Job's Pod was refused. Each attempt has another name for the Pod. */
+/** Parses why a Job's Pod was rejected from an Event. It drops the Pod's name, which differs in each attempt. */
 export function rejectionOfPod(event: string): Rejection {
   const message = event.replace(/^Error creating: /, "").replace(/^pods "[^"]*" is/, "its Pod is");
   return { reason: knownReasonOf(message) ?? "Refused", message };

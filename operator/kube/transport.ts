@@ -1,5 +1,5 @@
-// The adapter to a real API server. Requests are made with node:https. client-node's own agents are not used, because they
-// are cached for good: after the certificate authority was rotated, a new process would be needed.
+// The client for a real API server, built on node:https. client-node's agents are not used because they are cached forever, so a
+// rotation of the server's CA would require a restart.
 import {
   Agent as HttpAgent,
   request as httpRequest,
@@ -18,7 +18,7 @@ import {
 
 export interface TransportOptions {
   readonly userAgent: string;
-  /** Called with the status code of every answer, and with code 0 when there was none. */
+  /** Called with the status code of every response, and with 0 if there was no response. */
   readonly onResponse?: (method: string, code: number) => void;
   /** Connects with the agent that the access provides, which goes through a kubeconfig's `proxy-url`. */
   readonly usesProxy?: boolean;
@@ -34,7 +34,7 @@ export interface Transport extends KubeClient {
 }
 
 const defaultTimeoutMs = 30_000;
-/** A watch must get its first answer within this time. Afterwards its reader notices when nothing arrives. */
+/** A watch must get its response headers within this time. After that, the reflector's watchdog detects silence. */
 const watchResponseTimeoutMs = 30_000;
 // Objects are at most 1.5 MiB in etcd; managed fields and encoding add to that.
 const lineBytesMax = 16 * 1024 * 1024;
@@ -63,7 +63,7 @@ export function createTransport(access: ApiAccess, options: TransportOptions): T
     );
     const key = JSON.stringify(tls, (_name, value) => (value instanceof Uint8Array ? String(value) : value));
     if (agent?.key !== key) {
-      // Requests under way keep the old agent until they end.
+      // Requests in flight keep the old agent until they finish.
       const Agent = url.protocol === "https:" ? HttpsAgent : HttpAgent;
       // As in Go, every certificate of the CA is a trust anchor, also an intermediate without its root.
       const trust = { ...tls, allowPartialTrustChain: true };

@@ -1,4 +1,4 @@
-// Kubernetes tells some problems in events alone: why a claim gets no volume, or a Job no Pod.
+// Kubernetes reports some problems only in Events, such as why a PVC is not bound or a Job has no Pod.
 import { isStatus, type KubeClient } from "./client.ts";
 import { kinds, type Resource, resourcePath } from "./objects.ts";
 
@@ -9,7 +9,7 @@ interface Event {
   readonly lastTimestamp?: string | null;
 }
 
-/** Kubernetes warns of nothing when a claim names no storage class and there is no default. */
+/** The Event for a PVC without a StorageClass, in a cluster without a default class, has the type Normal. */
 const normalProblems = ["FailedBinding"];
 
 /** Returns the text of the last warning about an object, or undefined without any. */
@@ -26,7 +26,7 @@ export async function lastWarningOf(
     query: { fieldSelector: selector.join() },
   });
   const { items } = (await request.catch((error: unknown) => {
-    // Roles of the first release do not allow it.
+    // The RBAC roles of the first release do not allow listing Events.
     if (!isStatus(error, 403)) throw error;
     return { items: [] };
   })) as { readonly items: readonly Event[] };

@@ -1,5 +1,4 @@
-// Assertions are always on: a broken invariant ends the process instead of spreading. The operator shares no
-// code with the member, so it has its own.
+// Assertions are always on, so that a broken invariant stops the work instead of spreading.
 
 class AssertionFailure extends Error {
   override readonly name = "AssertionFailure";
@@ -19,7 +18,7 @@ export function never(value: never): never {
   throw new AssertionFailure(`unreachable case ${JSON.stringify(value)}`);
 }
 
-/** The value itself, known to be there. */
+/** Asserts that the value is defined, and returns it. */
 export function must<T>(
   value: T | undefined,
   message: string,

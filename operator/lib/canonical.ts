@@ -1,4 +1,4 @@
-/** JSON with sorted keys: the order in which an API server returns fields does not matter. Hot: every pass calls it. */
+/** Returns JSON with sorted keys, so that field order does not matter. This is a hot path: every reconcile calls it. */
 export function canonical(value: unknown): string {
   if (typeof value === "string") return quoted(value);
   if (typeof value !== "object" || value === null) return JSON.stringify(value) ?? "null";

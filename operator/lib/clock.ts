@@ -1,10 +1,9 @@
-// Time as a port. `nowMs` only ever goes forward and measures durations; `wallMs` is what goes into objects that
-// others read.
+// The clock interface. `nowMs` is monotonic and measures durations. `wallMs` is for timestamps that others read.
 
 export interface Clock {
   nowMs(): number;
   wallMs(): number;
-  /** Calls back once, unless cancelled before. */
+  /** Calls back once after the delay. Returns a function that cancels the timer. */
   after(delayMs: number, callback: () => void): () => void;
 }
 
@@ -22,5 +21,5 @@ export function pause(clock: Clock, delayMs: number, signal: AbortSignal): Promi
   });
 }
 
-/** Numbers in [0, 1). */
+/** Returns a number in [0, 1). */
 export type Random = () => number;

@@ -1,15 +1,15 @@
-// Times of a cron schedule: five fields in a time zone. Daylight saving is the library's business: a time that does not
-// exist on a day comes when the clocks have moved on, and one that comes twice counts once.
+// Evaluates five-field cron schedules in a time zone. The library handles daylight saving: a skipped time fires after the clock
+// change, and a repeated time fires once.
 import { Cron } from "croner";
 
 export interface CronSchedule {
-  /** The last time at or before `wallMs`; undefined if there was none in living memory. */
+  /** Returns the last scheduled time at or before `wallMs`, or undefined if the library finds none. */
   lastAt(wallMs: number): number | undefined;
-  /** The first time after `wallMs`; undefined if there is none. */
+  /** Returns the first scheduled time after `wallMs`, or undefined if there is none. */
   nextAfter(wallMs: number): number | undefined;
 }
 
-/** An Error's message when the schedule or the zone is none. */
+/** The result has an error message if the schedule or the time zone is invalid. */
 export type ParsedCron =
   | { readonly ok: true; readonly schedule: CronSchedule }
   | { readonly ok: false; readonly message: string };
@@ -17,7 +17,7 @@ export type ParsedCron =
 export function parseCron(text: string, timeZone: string): ParsedCron {
   try {
     const cron = new Cron(text, { mode: "5-part", timezone: timeZone, paused: true });
-    // Zones are looked up when they are first needed.
+    // The library looks up time zones lazily, so this call validates the zone.
     cron.nextRun("2026-01-01T00:00:00");
     return { ok: true, schedule: scheduleOf(cron) };
   } catch (error) {

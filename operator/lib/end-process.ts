@@ -1,7 +1,6 @@
-// Ends the process without the deadlock that Node has in `process.exit`. V8 compiles in threads of its own, and such a
-// thread waits for the main thread to collect garbage once the heap has reached its limit. `process.exit` waits for
-// these threads and collects nothing, so that the process would stay for ever, with its sockets open
-// (github.com/nodejs/node/issues/54918). A collection right before leaves them more room than they can still use.
+// Exits without a deadlock in Node's `process.exit`. Once the heap has reached its limit, V8's compiler threads wait for the main
+// thread to run a GC, while `process.exit` waits for those threads, so the process hangs with its sockets open
+// (github.com/nodejs/node/issues/54918). A GC just before the exit frees more memory than they can still allocate.
 
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";

@@ -1,4 +1,4 @@
-// A short hash for names: it spreads well and is no protection against anybody.
+// A short hash for names. It is not cryptographic.
 
 /** FNV-1a, 32 bits. */
 export function fnv1a(text: string): number {

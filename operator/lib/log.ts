@@ -1,4 +1,4 @@
-// The log port: events with fields.
+// The interface for structured logging.
 
 export type LogFields = Readonly<Record<string, unknown>>;
 
@@ -8,7 +8,7 @@ export interface Logger {
   error(message: string, fields?: LogFields): void;
 }
 
-/** An error and what caused it, in one line. */
+/** Formats an error and its causes as one line. */
 export function describeError(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
   return error.cause === undefined ? error.message : `${error.message}: ${describeError(error.cause)}`;

@@ -1,9 +1,9 @@
-// Text from members, object stores and users on its way to a terminal, which would obey some characters instead of
-// showing them: escape sequences, line ends, and marks that turn the direction of what follows.
+// Makes text from members, object storage and users safe for terminals, which would interpret escape sequences, line breaks and
+// bidirectional control characters.
 
 const controlCharacters = /[\p{Cc}\p{Zl}\p{Zp}\p{Bidi_Control}]/gu;
 
-/** One line, in which each of them is an escape that JSON reads, too. */
+/** Returns one line in which those characters are replaced by JSON-compatible escapes. */
 export function plainLine(text: string): string {
   return text.replace(
     controlCharacters,

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { amountOf } from "./quantity.ts";
 
-test("quantities are read as Kubernetes means them", () => {
+test("parses quantities as Kubernetes does", () => {
   const table: readonly (readonly [string | number, number])[] = [
     ["8Gi", 8 * 2 ** 30],
     ["1.5Ki", 1_536],
@@ -22,7 +22,7 @@ test("quantities are read as Kubernetes means them", () => {
   );
 });
 
-test("what is no quantity is refused with its text", () => {
+test("rejects an invalid quantity, and quotes it in the error", () => {
   for (const text of ["", "Gi", "8 Gi", "8gi", "1e", "0x10"]) {
     assert.throws(() => amountOf(text), new RegExp(`got ${JSON.stringify(text)}`));
   }

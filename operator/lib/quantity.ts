@@ -21,12 +21,12 @@ const factors: Readonly<Record<string, number>> = {
 
 const form = /^([+-]?(?:\d+(?:\.\d*)?|\.\d+))(?:([eE][+-]?\d+)|([KMGTPE]i|[numkMGTPE]))?$/;
 
-/** The amount, rounded up to a whole number. Throws an Error that carries the text if it is no quantity. */
+/** Returns the amount, rounded up to an integer. Throws an Error that quotes the text if it is not a quantity. */
 export function amountOf(quantity: string | number): number {
   return wholeOf(quantity, 1);
 }
 
-/** In thousandths, which processors are given in. */
+/** Returns the amount in thousandths, as for millicores of CPU. */
 export function thousandthsOf(quantity: string | number): number {
   return wholeOf(quantity, 1_000);
 }
@@ -40,6 +40,6 @@ function wholeOf(quantity: string | number, parts: number): number {
   }
   const amount = Number(`${digits}${exponent ?? ""}`) * factor * parts;
   if (Number.isInteger(amount) && amount > 0 && amount < 1e15) return amount;
-  // Decimal suffixes and fractions are exact only up to a rounding, which must not add a whole.
+  // Decimal suffixes and fractions cause floating-point errors, which must not round the result up by one.
   return Math.ceil(Number(amount.toPrecision(15)));
 }

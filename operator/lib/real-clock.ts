@@ -1,4 +1,4 @@
-// The machine's clock. `nowMs` is monotonic, and goes on while the process is stopped.
+// The system clock. `nowMs` is monotonic, and keeps advancing while the process is suspended.
 import type { Clock } from "./clock.ts";
 
 export const realClock: Clock = {

@@ -1,9 +1,9 @@
-// Kubernetes' strategic merge patch, as far as Pods and Services need it: lists of things with a name are merged by it,
-// other lists are replaced, and null takes a field away.
+// The subset of Kubernetes' strategic merge patch that Pod specs need: lists with a merge key are merged by that key, other lists
+// are replaced, and null deletes a field.
 
 type Json = null | boolean | number | string | readonly Json[] | { readonly [key: string]: Json };
 
-/** By which field the items of a list are told apart; lists of other names are replaced as a whole. */
+/** The merge key of each list field. Other lists are replaced as a whole. */
 const mergeKeys: Readonly<Record<string, string>> = {
   containers: "name",
   initContainers: "name",

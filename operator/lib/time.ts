@@ -1,4 +1,4 @@
-/** Kubernetes' MicroTime: RFC 3339 with exactly six digits; the API server refuses the three of toISOString. */
+/** Formats a metav1.MicroTime, which is RFC 3339 with exactly six fractional digits. The API server rejects three. */
 export function microTime(wallMs: number): string {
   return new Date(wallMs).toISOString().replace("Z", "000Z");
 }
@@ -9,8 +9,8 @@ export function secondTime(wallMs: number): string {
 }
 
 /**
- * Whether a time that somebody wrote down is no further from now than this. A clock that was ahead may have written it,
- * so it may be in the future, and must not count until then.
+ * Whether a recorded time is within `spanMs` of now, in either direction. A clock that was ahead may have written a time far in
+ * the future, which must not count as recent.
  */
 export function isWithin(spanMs: number, time: string, nowMs: number): boolean {
   return Math.abs(nowMs - Date.parse(time)) < spanMs;

@@ -1,4 +1,4 @@
-// Certificates as they are made, held against Node's own TLS and X.509.
+// Checks issued certificates against Node's own TLS and X.509.
 import assert from "node:assert/strict";
 import { X509Certificate } from "node:crypto";
 import type { AddressInfo } from "node:net";
@@ -22,7 +22,7 @@ before(async () => {
   client = await pki.issue(issuingCa, { commonName: "client", hosts: [], ...validity });
 });
 
-/** What becomes of a connection to a server that demands certificates of the CAs given. */
+/** Returns the outcome of a connection to a server that requires client certificates from the given CAs. */
 async function outcome(
   t: TestContext,
   options: {
@@ -58,7 +58,7 @@ async function outcome(
   });
 }
 
-test("both ends are believed by those who trust the authority, and by nobody else", async (t) => {
+test("mutual TLS succeeds only if both ends trust the CA and the server name matches", async (t) => {
   assert.ok(issuingCa && other && client);
   const [one, two] = [issuingCa.certPem, other.certPem];
   const good = { trusts: one, shows: client, serverTrusts: one, name: "c-0.c-peer.default.svc" };
@@ -70,7 +70,7 @@ test("both ends are believed by those who trust the authority, and by nobody els
   assert.notEqual(await outcome(t, { ...good, serverTrusts: two }), "hello");
 });
 
-test("a certificate carries names, addresses and both usages; an authority may sign, and nothing else", () => {
+test("a leaf certificate has its DNS names, IP addresses and both key usages, and only the CA may sign", () => {
   assert.ok(issuingCa && server);
   const leaf = new X509Certificate(server.certPem);
   for (const name of hosts.filter((host) => /[a-z]/.test(host) && !host.startsWith("*")))
@@ -83,7 +83,7 @@ test("a certificate carries names, addresses and both usages; an authority may s
   assert.equal(new X509Certificate(issuingCa.certPem).ca, true);
 });
 
-test("what is read of a Secret's files, and what is wrong with them", () => {
+test("parses a Secret's PEM files, and reports each way in which they can be invalid", () => {
   assert.ok(issuingCa && other && server && client);
   const files = { certPem: server.certPem, keyPem: server.keyPem, caPem: other.certPem + issuingCa.certPem };
   const content = readPem(files);

@@ -1,5 +1,4 @@
-// The adapter that makes certificates: ECDSA over P-256 with WebCrypto, and a library for X.509 that is loaded when it
-// is needed.
+// Issues ECDSA P-256 certificates with WebCrypto and an X.509 library that is loaded on demand.
 import { createPrivateKey, webcrypto } from "node:crypto";
 import { isIP } from "node:net";
 import type { CertificateRequest, KeyPair, Pki, Validity } from "./port.ts";
@@ -23,7 +22,7 @@ export function createPki(): Pki {
         signingAlgorithm: algorithm,
         keys,
         extensions: [
-          // This authority may not sign certificates of further authorities.
+          // This CA may not sign intermediate CAs.
           new x509.BasicConstraintsExtension(true, 0, true),
           new x509.KeyUsagesExtension(keyCertSign | cRLSign, true),
           await x509.SubjectKeyIdentifierExtension.create(keys.publicKey),

@@ -1,5 +1,5 @@
-// The port for making certificates. This folder knows X.509, and nothing of clusters. The adapter is issuer.ts, and
-// read.ts reads certificates. Tested against Node's TLS (issuer.test.ts).
+// The interface for issuing certificates. This folder knows X.509, and nothing about clusters. issuer.ts implements the
+// interface, and read.ts parses certificates. Tested against Node's TLS (issuer.test.ts).
 
 /** A certificate and its key in PEM. */
 export interface KeyPair {
@@ -20,9 +20,6 @@ export interface CertificateRequest extends Validity {
 
 export interface Pki {
   createCa(commonName: string, validity: Validity): Promise<KeyPair>;
-  /**
-   * Issues a certificate that is valid for both servers and clients, because a member is both. Rejects when the
-   * authority cannot be read.
-   */
+  /** Issues a certificate for both server and client use, because a member is both. Rejects if the CA cannot be parsed. */
   issue(ca: KeyPair, request: CertificateRequest): Promise<KeyPair>;
 }

@@ -19,14 +19,12 @@ export type PemContent =
       readonly isValid: true;
       readonly certificate: CertificateContent;
       readonly trusted: readonly string[];
-      /**
-       * The fingerprint of the certificate in ca.crt that signed this one. Undefined when there are others in between.
-       */
+      /** The fingerprint of the certificate in ca.crt that signed this one. Undefined if there are intermediates. */
       readonly signer?: string;
     }
   | { readonly isValid: false; readonly problem: string };
 
-/** Checks whether the three files fit together, and returns what they say. */
+/** Checks that the three files match, and returns their parsed content. */
 export function readPem({ certPem, keyPem, caPem }: PemFiles): PemContent {
   const chain = parsed("tls.crt", certPem);
   if (typeof chain === "string") return { isValid: false, problem: chain };
