@@ -1,10 +1,10 @@
-// Users and roles inside a cluster: as members tell them, as changes, and the Secrets that hold passwords.
+// The users and roles inside a cluster: their observed state, the changes to them, and the Secrets that hold their passwords.
 
 import { operatorUser } from "../api/group.ts";
 import type { Cluster, User } from "./objects.ts";
 import { copyNameOf, usesCopy } from "./secret-copies.ts";
 
-/** Keys in [key, rangeEnd) as hexadecimal bytes, in etcd's form: no rangeEnd for one key, 00 for no end. */
+/** The keys [key, rangeEnd) in hexadecimal. As in etcd, an empty rangeEnd means one key, and 00 means no upper bound. */
 export interface Permission {
   readonly access: "Read" | "Write" | "ReadWrite";
   readonly key: string;
@@ -14,16 +14,16 @@ export interface Permission {
 /** The state of authentication in the members. */
 export interface AuthState {
   readonly isEnabled: boolean;
-  /** The user that told them, if it had to sign in. */
+  /** The user that the operator authenticated as, if authentication is enabled. */
   readonly authenticatedAs?: string;
   /** The roles of every user. */
   readonly users: ReadonlyMap<string, readonly string[]>;
   readonly roles: ReadonlyMap<string, readonly Permission[]>;
 }
 
-/** One change. Passwords are named by their Secret, and read when the change is made. */
+/** One change to users or roles. It names the Secret of a password, which is only read when the change is applied. */
 export type AuthChange =
-  /** Without a Secret the user can only sign in with a certificate. */
+  /** Without a Secret, the user can only authenticate with a certificate. */
   | { readonly kind: "AddUser"; readonly user: string; readonly secret?: string }
   | { readonly kind: "SetPassword"; readonly user: string; readonly secret: string }
   | { readonly kind: "DeleteUser"; readonly user: string }
@@ -36,37 +36,37 @@ export type AuthChange =
     }
   | { readonly kind: "Enable" | "Disable" };
 
-/** A Secret with a password, as it was read. Holds the password. */
+/** An observed password Secret. It contains the password, so it must not be logged. */
 export interface PasswordFact {
-  /** Identifies this very content by its uid and version. */
+  /** Identifies the content by the Secret's UID and resourceVersion. */
   readonly version: string;
   readonly password: string;
-  /** Its resourceVersion, if it goes with the cluster. */
+  /** The Secret's resourceVersion, if the cluster owns the Secret. */
   readonly ownedAt?: string;
-  /** Why it gives nobody a password. */
+  /** Why the Secret cannot be used. */
   readonly problem?: string;
 }
 
-/** The place of a user's password. */
+/** A reference to the Secret with a user's password. */
 export interface PasswordRef {
   readonly user: string;
   readonly secret: string;
   /** The key of root's password, in a Secret that has no user name. */
   readonly passwordKey?: string;
-  /** The operator makes it when it is missing. */
+  /** Whether the operator creates the Secret if it is missing. */
   readonly isGenerated: boolean;
-  /** The EtcdLikeUser that it goes with; it goes with the cluster without one. */
+  /** The EtcdLikeUser that owns the Secret. Without one, the cluster owns it. */
   readonly owner?: User;
 }
 
-/** Under which its password is kept: several users may name one Secret, which then is for one of them at most. */
+/** Returns the key in Observation.passwords. Several users may name one Secret, which is valid for at most one of them. */
 export function passwordKeyOf({ user, secret }: Pick<PasswordRef, "user" | "secret">): string {
   return `${user}@${secret}`;
 }
 
 export const rootUser = "root";
 
-/** Returns the Secret that spec names for the operator to authenticate with. */
+/** Returns the Secret that the spec names for the operator to authenticate with. */
 export function namedCredentialsOf({ spec }: Cluster) {
   return spec.auth?.credentialsSecretRef ?? spec.bootstrap?.migrateFrom?.credentialsSecretRef;
 }
@@ -86,12 +86,12 @@ export function rootPasswordRefOf(cluster: Cluster): PasswordRef {
   };
 }
 
-/** Names the Secret for root's password while spec names no other. */
+/** Returns the default name of the Secret with root's password. */
 export function rootSecretNameOf({ metadata }: Pick<Cluster, "metadata">): string {
   return `${metadata.name}-root-login`;
 }
 
-/** Names of Secrets that hold the password of no declared user, even while they are not there yet. */
+/** Returns the Secret names that are reserved for root and the operator, even if the Secrets do not exist yet. */
 export function ownSecretNamesOf(cluster: Cluster): readonly string[] {
   return [
     rootSecretNameOf(cluster),
@@ -100,7 +100,7 @@ export function ownSecretNamesOf(cluster: Cluster): readonly string[] {
   ];
 }
 
-/** Its password is the operator's alone, so a change or a loss of root's locks nobody out. */
+/** The operator has its own password, so changing or losing root's does not lock it out. */
 export function operatorPasswordRefOf({ metadata }: Cluster): PasswordRef {
   return { user: operatorUser, secret: `${metadata.name}-operator-login`, isGenerated: true };
 }
@@ -109,7 +109,7 @@ export function userNameOf({ metadata, spec }: Pick<User, "metadata" | "spec">):
   return spec.name ?? metadata.name;
 }
 
-/** Undefined for a user without a password. */
+/** Returns undefined for a user without a password. */
 export function passwordRefOf(user: User): PasswordRef | undefined {
   if (user.spec.authentication === "Certificate") return undefined;
   const given = user.spec.passwordSecretRef?.name;
@@ -121,19 +121,19 @@ export function passwordRefOf(user: User): PasswordRef | undefined {
   };
 }
 
-/** Whether the operator has made a user for itself, or is about to. */
+/** Whether the operator has created its own user, or is about to. */
 export function hasOperatorUser({ spec, status }: Cluster): boolean {
   const isGenerated = status?.accounts?.users.some(({ name }) => name === operatorUser) === true;
   return isGenerated || spec.auth?.enabled === true;
 }
 
-/** Returns the place of the password of the user that the operator's Jobs sign in as. */
+/** Returns the password reference of the user that the operator's Jobs authenticate as. */
 export function loginRefOf(cluster: Cluster): PasswordRef | undefined {
   if (hasOperatorUser(cluster)) return operatorPasswordRefOf(cluster);
   return credentialsRefOf(cluster) === undefined ? undefined : rootPasswordRefOf(cluster);
 }
 
-/** Returns the users that the operator has created in the cluster's current data for these very objects. */
+/** Returns the EtcdLikeUsers whose user the operator has created in the current data, matched by UID. */
 export function appliedUsersOf({ status }: Cluster, users: readonly User[]): readonly User[] {
   const { accounts, clusterId } = status ?? {};
   if (accounts === undefined || accounts.clusterId !== clusterId) return [];

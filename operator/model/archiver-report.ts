@@ -5,9 +5,9 @@ import { secondTime } from "../lib/time.ts";
 
 export interface ArchiverReport {
   readonly reported: Partial<ArchiveStatus>;
-  /** The failures that it is retrying. */
+  /** The failures that the archiver is retrying. */
   readonly problems: readonly string[];
-  /** The ID of the cluster at its endpoints, while it rejects that cluster. */
+  /** The ID of the cluster at the archiver's endpoints, while the archiver rejects that cluster. */
   readonly foreignCluster: string | undefined;
   /** The distinct sets of public keys to which the base snapshots are encrypted. */
   readonly recipients: readonly (readonly string[])[];
@@ -25,7 +25,7 @@ export function archiverReportOf(text: string): ArchiverReport | undefined {
   const { isRestorable, damage, lastDamageAt, ranges, foreignCluster } = fields;
   const reported = {
     timeline: countOf(timeline),
-    // The status has whole seconds, and both ends must be times that can be restored.
+    // The status has whole seconds, so both ends are rounded inwards to times that can be restored.
     firstRecoverableTime: timeOf(Object(first).time, Math.ceil),
     firstRecoverableRevision: countOf(Object(first).revision),
     lastRecoverableTime: timeOf(Object(last).time),

@@ -25,7 +25,7 @@ export interface BindingFact extends BindingRef {
 }
 
 export interface Bindings {
-  /** Those in the cluster's namespace, and the copies in others. */
+  /** The binding Secrets in the cluster's namespace, and their copies in other namespaces. */
   readonly existing: readonly BindingFact[];
   /** ca.crt, tls.crt and tls.key of the Secrets that clients use, by name. */
   readonly certificates: ReadonlyMap<string, Entries>;
@@ -39,7 +39,7 @@ export function userBindingNameOf(user: Pick<User["metadata"], "name">): string 
   return `${user.name}-user-binding`;
 }
 
-/** The name of a copy begins with the cluster's namespace, so that nobody can plant a Secret under a name that is another's. */
+/** A copy's name starts with the cluster's namespace, so that a cluster cannot plant a Secret under another's name. */
 export function copyNameOf({ metadata }: Cluster, name: string): string {
   return `${metadata.namespace}.${name}`;
 }

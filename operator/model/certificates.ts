@@ -1,16 +1,16 @@
-// Describes the Secrets of a cluster, without their keys.
+// Describes the TLS Secrets of a cluster, without their private keys.
 import { fnv1a } from "../lib/fnv1a.ts";
 
-/** A Secret that is there. */
+/** An existing TLS Secret. */
 export interface SecretFact {
   readonly name: string;
   readonly resourceVersion: string;
-  /** Why it cannot be used; what else is known is left out then. */
+  /** Why the Secret cannot be used. The certificate's details are then omitted. */
   readonly problem?: string;
   readonly certificate?: CertificateFact;
   /** Fingerprints of the certificates in ca.crt. */
   readonly trusted: readonly string[];
-  /** Fingerprint of the one of `trusted` that signed tls.crt. */
+  /** The fingerprint of the trusted CA that signed tls.crt. */
   readonly signer?: string;
   readonly annotationSet: SecretAnnotations;
 }
@@ -21,28 +21,28 @@ export interface CertificateFact {
   readonly notAfterMs: number;
 }
 
-/** The notes that the operator keeps on a Secret of its own. */
+/** The annotations that the operator keeps on the TLS Secrets that it creates. */
 export interface SecretAnnotations {
-  /** The note about the names in the certificate, as `noteOf` makes it. */
+  /** The hash of the names in the certificate, from `namesHashOf`. */
   readonly hosts?: string;
-  /** The note about the request for a rotation that was in force. */
+  /** The hash of the rotation request that was current when the Secret was written. */
   readonly request?: string;
-  /** When its contents changed last, wall clock. */
+  /** The wall-clock time of the last write. */
   readonly writtenAtMs?: number;
-  /** Only a certificate authority has a phase. */
+  /** Only a CA has a phase. */
   readonly phase?: CaPhase;
 }
 
 /**
- * Replacing a certificate authority. Steady: one signs and is trusted. Introducing: the old one signs, and the new
- * one is made known. Retiring: the new one signs, and the old one is still trusted. Each step follows only when
- * everybody had time for the one before, so at every moment any two members trust each other.
+ * The phases of a CA rotation. Steady: one CA signs and is trusted. Introducing: the old CA signs, and the new one is being
+ * distributed. Retiring: the new CA signs, and the old one is still trusted. Each phase waits until the previous one has reached
+ * all members and clients, so any two members always trust each other.
  */
 export type CaPhase = "Steady" | "Introducing" | "Retiring";
 
 export const caPhases: readonly CaPhase[] = ["Steady", "Introducing", "Retiring"];
 
-/** Returns the note that changes when a certificate is to get other names. Only a user's common name can change. */
+/** Returns a hash that changes when a certificate needs other names. Only a user's common name can change. */
 export function namesHashOf(leaf: {
   readonly hosts: readonly string[];
   readonly commonName: string;
@@ -51,7 +51,7 @@ export function namesHashOf(leaf: {
   return shortHashOf(leaf.user === undefined ? leaf.hosts.join() : leaf.commonName);
 }
 
-/** Short, and different for different texts. */
+/** Returns a non-cryptographic hash of 16 hexadecimal digits. */
 export function shortHashOf(text: string): string {
   return fnv1a(text).toString(16).padStart(8, "0") + fnv1a(`${text}\n`).toString(16).padStart(8, "0");
 }

@@ -1,4 +1,4 @@
-// Decides who may connect to a cluster's client port.
+// Decides which clients may connect to a cluster's client port.
 
 import type { ClientAccess } from "../api/cluster-spec.ts";
 import type * as k8s from "../lib/manifests.ts";
@@ -8,8 +8,8 @@ import { recordsOf } from "./volume-record.ts";
 type Observed = Pick<Observation, "cluster" | "members" | "objects" | "volumes">;
 
 /**
- * Clusters made by operators that knew no limit stay open until their spec says something else: their clients may be
- * anywhere. So do those that took over an etcd cluster, and those with a Service that is meant for clients outside.
+ * Without spec.access, three kinds of clusters stay open because their clients may be anywhere: those from operators that predate
+ * the field, those migrated from etcd, and those with a Service for external clients.
  */
 export function clientAccessOf(observed: Observed): ClientAccess {
   const { spec, status } = observed.cluster;
@@ -22,7 +22,7 @@ export function clientAccessOf(observed: Observed): ClientAccess {
   return { from: isOpen ? "Anywhere" : "OwnNamespace" };
 }
 
-/** Whether a cluster of this name left members or volumes behind that everybody could connect to. */
+/** Whether a previous cluster with this name left members or PVCs behind that were open to all clients. */
 export function wasOpenBeforeAdoption({ members, objects, volumes }: Observed): boolean {
   const [record] = recordsOf(volumes);
   if (record !== undefined) return record.isOpen;
@@ -33,7 +33,7 @@ export function wasOpenBeforeAdoption({ members, objects, volumes }: Observed): 
   );
 }
 
-/** To the clients' port. */
+/** Whether a rule opens the client port to all sources. */
 function allowsAllClients(ingress: k8s.NetworkPolicy["spec"]["ingress"] = []): boolean {
   return ingress.some(
     ({ from = [], ports = [] }) => from.length === 0 && ports.some(({ port }) => port === "client"),

@@ -1,34 +1,33 @@
-// Computes what a member's volume has to hold: the store up to its quota, a copy of it while it is defragmented or sent
-// as a snapshot, and the log. All members fill their disks together, so the quota has to stop writes before the disk
-// does.
+// Computes what a member's volume must hold: the database up to its quota, a copy of it during a defragmentation or a snapshot,
+// and the WAL. All members fill their disks at the same time, so the quota must stop writes before the disk is full.
 
 const mebibyte = 2 ** 20;
-/** etcd's default quota, which clusters have whose spec and status name none. */
+/** etcd's default quota, which applies if neither the spec nor the status sets one. */
 export const etcdDefaultQuotaBytes = 2 * 2 ** 30;
-/** The room for a member's log: entries for others to catch up, its segments and what comes before the next snapshot. */
+/** The space reserved for the WAL: catch-up entries for peers, its segments, and the entries since the last Raft snapshot. */
 const walBytesMax = 256 * mebibyte;
-/** File systems and Kubernetes' own limits take their part. */
+/** The rest is left for file system overhead and Kubernetes' own limits. */
 const usableShare = 0.9;
 
 function walBytesOf(volumeBytes: number): number {
   return Math.min(walBytesMax, Math.floor(volumeBytes / 4));
 }
 
-/** The quota of members whose cluster declares none. */
+/** Returns the quota for a cluster whose spec sets none. */
 export function quotaBytesFor(volumeBytes: number): number {
   const capacityBytes = volumeBytes * usableShare - walBytesOf(volumeBytes);
   const quotaBytes = Math.floor(capacityBytes / 2 / mebibyte) * mebibyte;
   return Math.max(mebibyte, quotaBytes);
 }
 
-/** A store of this size and the log just fit. */
+/** Returns the largest database size that fits on the volume together with the WAL. */
 export function quotaBytesMaxOf(volumeBytes: number): number {
   return Math.floor(volumeBytes) - walBytesOf(volumeBytes);
 }
 
 export type Fit = "Fits" | "NoRoomForCopy" | "TooLarge";
 
-/** `TooLarge`: the disk is full before the store is. */
+/** `TooLarge` means that the disk would be full before the quota is reached. */
 export function fitOf(quotaBytes: number, volumeBytes: number): Fit {
   const capacityBytes = quotaBytesMaxOf(volumeBytes);
   if (quotaBytes > capacityBytes) return "TooLarge";

@@ -1,5 +1,4 @@
-// Maps the reason of a member's exit to the operator's response. The reasons are the member's own, from its container's
-// termination message.
+// Maps a member's exit reason, from its container's termination message, to the operator's remedy.
 
 export const exitReasons = [
   "WAL_DAMAGED",
@@ -16,15 +15,15 @@ export const exitReasons = [
 
 export type ExitReason = (typeof exitReasons)[number];
 
-/** How a member that ended so is treated. */
+/** How the operator treats a member after it has exited. */
 export type Remedy =
-  /** Its data is gone or cannot be trusted: another member takes its place, the volume is put aside. */
+  /** The data is lost or cannot be trusted, so the member is replaced and its PVC is quarantined. */
   | "Replace"
-  /** One restart, then as Replace. */
+  /** The member is replaced if one restart does not help. */
   | "ReplaceAfterRestart"
-  /** A person has to look, or time passes: nothing is replaced, however long it lasts. */
+  /** The problem needs a user's attention or is temporary, so the member is never replaced for it. */
   | "Report"
-  /** It was taken out of the cluster. */
+  /** The member was removed from the cluster. */
   | "Remove";
 
 export const remedies: Readonly<Record<ExitReason, Remedy>> = {
@@ -40,7 +39,7 @@ export const remedies: Readonly<Record<ExitReason, Remedy>> = {
   ADDRESS_SPACE_FULL: "Report",
 };
 
-/** The reason in a termination message: the last line that is a JSON object with one of the known words. */
+/** Parses the exit reason from the last line of a termination message that is a JSON object with a known reason. */
 export function exitReasonOf(message: string): ExitReason | undefined {
   for (const line of message.trim().split("\n").reverse()) {
     try {
@@ -48,7 +47,7 @@ export function exitReasonOf(message: string): ExitReason | undefined {
       const known = exitReasons.find((word) => word === reason);
       if (known !== undefined) return known;
     } catch {
-      // Other lines, such as a stack, stand around the one that counts.
+      // The message may have other lines, such as a stack trace.
     }
   }
   return undefined;

@@ -39,7 +39,7 @@ export function isJoined(cluster: Cluster): boolean {
   );
 }
 
-/** Whether the cluster is being deleted, and has to leave the source first. With --cascade=orphan its members go on. */
+/** Whether the cluster is being deleted and must leave the source first. With --cascade=orphan, its members keep running. */
 export function holdsDeletion(cluster: Cluster): boolean {
   const { deletionTimestamp, finalizers = [], annotations: annotationSet } = cluster.metadata;
   const isHeld = finalizers.includes(migrationFinalizer) && !finalizers.includes("orphan");
@@ -51,7 +51,7 @@ export function holdsDeletion(cluster: Cluster): boolean {
   );
 }
 
-/** Members that have joined the source keep running, because its quorum counts on them. */
+/** Members that have joined the source keep running, because its quorum depends on them. */
 export function isHibernating(cluster: Cluster): boolean {
   return cluster.spec.replicas === 0 && !isJoined(cluster);
 }

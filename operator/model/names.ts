@@ -1,5 +1,5 @@
-// Names that follow from others. A member, its EtcdLikeMember and its Pod share one name; it is never given out
-// twice, so that nothing of a lost member can be taken for its successor.
+// Derives the names of a cluster's objects and URLs. A member, its EtcdLikeMember and its Pod share one name. A name is never
+// reused, so nothing of a lost member can be mistaken for its successor.
 import type { Alias } from "../api/services-spec.ts";
 import { fnv1a } from "../lib/fnv1a.ts";
 import type { Cluster } from "./objects.ts";
@@ -7,7 +7,7 @@ import type { MemberListEntry } from "./observation.ts";
 
 export const clientPort = 2379;
 export const peerPort = 2380;
-/** Health and metrics, always in clear text: neither kubelets nor Prometheus have a certificate. */
+/** Health and metrics are always served in plaintext, because neither kubelets nor Prometheus have a client certificate. */
 export const metricsPort = 2381;
 
 /** The keys of the Secret that spec.auth names. */
@@ -31,7 +31,7 @@ export function volumeNameOf(member: string): string {
   return `data-${member}`;
 }
 
-/** Peer URLs are names, never addresses: a Pod that moves keeps its identity. */
+/** Peer URLs use DNS names rather than IP addresses, so a Pod that moves keeps its identity. */
 export function peerUrlOf(cluster: Cluster, member: string): string {
   return `${schemeOf(cluster, "peer")}://${hostOf(cluster, member)}:${peerPort}`;
 }
@@ -40,7 +40,7 @@ export function clientUrlOf(cluster: Cluster, member: string, scheme = schemeOf(
   return `${scheme}://${hostOf(cluster, member)}:${clientPort}`;
 }
 
-/** The two sides of a member: what other members connect to, and what clients do. */
+/** The two kinds of traffic that a member serves, each with its own port and TLS settings. */
 export type Plane = "peer" | "client";
 
 export function schemeOf(cluster: Cluster, plane: Plane): "http" | "https" {
@@ -58,7 +58,7 @@ export function memberOfPeerUrl(cluster: Cluster, peerUrl: string): string | und
   return found === undefined ? undefined : host?.slice(0, -found.length);
 }
 
-/** Its name in the namespace of names; certificates carry it. */
+/** Returns the member's DNS name, which its certificates include. */
 export function hostOf(cluster: Cluster, member: string): string {
   return `${member}.${peerServiceName(cluster)}.${cluster.metadata.namespace}.svc`;
 }
@@ -73,11 +73,11 @@ export function clusterTokenOf(cluster: Cluster): string {
   return `${cluster.metadata.namespace}-${cluster.metadata.name}-${cluster.metadata.uid}`;
 }
 
-// No vowels, so that no words come out, and nothing that looks like something else.
+// The alphabet has no vowels, so that names spell no words, and no characters that are easily confused.
 const alphabet = "bcdfghjkmnpqrstvwxz2456789";
 const incarnationLength = 4;
 
-/** CLUSTER-SLOT-XXXX: the last part differs for every number ever given out, and between clusters. */
+/** Returns CLUSTER-SLOT-XXXX. The suffix is a hash of the cluster's UID and the incarnation number. */
 export function memberNameOf(cluster: Cluster, slot: number, incarnation: number): string {
   let hash = fnv1a(`${cluster.metadata.uid}/${incarnation}`);
   let text = "";
@@ -88,7 +88,7 @@ export function memberNameOf(cluster: Cluster, slot: number, incarnation: number
   return `${cluster.metadata.name}-${slot}-${text}`;
 }
 
-/** Whether the operator gives such names to members of the cluster. */
+/** Whether the name has the form of this cluster's member names. */
 export function isMemberName({ metadata }: Cluster, name: string): boolean {
   const rest = name.startsWith(`${metadata.name}-`) ? name.slice(metadata.name.length + 1) : "";
   return new RegExp(`^\\d+-[${alphabet}]{${incarnationLength}}$`).test(rest);
@@ -99,11 +99,11 @@ export function externalMemberNameOf(id: string): string {
   return `id-${id}`;
 }
 
-/** NAME=URL pairs of all members, by name; an entry that has not started is known by its peer URL. */
+/** Returns the --initial-cluster value, sorted by name. A member that has not started gets its name from its peer URL. */
 export function initialClusterOf(cluster: Cluster, entries: readonly MemberListEntry[]): string {
   return entries
     .flatMap(({ id, name, peerUrl, peerUrls = [peerUrl] }) => {
-      // The names of other members need not be unique.
+      // The names of members that the operator did not add need not be unique.
       const known =
         memberOfPeerUrl(cluster, peerUrl) === undefined
           ? externalMemberNameOf(id)

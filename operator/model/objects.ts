@@ -1,4 +1,4 @@
-// The custom resources as objects.
+// The types of the custom resources.
 import type { AccountStatus, RoleSpec, UserSpec } from "../api/accounts.ts";
 import type { ClusterSpec } from "../api/cluster-spec.ts";
 import type { ClusterStatus } from "../api/cluster-status.ts";

@@ -1,4 +1,4 @@
-// Everything a decision is made from, read once into plain data.
+// The input of a decision: everything that was read about one cluster, as plain data.
 
 import type { ArchiveStatus } from "../api/backup-spec.ts";
 import type { ProblemReason } from "../api/reasons.ts";
@@ -16,51 +16,51 @@ import type { Restore, Snapshot } from "./snapshot-objects.ts";
 import type { VolumeRecord } from "./volume-record.ts";
 
 export interface Observation {
-  /** Wall clock. */
+  /** The wall-clock time. */
   readonly nowMs: number;
-  /** Identity of this operator. */
+  /** The identity of this operator instance. */
   readonly holder: string;
   readonly cluster: Cluster;
-  /** Members of this very cluster object, by its uid. */
+  /** The members that this cluster object owns, matched by its UID. */
   readonly members: readonly Member[];
-  /** Names of its members that have been put away, and whose objects others hold back. */
+  /** The names of deleted members whose objects are only kept by other controllers' finalizers. */
   readonly finalizedMemberNames: readonly string[];
-  /** Members that carry the cluster's name and belong to an earlier object of that name. */
+  /** The members of a previous cluster with the same name. */
   readonly foreignMembers: readonly string[];
-  /** Objects of a cluster of this name whose owner was taken off them, and which are this cluster's from now on. */
+  /** The objects of a previous cluster with this name that have lost their owner, and that this cluster adopts. */
   readonly orphans?: readonly Orphan[];
-  /** Names of Secrets that were made for this cluster, and that somebody took the labels off by which they are found. */
+  /** The names of this cluster's Secrets whose labels were removed. */
   readonly unlabelledSecrets?: readonly string[];
-  /** Runs that name this cluster. */
+  /** The defragmentation runs that name this cluster. */
   readonly defrags: readonly Defrag[];
-  /** All of the namespace. */
+  /** All snapshots in the namespace. */
   readonly snapshots: readonly Snapshot[];
-  /** Those that name this cluster. */
+  /** The restores that name this cluster. */
   readonly restores: readonly Restore[];
   readonly pods: readonly PodFact[];
   readonly volumes: readonly VolumeFact[];
-  /** By member name; a member without an address is not there. */
+  /** Keyed by member name. Members whose Pod has no IP address are omitted. */
   readonly probes: Readonly<Record<string, Probe>>;
-  /** As a member with a quorum behind it tells; undefined without quorum. */
+  /** The member list from a member with quorum; undefined without quorum. */
   readonly memberList: MemberList | undefined;
-  /** Services, disruption budgets and network policies that have the names of this cluster's, by kind and name. */
+  /** The Services, PodDisruptionBudgets and NetworkPolicies with this cluster's names, keyed by KIND/NAME. */
   readonly objects: Readonly<Record<string, ObjectFact>>;
-  /** Secrets with certificates: those made for this cluster, and those that its spec names. */
+  /** The TLS Secrets that the operator created for this cluster, and those that its spec names. */
   readonly secrets: readonly SecretFact[];
-  /** How members are spoken to; undefined in clear text, or while there is no certificate for it. Holds a key. */
+  /** The operator's TLS credentials, including a private key. Undefined without client TLS, or while it has no certificate. */
   readonly access: MemberAccess | undefined;
-  /** The users that the operator can sign in as; the first that members accept counts. */
+  /** The users that the operator can authenticate as. It uses the first that the members accept. */
   readonly logins: readonly Login[];
   /** Users and roles that name this cluster. */
   readonly users: readonly User[];
   readonly roles: readonly Role[];
-  /** Secrets with passwords, by `passwordKeyOf`; what is missing is not there. */
+  /** The password Secrets that exist, keyed by `passwordKeyOf`. */
   readonly passwords: ReadonlyMap<string, PasswordFact>;
-  /** Users and roles as members have them. Undefined when none are declared, and when members do not tell them. */
+  /** The users and roles in the cluster. Undefined if none are declared, or if they cannot be read. */
   readonly auth: AuthState | undefined;
-  /** Why they do not tell them. */
+  /** Why the users and roles cannot be read. */
   readonly authError?: string;
-  /** The hash of each member's keys, by its name. Asked for while the alarm CORRUPT stands. */
+  /** The KV hash of each member, by name. It is only read while a CORRUPT alarm is active. */
   readonly hashes?: ReadonlyMap<string, string>;
   /** The KV hashes at one revision, by member name. They are only read when a decision asks for them. */
   readonly comparison?: ReadonlyMap<string, HashResult> | undefined;
@@ -74,11 +74,11 @@ export interface Observation {
   readonly settings: Settings;
   /** The schema revision of the installed CRDs; undefined when it could not be read. */
   readonly crdRevision?: number | undefined;
-  /** From the reconcile of the continuous archive; undefined until that has run. */
+  /** The result of the archive's reconcile; undefined until that has run. */
   readonly archive?: ArchiveStatus | undefined;
-  /** Why the snapshot that the first member begins with is out of reach. */
+  /** Why the first member cannot access the snapshot that it restores. */
   readonly brokenReference?: BrokenReference;
-  /** The actions that were refused and have not been done since, oldest first. */
+  /** The actions that were rejected and have not succeeded since, oldest first. */
   readonly rejections?: readonly RejectedAction[];
 }
 
@@ -88,12 +88,12 @@ export interface Orphan {
   readonly kind: string;
   readonly name: string;
   readonly uid: string;
-  /** The member or user that it belongs to; without it, the cluster itself. */
+  /** The member or user that becomes its owner. Defaults to the cluster. */
   readonly owner?: OwnerReference;
 }
 
 export interface RejectedAction extends Rejection {
-  /** As `subjectOf` calls it. */
+  /** The key from `actionKeyOf`. */
   readonly action: string;
 }
 
@@ -108,33 +108,33 @@ export interface MemberAccess {
   readonly keyPem: string;
 }
 
-/** How this operator was started. */
+/** The operator's configuration. */
 export interface Settings {
   /** NAMESPACE/NAME of its Lease, which all replicas of one installation share. */
   readonly operator: string;
-  /** The namespaces that it watches; all when absent or empty. */
+  /** The watched namespaces; all namespaces if absent or empty. */
   readonly namespaces?: readonly string[];
-  /** Image of members whose cluster names none. */
+  /** The image repository for clusters that set none. */
   readonly memberImageRepository: string;
-  /** Pods get their first address from IPv6. */
+  /** Whether IPv6 is the Pods' primary IP family. */
   readonly isIpv6?: boolean;
-  /** Service accounts that snapshots may name. */
+  /** The ServiceAccounts that snapshots may use. */
   readonly snapshotServiceAccounts?: readonly string[];
-  /** Whether clusters may change their Pods by spec.template.pod. */
+  /** Whether clusters may patch their Pods with spec.template.pod. */
   readonly allowsPodTemplates?: boolean;
-  /** Pods name no user and group ids. */
+  /** Whether Pods leave their UID and GID to the platform. */
   readonly leavesIdsToPlatform?: boolean;
-  /** Clusters may name images below these alone; any without it. */
+  /** The repositories, or path prefixes of them, that clusters may use. Any is allowed if this is absent or empty. */
   readonly allowedImageRepositories?: readonly string[];
 }
 
-/** An object that stands where one of the cluster's own is to be. */
+/** An existing object that has the name of one of the cluster's objects. */
 export interface ObjectFact {
   readonly uid: string;
-  /** `Earlier`: of a cluster of this name that is gone, with which it goes. Only ours are ever changed. */
+  /** `Earlier` is a deleted cluster with this name, with which the object will be garbage-collected. Only `Ours` is ever changed. */
   readonly owner: "Ours" | "Earlier" | "Other";
   readonly hash: string | undefined;
-  /** When the operator wrote it last, wall clock. */
+  /** The wall-clock time of the operator's last write. */
   readonly writtenAtMs: number | undefined;
   /** The whole object. Only these fields of Services and NetworkPolicies are read by name. */
   readonly content: {
@@ -146,43 +146,43 @@ export interface ObjectFact {
 export interface PodFact {
   readonly name: string;
   readonly uid: string;
-  /** Somebody took the labels away by which it is found. */
+  /** Set if the labels that lists select the Pod by were removed. */
   readonly isUnlabelled?: true;
-  /** The uid of the cluster that it belongs to; missing where an earlier operator made it. */
+  /** The UID of the Pod's cluster. It is missing on Pods that older operators created. */
   readonly clusterUid?: string;
   readonly phase: string;
   readonly isTerminating: boolean;
-  /** When its time to stop is over, wall clock. */
+  /** The wall-clock time at which the Pod's grace period ends. */
   readonly terminatingSinceMs?: number;
   readonly isReady: boolean;
   readonly nodeName?: string;
-  /** None of its containers runs now. */
+  /** Whether none of the Pod's containers is running. */
   readonly isIdle?: boolean;
-  /** The reason why the kubelet does not run it. */
+  /** Why the kubelet does not run the Pod. */
   readonly problem?: Problem;
-  /** The scheduler's message while it finds no node for it. */
+  /** The scheduler's message while the Pod is unschedulable. */
   readonly unschedulable?: string;
   readonly address?: string;
   readonly templateHash?: string;
   readonly role?: string;
   readonly initialCluster?: string;
   readonly initialClusterState?: string;
-  /** How its container ended last, if it is not running now. */
+  /** The last exit of the member's container, if it is not running now. */
   readonly exit?: PodExit;
   readonly restarts: number;
-  /** Why the snapshot could not be restored, in the agent's words; until it could. */
+  /** The agent's error while the snapshot cannot be restored. */
   readonly restoreError?: string;
   /** The file that the agent chose as the latest, once it has restored it. */
   readonly restoredFrom?: string;
-  /** Its member serves clients without TLS only, whatever the spec says now. */
+  /** Set if the member serves clients only in plaintext, whatever the spec says now. */
   readonly isPlaintext?: true;
-  /** Its member accepts a second learner. */
+  /** Set if the member accepts a second learner. */
   readonly takesTwoLearners?: true;
-  /** The Secret from which it mounts the JWT key. */
+  /** The Secret from which the Pod mounts the JWT key. */
   readonly jwtSecret?: string;
 }
 
-/** A problem that Kubernetes reports about a Pod or a claim. */
+/** A problem that Kubernetes reports about a Pod or a PVC. */
 export interface Problem {
   readonly reason: ProblemReason;
   readonly message: string;
@@ -190,7 +190,7 @@ export interface Problem {
 
 export interface PodExit {
   readonly code: number;
-  /** The member's own word; undefined for an end without one. */
+  /** The reason in the member's termination message, if it wrote one. */
   readonly reason?: ExitReason;
   readonly message: string;
 }
@@ -199,35 +199,35 @@ export interface VolumeFact {
   readonly name: string;
   readonly isTerminating: boolean;
   readonly isQuarantined: boolean;
-  /** It carries the label by which Argo CD would delete it. */
+  /** Whether the PVC has the label by which Argo CD would prune it. */
   readonly hasInstanceLabel?: boolean;
-  /** Somebody took the labels away by which it is found. */
+  /** Set if the labels that lists select the PVC by were removed. */
   readonly isUnlabelled?: true;
-  /** The bound volume is gone. */
+  /** Whether the bound PersistentVolume is gone. */
   readonly isLost: boolean;
   readonly clusterId?: string;
   readonly clusterToken?: string;
-  /** The uid of the cluster that it belongs to, or belonged to. */
+  /** The UID of the cluster that the PVC belongs or belonged to. */
   readonly clusterUid?: string;
-  /** The uid of the cluster that it is deleted with. */
+  /** The UID of the cluster in the PVC's owner reference. */
   readonly ownerUid?: string;
-  /** The member it was made for. */
+  /** The member that the PVC was created for. */
   readonly member?: string;
   readonly slot?: number;
-  /** The size that the claim was created with, whatever webhooks made of it; it cannot change before it is bound. */
+  /** The size that the operator requested at creation, before any webhook. It cannot change until the PVC is bound. */
   readonly requestedBytes?: number;
   readonly storageClassName?: string;
   /** The annotation etcdlike.io/record, if it is valid. */
   readonly record?: VolumeRecord;
-  /** Why it is not bound. */
+  /** Why the PVC is not bound. */
   readonly problem?: Problem;
-  /** Once it is bound. */
+  /** Set once the PVC is bound. */
   readonly bound?: {
     readonly requestedBytes: number;
     readonly capacityBytes: number;
     readonly isFileSystemPending: boolean;
   };
-  /** The API server did not take this size; wall clock. */
+  /** The last expansion that the API server rejected, with its wall-clock time. */
   readonly resizeRejection?: ResizeRejection;
 }
 
@@ -245,22 +245,22 @@ export type Probe =
       /** "0" without a leader. */
       readonly leaderId: string;
       readonly isLearner: boolean;
-      /** A linearizable read was answered. */
+      /** Whether the member served a linearizable read. */
       readonly isParticipating: boolean;
-      /** Up to where it knows entries as committed. */
+      /** The member's commit index. */
       readonly raftIndex: number;
       readonly revision?: number;
-      /** Asked for while no quorum stands behind it; undefined where its release does not tell it. */
+      /** Only read while the member has no quorum; undefined if its release does not report it. */
       readonly lastLog?: LogPosition;
-      /** It was asked for, and no answer came: `raftIndex` may be far behind it. */
+      /** Set if the request for `lastLog` failed. The log may then extend far beyond `raftIndex`. */
       readonly isLastLogUnknown?: true;
-      /** The etcd version that it is compatible with. */
+      /** The etcd version that the member is compatible with. */
       readonly version: string;
-      /** Its etcdlike release; undefined when that is not known. */
+      /** The member's etcdlike release, if known. */
       readonly release?: string;
       readonly dbSizeBytes: number;
       readonly dbInUseBytes: number;
-      /** 0 without one. */
+      /** 0 without a quota. */
       readonly dbQuotaBytes: number;
       /** Read from the leader's metrics, at most a minute ago. */
       readonly history?: History;
@@ -268,9 +268,9 @@ export type Probe =
   | {
       readonly hasResponded: false;
       readonly error: string;
-      /** It serves those who sign in, and accepts no login of the operator. */
+      /** Whether the member requires authentication and rejects all of the operator's logins. */
       readonly isLoginRejected?: boolean;
-      /** It is a learner, which needs a token and issues none: ask it again with `Endpoint.loginAt`. */
+      /** Set for a learner, which requires a token but issues none. Probe it again with `Endpoint.loginAt`. */
       readonly needsVoter?: true;
     };
 
@@ -300,7 +300,7 @@ export interface MemberListEntry {
   readonly name: string;
   /** The first of its peer URLs. */
   readonly peerUrl: string;
-  /** All of them, if it has several. */
+  /** All of its peer URLs, if it has several. */
   readonly peerUrls?: readonly string[];
   readonly clientUrls?: readonly string[];
   readonly isLearner: boolean;
@@ -308,13 +308,13 @@ export interface MemberListEntry {
 
 /** The source of a migration. */
 export interface SourceFact {
-  /** As a member of the source tells it; undefined when none does. */
+  /** The member list from a member of the source; undefined if none returns it. */
   readonly memberList: MemberList | undefined;
   /** Why there is no member list. */
   readonly problem?: string;
-  /** The URL at which each member responded, by the key of its probe. */
+  /** The URL at which each member responded, keyed like `Observation.probes`. */
   readonly clientUrls: Readonly<Record<string, string>>;
-  /** Undefined without TLS. The certificate and the key are empty when none is presented. Holds a key. */
+  /** Undefined without TLS. The certificate and the private key are empty if none is presented. */
   readonly access?: { readonly caPem: string; readonly certPem: string; readonly keyPem: string };
   /** Read before the first change. */
   readonly auth?: SourceAuth;
@@ -325,7 +325,10 @@ export interface SourceFact {
   readonly hook?: HookFact;
 }
 
-/** Whether the source's chart has a hook that removes members. `InChart`: it has one by default, and no Helm release tells more. */
+/**
+ * Whether the source's chart has a hook that removes members. `InChart`: it has one by default, and no Helm release says
+ * otherwise.
+ */
 export type HookFact =
   | { readonly kind: "None" | "Declared"; readonly statefulSet: string }
   | { readonly kind: "InRelease"; readonly release: string; readonly job: string }

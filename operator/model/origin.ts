@@ -1,5 +1,5 @@
-// Recognizes a snapshot or a restore that came back from a backup of the Kubernetes objects. It has a new uid and no
-// status, but still the annotation etcdlike.io/origin that the operator gave to the original.
+// Recognizes a snapshot or a restore that was recreated from a backup of the Kubernetes objects. It has a new UID and no status,
+// but still has the annotation etcdlike.io/origin that the operator put on the original.
 import { annotations } from "../api/group.ts";
 import type { SnapshotStatus } from "../api/snapshot.ts";
 import { canonical } from "../lib/canonical.ts";
@@ -50,7 +50,7 @@ export function isCopiedRestore(restore: Restore): boolean {
   return origin !== undefined && origin.uid !== restore.metadata.uid;
 }
 
-/** Returns the annotation that a restore is to get; undefined when it has it, or is a copy. */
+/** Returns the annotation to write on a restore; undefined if it already has it, or is a copy. */
 export function restoreOriginToWrite(restore: Restore): string | undefined {
   const of = restoreIdOf(restore);
   return originOf(restore, of) === undefined ? canonical({ of, uid: restore.metadata.uid }) : undefined;
@@ -62,7 +62,7 @@ export function statusOfOriginal(snapshot: Snapshot): SnapshotStatus | undefined
   return status?.phase === "Succeeded" || status?.phase === "Failed" ? status : undefined;
 }
 
-/** Returns the annotation that a finished snapshot is to get; undefined when it has it, or has not finished. */
+/** Returns the annotation to write on a finished snapshot; undefined if it already has it, or has not finished. */
 export function snapshotOriginToWrite(snapshot: Snapshot): string | undefined {
   const { metadata, status = {} } = snapshot;
   if (status.phase !== "Succeeded" && status.phase !== "Failed") return undefined;

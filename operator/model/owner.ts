@@ -3,14 +3,14 @@ import type { MemberSpec } from "../api/member.ts";
 import type { OwnerReference } from "../kube/objects.ts";
 import type { Cluster, Member, User } from "./objects.ts";
 
-/** On objects that go with the cluster. */
+/** Returns the owner reference for objects that are deleted with the cluster. */
 export function ownerOf({
   metadata: { name, uid },
 }: Cluster): OwnerReference & { readonly controller: true } {
   return { apiVersion, kind: resources.cluster.kind, name, uid, controller: true };
 }
 
-/** On objects that go with a member or a user. */
+/** Returns the owner reference for objects that are deleted with a member or a user. */
 export function ownerIn(
   kind: "member" | "user",
   { metadata: { name, uid = "" } }: Member | User,

@@ -1,4 +1,4 @@
-// Reads from a Pod's status why it does not run. The words are Kubernetes' own, and say what somebody has to correct.
+// Reads from a Pod's status why it does not run. The messages are Kubernetes' own, and tell the user what to correct.
 import type { Problem } from "./observation.ts";
 
 export interface ContainerState {
@@ -31,7 +31,7 @@ export function problemOfContainer(container: ContainerStatus | undefined): Prob
   const { waiting, running, terminated } = container?.state ?? {};
   const { reason, message = "" } = waiting ?? {};
   if (pullReasons.includes(reason)) {
-    // The kubelet puts its own pauses before the registry's words.
+    // The kubelet prefixes the registry's error with its back-off message.
     const registryError = message
       .replace(/^Back-off pulling image "[^"]*"(: ErrImagePull: )?/, "")
       .slice(0, 512);
@@ -45,7 +45,7 @@ export function problemOfContainer(container: ContainerStatus | undefined): Prob
   return { reason: "OOMKilled", message: "it exceeded its memory limit" };
 }
 
-/** Returns the scheduler's message while it finds no node; undefined when it has found one, or has not looked yet. */
+/** Returns the scheduler's message while the Pod is unschedulable, and undefined otherwise. */
 export function unschedulableText(conditions: readonly PodCondition[] | undefined): string | undefined {
   const unplaced = conditions?.find(
     ({ type, status, reason }) => type === "PodScheduled" && status === "False" && reason === "Unschedulable",

@@ -1,22 +1,22 @@
-// Arithmetic on the voters of the live member list; never on Pods or on what spec wishes.
+// Quorum arithmetic. It always counts the voters in the member list, never Pods or spec.replicas.
 
-/** Votes that decide among `voters`. */
+/** Returns the majority of `voters`. */
 export function quorumOf(voters: number): number {
   return Math.floor(voters / 2) + 1;
 }
 
 export interface Votes {
   readonly voters: number;
-  /** Voters that answer linearizable reads, without the member in question. */
+  /** The number of voters that serve linearizable reads, excluding the member in question. */
   readonly healthyOthers: number;
 }
 
-/** Whether the cluster stays writable while this voter is down. A single voter has nobody to wait for. */
+/** Whether the cluster stays writable while this voter is down. A single voter may always restart, as there is no alternative. */
 export function canRestart({ voters, healthyOthers }: Votes): boolean {
   return voters === 1 || healthyOthers >= quorumOf(voters);
 }
 
-/** Whether the voters that remain can decide, without this one. */
+/** Whether the remaining voters have quorum after this one is removed. */
 export function canRemove({ voters, healthyOthers }: Votes): boolean {
   return voters > 1 && healthyOthers >= quorumOf(voters - 1);
 }

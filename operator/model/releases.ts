@@ -1,4 +1,4 @@
-// The order of etcdlike releases and etcd versions.
+// Compares etcdlike releases and etcd versions.
 
 /** The first of the two builds that were released as 0.1.0, named so that it sorts before the second. */
 export const firstRelease = "0.1.0-82b1ff0";

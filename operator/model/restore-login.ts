@@ -1,5 +1,5 @@
-// After a restore, the operator has to authenticate against the users of the backup. It can rely on that if the restore
-// sets root's password, if the trial restore has checked the login, or, failing both, if the members accept the login now.
+// After a restore, the operator must authenticate against the users in the backup. It can rely on that if the restore resets
+// root's password, if the trial restore has checked the login, or, failing both, if the members accept the login now.
 import { loginRefOf } from "./accounts.ts";
 import type { Cluster } from "./objects.ts";
 import { isAtLeast020, isAtLeast030 } from "./releases.ts";

@@ -1,10 +1,10 @@
-// Restores of one cluster are carried out in the order in which they were made. One that was held up is passed over, and its
-// turn does not come again: it would take back what was written since a newer one.
+// The restores of a cluster run in creation order. A blocked restore is skipped and never runs later, because it would discard
+// the writes since the newer restore.
 import type { Cluster } from "./objects.ts";
 import { isCopiedRestore, restoreIdOf } from "./origin.ts";
 import type { Restore } from "./snapshot-objects.ts";
 
-/** Whether the restore is an object that came back, from a backup or from Git. Such a restore never runs. */
+/** Whether the restore was recreated from a backup or from Git. Such a restore never runs. */
 export function isRecreated(restore: Restore, { status }: Pick<Cluster, "status">): boolean {
   return isCopiedRestore(restore) || status?.restored?.includes(restoreIdOf(restore)) === true;
 }
@@ -17,18 +17,18 @@ export function isSuperseded(
   if (lastRestore?.createdAt === undefined || lastRestore.uid === metadata.uid) return false;
   const olderMs = Date.parse(lastRestore.createdAt) - Date.parse(metadata.creationTimestamp ?? "");
   if (olderMs !== 0) return olderMs > 0;
-  // Of one second, the names give the order. A refusal is on record under a name that has nothing to do with the time.
+  // Within the same second, names decide the order. After a rejection, the recorded name does not belong to the recorded time.
   return lastRestore.refusal !== undefined || metadata.name < lastRestore.name;
 }
 
 /**
- * The cluster with the creation time of the restore that was carried out last, which earlier operators did not record. If
- * its object is gone, whatever was made before its end counts as older.
+ * Fills in the creation time of the last restore, which older operators did not record. If its object is gone, every restore that
+ * was created before it finished counts as older.
  */
 export function withLastCreation(cluster: Cluster, restores: readonly Restore[]): Cluster {
   const { lastRestore, clusterToken } = cluster.status ?? {};
   if (lastRestore === undefined || lastRestore.createdAt !== undefined) return cluster;
-  // A refused one is not in the token. Definitions of the first release do not keep the refusal itself.
+  // A rejected restore is not in the cluster token. The CRDs of the first release prune the field that records the rejection.
   if (clusterToken?.endsWith(`-${lastRestore.uid}`) !== true) return cluster;
   const createdAt = creationOf(restores, lastRestore.uid) ?? lastRestore.completedAt;
   return { ...cluster, status: { ...cluster.status, lastRestore: { ...lastRestore, createdAt } } };

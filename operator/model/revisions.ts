@@ -34,8 +34,8 @@ export function revisionCeilingOf({ cluster, probes, restores }: Observation): n
 }
 
 /**
- * Returns the --bump-revision of the in-place restore in progress. Agents of all releases add it to the revision of the data.
- * It is computed after the old members have stopped, so it covers the writes that they took while the restore waited.
+ * Returns the --bump-revision of the in-place restore in progress. Agents of all releases add it to the revision of the data. It
+ * is computed after the old members have stopped, so it covers the writes that they accepted while the restore waited.
  */
 export function raisedBumpOf(observation: Observation, bumpRevision: number): number {
   if (bumpRevision === 0) return 0;

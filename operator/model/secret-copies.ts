@@ -1,13 +1,13 @@
-// A cluster that has taken over etcd keeps its own copies of the source's password and JWT key, because the originals belong
+// A cluster that was migrated from etcd keeps its own copies of the source's password and JWT key, because the originals belong
 // to a Helm release that will be uninstalled. status.secretCopies lists the copies that are in use.
 import type { Cluster } from "./objects.ts";
 
 export type CopyPurpose = "root" | "jwt";
 
-/** The key of the JWT key in its copy. */
+/** The data key under which the copy holds the JWT signing key. */
 export const jwtCopyKey = "jwt-token.pem";
 
-/** A Secret that the spec names, and whose copy is missing or has other content. Holds a password or a key. */
+/** A Secret that the spec names, and whose copy is missing or differs. `entries` contains a password or a private key. */
 export interface OutdatedCopy {
   readonly purpose: CopyPurpose;
   readonly original: string;

@@ -1,4 +1,4 @@
-// Snapshots, schedules and restores as objects, and what is seen of the Jobs that work for them.
+// The types of snapshots, schedules and restores, and the observed state of their Jobs.
 import type { SnapshotReason } from "../api/reasons.ts";
 import type { RestoreSpec, RestoreStatus } from "../api/restore.ts";
 import type { SnapshotSpec, SnapshotStatus } from "../api/snapshot.ts";
@@ -25,13 +25,13 @@ export interface Restore {
   readonly status?: RestoreStatus;
 }
 
-/** When the snapshot was started, in Unix time. An object that came back from a backup is younger than its snapshot. */
+/** Returns when the snapshot was started, in Unix time. An object that was recreated from a backup is newer than its snapshot. */
 export function takenMsOf({ metadata, status }: Snapshot): number {
   const createdMs = Date.parse(metadata.creationTimestamp ?? "");
   return status?.startedAt === undefined ? createdMs : Math.min(createdMs, Date.parse(status.startedAt));
 }
 
-/** The work of a Job on an artifact. */
+/** What a Job does with a snapshot file. */
 export type Task = "Take" | "Verify" | "Delete";
 
 export interface Problem {
@@ -42,19 +42,19 @@ export interface Problem {
 export interface JobFact {
   readonly name: string;
   readonly uid: string;
-  /** The uid of the snapshot that it was made for. */
+  /** The UID of the object that the Job was created for. */
   readonly ownerUid: string;
   readonly isTerminating: boolean;
   readonly outcome: "Active" | "Complete" | "Failed";
-  /** Why it failed, as Kubernetes says. */
+  /** Why the Job failed, as Kubernetes reports it. */
   readonly message: string;
-  /** Its agent has ended, and a container that somebody else put beside it keeps the Job from ending. */
+  /** Whether the agent has exited, but an injected sidecar keeps the Job from finishing. */
   readonly isBlockedBySidecar?: boolean;
-  /** Whether a Pod of it is still there and has not ended. */
+  /** Whether the Job has a Pod that has not terminated. */
   readonly isRunning: boolean;
-  /** The reason why its Pod does not run, or is not created. */
+  /** Why the Job's Pod does not run, or is not created. */
   readonly problem?: Problem;
-  /** The termination message of its last Pod; undefined when no Pod with one is left. */
+  /** The termination message of the Job's last Pod; undefined if no Pod with one is left. */
   readonly result: AgentResult | undefined;
 }
 
@@ -71,7 +71,7 @@ export interface ArchiverFact {
   readonly problem: string | undefined;
 }
 
-/** A Pod of an archiver, or of a Job of 0.2.0, that has not ended. Only one of them is scheduled at a time. */
+/** An unterminated Pod of an archiver Deployment, or of an archiver Job of 0.2.0. Only one of them is scheduled at a time. */
 export interface ArchiverPod {
   readonly name: string;
   readonly uid: string;
@@ -87,8 +87,8 @@ export interface ArchiverPod {
 }
 
 /**
- * Whether a Job of this object can be deleted once its result is in the status. The Pod of a finished Job keeps its volumes
- * from being deleted. A Job that failed stays for a while, for its log.
+ * Whether the Job can be deleted once its result is in the status. A finished Job's Pod blocks the deletion of its PVCs. A failed
+ * Job is kept for a while for its logs.
  */
 export function isDisposable(job: JobFact, { metadata }: Snapshot | Restore): boolean {
   return (
@@ -98,7 +98,7 @@ export function isDisposable(job: JobFact, { metadata }: Snapshot | Restore): bo
   );
 }
 
-/** The agent's last words. What is not what it should be counts as not said. */
+/** The agent's termination message. Invalid fields are treated as absent. */
 export interface AgentResult {
   readonly error?: string;
   readonly artifact?: { readonly sizeBytes: number; readonly sha256: string };
@@ -111,7 +111,7 @@ export interface AgentResult {
   readonly warning?: string;
   readonly endpoint?: string;
   readonly clusterId?: string;
-  /** The end of the log on a volume; all are 0 where no member has ever started. */
+  /** The last Raft log position on a volume. All values are 0 if no member has ever started on it. */
   readonly log?: { readonly lastTerm: number; readonly lastIndex: number; readonly commit: number };
   readonly verification?:
     | {
@@ -121,9 +121,9 @@ export interface AgentResult {
         readonly totalKeys: number;
         readonly storageVersion: string;
         readonly sha256?: string;
-        /** RANGE:INDEX in an archive. */
+        /** The position in an archive, as RANGE:INDEX. */
         readonly position?: string;
-        /** On any timeline of an archive. */
+        /** The highest revision on any timeline of an archive. */
         readonly highestRevision?: number;
         /** Why the backup would reject the login that the Job was asked to check. */
         readonly loginProblem?: string;
@@ -131,7 +131,7 @@ export interface AgentResult {
     | { readonly isSound: false; readonly reason: string; readonly message: string };
 }
 
-/** From a container's termination message: the last line that is a JSON object. */
+/** Parses the last line of a container's termination message that is a JSON object. */
 export function agentResultOf(message: string): AgentResult | undefined {
   for (const line of message.trim().split("\n").reverse()) {
     if (line === "") continue;
@@ -139,7 +139,7 @@ export function agentResultOf(message: string): AgentResult | undefined {
       const parsed: unknown = JSON.parse(line);
       if (typeof parsed === "object" && parsed !== null) return checkedResult(parsed as Fields);
     } catch {
-      // Log lines stand around the one that counts.
+      // The message may also have log lines.
     }
   }
   return undefined;

@@ -1,15 +1,15 @@
-// Which member a cluster that lost its quorum goes on with. As in Raft's vote, the end of the log decides: of the members
-// that are left, the one with the highest last term, and then the highest last index, has every entry that was
-// acknowledged as far as any of them has it. What a member knows as committed says less, since it learns of it later.
+// Chooses the member to restore from after quorum is lost. As in a Raft election, the log decides: the member with the highest
+// last term, and then the highest last index, has every acknowledged entry that any remaining member has. The commit index is a
+// weaker signal, because a member learns of commits later.
 import type { LogPosition } from "./observation.ts";
 
 export interface Candidate {
   readonly name: string;
-  /** Up to where it knows entries as committed; undefined while neither it nor its volume answers. */
+  /** The commit index; undefined while neither the member nor its volume reports it. */
   readonly raftIndex: number | undefined;
-  /** The last entry of its log, index 0 on an empty disk; undefined too where its release does not tell it. */
+  /** The last log entry, with index 0 on an empty disk. Also undefined if the member's release does not report it. */
   readonly lastLog?: LogPosition | undefined;
-  /** A quorum stands behind it, so it had everything when it was asked. */
+  /** Whether the member has quorum, and so had every committed entry when it was probed. */
   readonly isCurrent: boolean;
 }
 
@@ -23,7 +23,7 @@ export type Choice =
   /** `isFinal`: waiting does not help. */
   | { readonly ok: false; readonly isFinal: boolean; readonly message: string };
 
-/** `candidates`: the members that have a volume. */
+/** `candidates` are the members that have a PVC. */
 export function chooseSurvivor({ member, acceptBehind }: Wanted, candidates: readonly Candidate[]): Choice {
   const best = mostUpToDateOf(candidates);
   if (member === undefined) return automatic(best, candidates);
@@ -44,7 +44,7 @@ export function chooseSurvivor({ member, acceptBehind }: Wanted, candidates: rea
   return { ok: false, isFinal: isPositionKnown && !ahead.isCurrent, message };
 }
 
-/** A volume that nobody could ask may hold more than all others: whoever goes on without it says so by a name. */
+/** An unreadable volume may be ahead of all others, so the user must name a member to restore without it. */
 function automatic(best: Candidate | undefined, candidates: readonly Candidate[]): Choice {
   if (best === undefined) {
     const message =
@@ -73,7 +73,7 @@ function mostUpToDateOf(candidates: readonly Candidate[]): Candidate | undefined
   return isBehind(reportingLog, withoutLog) ? withoutLog : reportingLog;
 }
 
-/** Whether the other one has, or may have, entries that this one has not. */
+/** Whether `other` has, or may have, entries that `one` lacks. */
 function isBehind(one: Candidate, other: Candidate): boolean {
   if (other.raftIndex === undefined || one.isCurrent) return false;
   if (other.isCurrent || one.raftIndex === undefined) return true;
@@ -82,12 +82,12 @@ function isBehind(one: Candidate, other: Candidate): boolean {
   return indexOf(one) < indexOf(other);
 }
 
-/** Up to where it has entries for sure. */
+/** Returns the highest index that the member is known to have. */
 function indexOf({ lastLog, raftIndex = -1 }: Candidate): number {
   return lastLog?.index ?? raftIndex;
 }
 
-/** How far each of them is, in words. */
+/** Describes the log position of each candidate, for messages. */
 export function positionsOf(candidates: readonly Candidate[]): string {
   return candidates.map((one) => `${one.name}: ${positionOf(one)}`).join(", ");
 }

@@ -1,5 +1,5 @@
-// Adapts time limits to the size of the store. A limit in a spec applies to a store of up to 8 GiB, and grows in proportion for a
-// larger one, because copying, verifying and defragmenting take time linear in the size.
+// Scales timeouts with the database size. A timeout in a spec applies up to 8 GiB and grows in proportion above that, because
+// copying, verifying and defragmenting take time linear in the size.
 
 import type { Operation } from "../api/cluster-status.ts";
 import { isJoined } from "./migration.ts";
@@ -7,7 +7,7 @@ import type { Cluster } from "./objects.ts";
 
 const usualStoreBytes = 8 * 2 ** 30;
 
-/** Returns the limit for a store of this size, in whole seconds. */
+/** Returns the timeout for a database of this size, in whole seconds. */
 export function secondsForStore(seconds: number, storeBytes: number): number {
   return Math.ceil(seconds * Math.max(1, storeBytes / usualStoreBytes));
 }
@@ -17,7 +17,7 @@ export function storeBytesOf(cluster: Cluster | undefined): number {
   return Math.max(0, ...(cluster?.status?.members ?? []).map(({ dbSizeBytes = 0 }) => dbSizeBytes));
 }
 
-/** Returns the quota, which stands for the size of a store that no member has reported yet. It is 0 when unknown. */
+/** Returns the quota, as an estimate of a database size that no member has reported yet. It is 0 if unknown. */
 export function expectedBytesOf(cluster: Cluster | undefined): number {
   return cluster?.spec.options.quotaBackendBytes ?? cluster?.status?.quotaBackendBytes ?? 0;
 }

@@ -16,7 +16,7 @@ export function hasTls(cluster: Cluster, plane: Plane): boolean {
   return schemeOf(cluster, plane) === "https";
 }
 
-/** Whether the operator makes the certificates of this side. */
+/** Whether the operator issues the certificates for this plane. */
 export function isAuto(cluster: Cluster, plane: Plane): boolean {
   return hasTls(cluster, plane) && cluster.spec.tls[plane].source === "Auto";
 }
@@ -26,7 +26,7 @@ export function issuesClientCertificates(cluster: Cluster): boolean {
   return isAuto(cluster, "client") && cluster.spec.tls.client.mode === "Mutual";
 }
 
-/** Whether the operator gives this name to a Secret that it makes for the cluster or one of its members. */
+/** Whether this is the name of a Secret that the operator creates for the cluster or one of its members. */
 export function isOperatorSecretName(cluster: Cluster, name: string): boolean {
   const { name: of } = cluster.metadata;
   if ([`${of}-operator-tls`, `${of}-client-tls`, `${of}-binding`].includes(name)) return true;
@@ -36,7 +36,7 @@ export function isOperatorSecretName(cluster: Cluster, name: string): boolean {
   });
 }
 
-/** With the key of the certificate authority: nobody but the operator needs it. */
+/** Names the Secret with the CA's private key, which only the operator reads. */
 export function caSecretNameOf(cluster: Cluster, plane: Plane): string {
   return `${cluster.metadata.name}-${plane}-ca`;
 }
@@ -46,7 +46,7 @@ export function memberSecretNameOf(cluster: Cluster, plane: Plane, member: strin
   return cluster.spec.tls[plane].secretName ?? `${member}-${plane}-tls`;
 }
 
-/** Names the Secret with the certificate that the operator shows to members. */
+/** Names the Secret with the operator's client certificate. */
 export function operatorSecretNameOf(cluster: Cluster): string {
   return cluster.spec.tls.client.secretName ?? `${cluster.metadata.name}-operator-tls`;
 }
@@ -61,14 +61,14 @@ export function userSecretNameOf({ metadata }: User): string {
   return `${metadata.name}-user-tls`;
 }
 
-/** In every peer certificate, so that a certificate authority shared with others lets nobody else in. */
+/** Every peer certificate must have this name, so that other certificates from a shared CA are not accepted as peers. */
 export function peerNameOf(cluster: Cluster): string {
   return `${peerServiceName(cluster)}.${cluster.metadata.namespace}.svc`;
 }
 
 const clusterDomain = "cluster.local";
 
-/** Names in a member's certificate; never the Pod's address, which changes. */
+/** Returns the SANs of a member's certificate. They exclude the Pod's IP address, which changes. */
 export function memberHostsOf(cluster: Cluster, plane: Plane, member: string): readonly string[] {
   const own = hostOf(cluster, member);
   const local = ["localhost", "127.0.0.1", "::1"];

@@ -1,5 +1,5 @@
-// Backup tools and Git bring objects back without their status. So the part of a cluster's status that decides behaviour
-// is also kept in an annotation of every member's PVC, where it stays with the data.
+// Backup tools and Git recreate objects without their status. The part of a cluster's status that affects behaviour is therefore
+// also kept in an annotation on every member's PVC, where it stays with the data.
 import { accountsMax, restoredMax } from "../api/cluster-status.ts";
 import { shortHashOf } from "./certificates.ts";
 
@@ -12,7 +12,7 @@ export interface VolumeRecord {
   readonly isProtected?: true;
   /** status.restored. */
   readonly restored: readonly string[];
-  /** `accountNoteOf` each user and role that the operator manages. The names themselves might not fit. */
+  /** The `accountHashOf` of each user and role that the operator manages. The full names might not fit into an annotation. */
   readonly accounts: readonly string[];
 }
 

@@ -1,12 +1,12 @@
 import type { Cluster } from "./objects.ts";
 import type { VolumeFact } from "./observation.ts";
 
-/** Whether a member may start on it. */
+/** Whether a member may start on this PVC. */
 export function isUsable(volume: VolumeFact | undefined): volume is VolumeFact {
   return volume !== undefined && !volume.isTerminating && !volume.isQuarantined && !volume.isLost;
 }
 
-/** Whether data outlive the cluster if it is deleted now: they open only with root's password. */
+/** Whether data would outlive the cluster if it were deleted now. Accessing that data requires root's password. */
 export function retainsData({ spec }: Cluster, volumes: readonly VolumeFact[]): boolean {
   const isKept = ({ clusterId, ownerUid, isTerminating }: VolumeFact) =>
     clusterId !== undefined && ownerUid === undefined && !isTerminating;

@@ -1,5 +1,5 @@
-// The Job that works on an artifact: one Pod under the restricted security standard, with no rights in the cluster. The
-// operator itself moves none of the bytes.
+// Renders the Job that takes, verifies or deletes a snapshot file. Its Pod meets the restricted Pod Security Standard and has no
+// RBAC permissions. The operator itself never transfers snapshot data.
 
 import type { ArtifactSource, Packing, RestoreOrigin, SecretRef } from "../api/artifact.ts";
 import { annotations, apiVersion, labels } from "../api/group.ts";
@@ -30,10 +30,10 @@ import { tlsItems } from "./tls.ts";
 export interface AgentJob {
   readonly name: string;
   readonly task: Task;
-  /** The snapshot or the restore that it works for, and goes with. */
+  /** The snapshot or restore that owns the Job. */
   readonly owner: { readonly kind: string; readonly metadata: StoredMeta };
   readonly source: ArtifactSource;
-  /** The source is a folder, in which the agent chooses. */
+  /** If set, the source is a directory, and the agent selects the newest verified snapshot in it. */
   readonly latest?: RestoreOrigin["latest"];
   /** The source is the folder of a continuous archive. */
   readonly archive?: RestoreOrigin["archive"];
@@ -41,35 +41,35 @@ export interface AgentJob {
   readonly identitySecretRef?: SecretRef | undefined;
   /** The verification also checks that the backup accepts the cluster's login. */
   readonly checksLogin?: boolean;
-  /** NAMESPACE/NAME of the cluster, for the manifest. With it, a verification writes its result there. */
+  /** NAMESPACE/NAME of the cluster, for the snapshot's manifest. If set, a verification records its result in the manifest. */
   readonly recordsAs?: string;
-  /** A file of the snapshot's name from before this time is reported instead of taking a snapshot. */
+  /** If a file with the snapshot's name predates this time, the agent reports that file instead of taking a snapshot. */
   readonly reuseBefore?: string | undefined;
-  /** The facts about its content that were recorded when it was written. */
+  /** The revision and KV hash that were recorded when the snapshot was written. */
   readonly known: { readonly revision?: number; readonly hash?: number };
   readonly activeDeadlineSeconds: number;
-  /** Undefined when it is gone; a snapshot is only taken of one that is there. */
+  /** Undefined if the cluster was deleted. Taking a snapshot requires the cluster. */
   readonly cluster: Cluster | undefined;
-  /** Client URLs of members that are asked. */
+  /** The client URLs of the members that the agent may connect to. */
   readonly endpoints: readonly string[];
-  /** The Secret with tls.crt, tls.key and ca.crt for them; undefined without TLS. */
+  /** The Secret with tls.crt, tls.key and ca.crt for connecting to the members; undefined without TLS. */
   readonly tlsSecret: string | undefined;
   /** That Secret has only ca.crt, and the Job presents no certificate. */
   readonly isCaOnly?: boolean;
   readonly settings: Settings;
 }
 
-/** By which its last words are found. */
+/** The operator finds the agent's termination message by this container name. */
 export const agentContainer = "agent";
 
 const scratchFolder = "/scratch";
 export const scratchArg = `--scratch-dir=${scratchFolder}`;
 const tlsFolder = "/etc/etcdlike/client-tls";
 const retriesMax = 3;
-/** The operator deletes a Job that succeeded once it has the result. One that failed stays this long, for its log. */
+/** The operator deletes a successful Job once it has the result. A failed Job is kept this long for its logs. */
 const keptSeconds = 3_600;
 
-/** Known beforehand, so that a Job whose creation was not confirmed is not made twice. */
+/** The name is deterministic, so retrying an unconfirmed creation does not create a second Job. */
 export function jobNameOf(snapshot: Snapshot, task: Task): string {
   const { name } = snapshot.metadata;
   if (task === "Take") return `${name}-take`;
@@ -90,7 +90,7 @@ export function agentJobOf(job: AgentJob): k8s.Job {
   return jobWithPodSpec(job, podSpecOf(job));
 }
 
-/** `labels` replace or add to the usual ones, in which etcdlike.io/snapshot is the owner's name. */
+/** `labels` override or extend the default labels, in which etcdlike.io/snapshot is the owner's name. */
 type Controlled = Pick<AgentJob, "name" | "owner" | "cluster"> & {
   readonly labels?: Readonly<Record<string, string>>;
 };
@@ -117,7 +117,7 @@ export function jobWithPodSpec(
 export function agentMetadataOf(job: Controlled, { isSafeToEvict }: { readonly isSafeToEvict: boolean }) {
   const { owner } = job;
   const { name, namespace, uid } = owner.metadata;
-  // Not those of members: Services of the user's may select Pods by them.
+  // Agents do not get the members' labels, because users' Services may select Pods by those.
   const { agentLabels = {}, agentAnnotations = {} } = job.cluster?.spec.template ?? {};
   const own = {
     ...agentLabels,
@@ -157,7 +157,7 @@ export interface AgentPod extends Pick<AgentJob, "cluster" | "settings" | "ident
   readonly access: Access;
   readonly args: readonly string[];
   readonly env?: readonly k8s.EnvVar[];
-  /** Only an agent that connects to members gets their certificate and login. */
+  /** Only an agent that connects to the members gets a client certificate and credentials. */
   readonly members?: Pick<AgentJob, "endpoints" | "tlsSecret" | "isCaOnly">;
 }
 
@@ -208,7 +208,7 @@ export function agentPodOf({
   };
 }
 
-/** These are variables and not flags, so that the agent of an older image ignores them. */
+/** These are environment variables rather than flags, so that the agent of an older image ignores them. */
 function manifestEnvOf({ task, recordsAs, reuseBefore }: AgentJob): readonly k8s.EnvVar[] {
   if (recordsAs === undefined || task === "Delete") return [];
   return [
@@ -218,7 +218,7 @@ function manifestEnvOf({ task, recordsAs, reuseBefore }: AgentJob): readonly k8s
   ];
 }
 
-/** Returns the fields that Pods of all Jobs share: where they may run, and as whom. */
+/** Returns the Pod spec fields that all Jobs share, such as scheduling constraints and the security context. */
 export function podBasicsOf(cluster: Cluster | undefined, settings: Settings): Partial<k8s.PodSpec> {
   return {
     restartPolicy: "Never",

@@ -1,5 +1,5 @@
-// The Services of spec.services.aliases. A headless one gets its host names from an EndpointSlice that the operator writes,
-// because Kubernetes would only publish the names of the Pods themselves.
+// Renders the Services of spec.services.aliases. A headless alias gets its host names from an EndpointSlice that the operator
+// writes, because Kubernetes would only publish the Pods' own names.
 
 import type { AliasStatus } from "../api/cluster-status.ts";
 import { labels } from "../api/group.ts";
@@ -13,7 +13,7 @@ export function sliceNameOf(service: string): string {
   return `${service}-etcdlike`;
 }
 
-/** Whether the alias is a Service of a migration's source that the operator may take over, and has not yet. */
+/** Whether the alias is a Service of the migration source that the operator may take over but has not taken over yet. */
 export function awaitsHandOver({ cluster, objects }: Observation, { name }: Alias): boolean {
   const isNamed = migrationOf(cluster)?.takeOver?.services?.includes(name) === true;
   return isNamed && objects[`Service/${name}`]?.owner === "Other";
@@ -43,17 +43,17 @@ export function aliasSpecOf(
   members: Readonly<Record<string, string>>,
 ): k8s.ServiceSpec {
   const { port, type, ordinals } = alias;
-  // Kubernetes gives a port another node port when its name changes.
+  // The port keeps its name, because Kubernetes assigns a new node port when the name changes.
   const { portName: name } = aliasStatusOf(observation, alias) ?? { portName: "client" };
   const ports = [{ ...(name && { name }), port, targetPort: "client", protocol: "TCP" }];
   if (ordinals === undefined) {
     return { ...(type && { type }), selector: { ...members, [labels.role]: "voter" }, ports };
   }
-  // Without any selector, Kubernetes would leave the endpoints in place that a Service had before it was taken over.
+  // This selector matches no Pod. Without a selector, Kubernetes would keep the endpoints from before the takeover.
   return { clusterIP: "None", selector: { ...members, [labels.role]: "none" }, ports };
 }
 
-/** Returns the fields of the alias' EndpointSlice besides its metadata; undefined when it is to have none. */
+/** Returns the alias' EndpointSlice without its metadata, or undefined if the alias needs no EndpointSlice. */
 export function sliceFieldsOf(
   observation: Observation,
   alias: Alias,

@@ -26,7 +26,7 @@ export interface Archived {
   readonly settings: Settings;
 }
 
-/** This is a variable and not a flag, so that the agent of 0.2.0 ignores it. */
+/** This is an environment variable rather than a flag, so that the agent of 0.2.0 ignores it. */
 export const adoptClusterVariable = "ETCDLIKE_ADOPT_CLUSTER";
 
 const labelSuffix = ".archive";
@@ -53,7 +53,7 @@ export function archiverNameOf({ metadata }: Cluster): string {
   return `${metadata.name}-archiver`;
 }
 
-/** Returns the Deployment. `consent` is the ID of a cluster that the archiver may adopt, and is not part of the hash. */
+/** Returns the Deployment. `adoptableClusterId` lets the archiver switch to that cluster, and is not part of the hash. */
 export function archiverOf(archived: Archived, adoptableClusterId?: string) {
   const hash = fnv1a(canonical(deploymentOf(archived, "", []))).toString(36);
   const body = deploymentOf(
@@ -77,8 +77,8 @@ function deploymentOf(archived: Archived, hash: string, env: readonly k8s.EnvVar
   const owned = { ...ownerOf(cluster, "archive"), name: archiverNameOf(cluster) };
   const { metadata, podMetadata } = agentMetadataOf(owned, { isSafeToEvict: true });
   const hashed = { [annotations.templateHash]: hash };
-  // Recreate covers only updates: a deleted or evicted Pod is replaced while it still runs. All nodes have the same OS, so
-  // this rule keeps the new Pod pending until the old one is gone. It also separates it from the Job of 0.2.0.
+  // Recreate covers only updates: a deleted or evicted Pod is replaced while it still runs. All nodes have the same OS, so this
+  // rule keeps the new Pod pending until the old Pod, or the archiver Job of 0.2.0, is gone.
   const labelSelector: k8s.LabelSelector = {
     matchLabels: { [labels.snapshot]: archiveLabelOf(cluster.metadata.name) },
     matchExpressions: [{ key: labels.task, operator: "NotIn", values: ["rehearse"] }],
@@ -132,7 +132,7 @@ function ownerOf(cluster: Cluster, task: "archive" | "rehearse") {
   return { owner: { kind: "EtcdLikeCluster", metadata }, labels: own, cluster };
 }
 
-/** The Pods connect through the client Service, so that they need no change when members come and go. */
+/** The Pods connect through the client Service, so membership changes do not affect them. */
 function podOf(
   { cluster, spec, settings }: Archived,
   command: "run" | "rehearse",

@@ -1,4 +1,4 @@
-// What users write reaches a Pod as text, and of a Secret that they name only what is asked for.
+// User input reaches a Pod as literal text, and a Pod gets only the required keys of a Secret that the user names.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { accessTo, problemOfIdentity } from "./artifact.ts";
@@ -15,9 +15,9 @@ const s3 = {
   ...{ credentialsSecretRef: { name: "keys" }, caSecretRef: { name: "authority" } },
 };
 
-test("the names of variables in keys, regions and endpoints are not replaced by their values", () => {
+test("does not expand variable references in keys, regions and endpoints", () => {
   const { args } = accessTo({ s3 }, { isReadOnly: true });
-  // As Kubernetes does it: two dollars are one, and what follows them is text.
+  // Expands references as Kubernetes does: $$ becomes $, and the text after it is literal.
   const expanded = args.map((arg) =>
     arg.replaceAll(/\$\$|\$\(([A-Z_]+)\)/g, (found) => (found === "$$" ? "$" : "secret")),
   );
@@ -28,7 +28,7 @@ test("the names of variables in keys, regions and endpoints are not replaced by 
   ]);
 });
 
-test("a service account takes the Secret's place, if the operator gives it to snapshots", () => {
+test("uses a ServiceAccount instead of a Secret, if the operator allows it for snapshots", () => {
   const { credentialsSecretRef: _, ...server } = s3;
   const source = { s3: { ...server, serviceAccountName: "backup" } };
   const { env, identity } = accessTo(source, { isReadOnly: true });
@@ -40,13 +40,13 @@ test("a service account takes the Secret's place, if the operator gives it to sn
   assert.equal(problemOfIdentity({ s3 }, settings), undefined);
 });
 
-test("of the authority's Secret only ca.crt is mounted", () => {
+test("mounts only ca.crt of the CA's Secret", () => {
   const { volumes } = accessTo({ s3 }, { isReadOnly: true });
   const items = [{ key: "ca.crt", path: "ca.crt" }];
   assert.deepEqual(volumes, [{ name: "s3-ca", secret: { secretName: "authority", items } }]);
 });
 
-test("server-side encryption and a proxy reach the agent as literal variables, and only when they are set", () => {
+test("passes server-side encryption and the proxy as literal environment variables, and only when they are set", () => {
   const more = {
     serverSideEncryption: { algorithm: "aws:kms", kmsKeyId: reference },
     proxyUrl: "http://proxy:3128",

@@ -1,4 +1,4 @@
-// How a Pod reaches an artifact: what the agent is told, and the Secrets and volumes behind it.
+// Renders the arguments, Secrets and volumes that a Pod needs to access a snapshot file or an archive.
 
 import type { ArtifactSource, Destination, Packing, RestoreOrigin, SecretRef } from "../api/artifact.ts";
 import { labels } from "../api/group.ts";
@@ -7,14 +7,14 @@ import type { Settings } from "../model/observation.ts";
 import type { References } from "../model/references.ts";
 import type { Snapshot } from "../model/snapshot-objects.ts";
 
-/** Parts of a Pod. */
+/** The parts of a Pod spec that give the agent access to the storage. */
 export interface Access {
-  /** The location and the options that go with it. */
+  /** The location and its options. */
   readonly args: readonly string[];
   readonly env: readonly k8s.EnvVar[];
   readonly volumes: readonly k8s.Volume[];
   readonly mounts: readonly k8s.VolumeMount[];
-  /** The fields of the Pod's spec that identify it to the store, if no Secret does. Its token for Kubernetes is never mounted. */
+  /** Workload identity for object storage, as an alternative to a Secret. The token for the Kubernetes API is never mounted. */
   readonly identity: Pick<k8s.PodSpec, "serviceAccountName">;
 }
 
@@ -22,7 +22,7 @@ export const identityKey = "identity";
 const volumeFolder = "/artifacts";
 const caFolder = "/etc/etcdlike/s3-ca";
 
-/** The snapshot's path in its destination. It has the object's uid, or that of the earlier object whose file it found. */
+/** The snapshot's path in its destination. It contains the object's UID, or that of the earlier object whose file is reused. */
 function pathOf({ metadata, spec, status }: Snapshot): string {
   const stem = `${spec.clusterRef.name}/${metadata.name}-`;
   const uid = status?.artifact?.uri
@@ -64,7 +64,7 @@ export function pointArgsOf({
   );
 }
 
-/** These are flags and not variables, so that the agent of an older image fails instead of storing clear text. */
+/** These are flags rather than environment variables, so that an older agent fails instead of storing unencrypted data. */
 export function packingArgsOf({ compression, encryption }: Packing): readonly string[] {
   const recipients = (encryption?.recipients ?? []).map((key) => `--age-recipient=${key}`);
   return [...(compression === "Zstd" ? ["--compression=zstd"] : []), ...recipients];
@@ -85,7 +85,7 @@ export function uriOfSource({ s3, pvc }: ArtifactSource): string {
   return s3 === undefined ? `pvc://${pvc?.claimName}/${pvc?.path}` : `s3://${s3.bucket}/${s3.key}`;
 }
 
-/** The file that a snapshot is kept as. */
+/** Returns the location of the snapshot's file. */
 export function sourceOf(snapshot: Snapshot): ArtifactSource {
   const sha256 = snapshot.status?.artifact?.sha256;
   return {
@@ -97,17 +97,17 @@ export function sourceOf(snapshot: Snapshot): ArtifactSource {
 const credentialKeys = ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"] as const;
 const caKey = "ca.crt";
 
-/** Nothing else of the Secret gets into the Pod, whose image its user chooses. */
+/** Mounts only ca.crt, because the user chooses the Pod's image and could read any other key of the Secret. */
 function caVolumeOf(secretName: string): k8s.Volume {
   return { name: "s3-ca", secret: { secretName, items: [{ key: caKey, path: caKey }] } };
 }
 
-/** Kubernetes puts variables of the environment in the place of $(NAME), the credentials among them. */
+/** Escapes `$`, because Kubernetes would replace $(NAME) with an environment variable, which may hold credentials. */
 function literalOf(text: string): string {
   return text.replaceAll("$", "$$$$");
 }
 
-/** Why this operator gives no Pod that service account: whoever chooses the Pod's image would have its role. */
+/** Returns an error if the ServiceAccount is not allowed. A user who chooses the Pod's image would get its permissions. */
 export function problemOfIdentity(
   { s3 }: ArtifactSource,
   { snapshotServiceAccounts: allowed = [] }: Settings,
@@ -117,7 +117,7 @@ export function problemOfIdentity(
   return `the operator does not allow ServiceAccount ${name} for snapshots (chart value snapshotServiceAccounts)`;
 }
 
-/** Returns the objects that have to exist before a Pod is made that reaches the artifact. */
+/** Returns the Secrets and PVCs that must exist before a Pod can access the file. */
 export function referencesOf({ s3, pvc }: ArtifactSource, identity?: SecretRef): References {
   const keys = identity === undefined ? [] : [{ name: identity.name, keys: [identityKey] }];
   if (s3 === undefined) {
@@ -167,7 +167,7 @@ export function accessTo({ s3, pvc }: ArtifactSource, options: { readonly isRead
     ].map(literalOf),
     env: [
       ...credentialKeys.flatMap((name) => fromSecret(name)),
-      // Of temporary credentials.
+      // Only temporary credentials have a session token.
       ...fromSecret("AWS_SESSION_TOKEN", { optional: true }),
       ...Object.entries({ ...sseVariablesOf(s3), HTTPS_PROXY: s3.proxyUrl, HTTP_PROXY: s3.proxyUrl }).flatMap(
         ([name, value]) => (value ? [{ name, value: literalOf(value) }] : []),

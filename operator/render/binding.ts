@@ -1,4 +1,4 @@
-// The binding Secrets that a cluster is to have, with their entries.
+// Renders the desired binding Secrets of a cluster.
 import {
   appliedUsersOf,
   type PasswordRef,
@@ -25,10 +25,13 @@ import {
 } from "../model/tls-names.ts";
 
 export interface WantedBinding extends BindingRef {
-  /** The user whose credentials it has; undefined for the cluster's own. */
+  /** The user whose credentials the Secret holds; undefined for the cluster's own binding. */
   readonly user: User | undefined;
   readonly isCopy: boolean;
-  /** Undefined while they would not work, such as a password that members do not have yet. The Secret then stays as it is. */
+  /**
+   * Undefined while the credentials would not work, as with a password that is not applied yet. The Secret is then left
+   * unchanged.
+   */
   readonly entries: Entries | undefined;
 }
 
@@ -64,7 +67,7 @@ function render(observation: Observation): readonly WantedBinding[] {
 
 function entriesOf(observation: Observation, user: User | undefined): Entries | undefined {
   const { cluster } = observation;
-  // While TLS is being turned on, clients keep using what all members serve.
+  // While TLS is being enabled, clients keep using plaintext until all members serve TLS.
   const isTls =
     hasTls(cluster, "client") && !observation.pods.some(({ isPlaintext }) => isPlaintext === true);
   const tls = hasTls(cluster, "client") ? tlsEntriesOf(observation, user) : {};
@@ -84,7 +87,7 @@ function entriesOf(observation: Observation, user: User | undefined): Entries | 
   };
 }
 
-/** The key in a Secret of source Secret is the members' own, so it is never handed out. */
+/** With TLS source Secret, tls.key is the members' private key, so it is never put into a binding. */
 function tlsEntriesOf({ cluster, bindings }: Observation, user: User | undefined): Entries | undefined {
   const isIssued = issuesClientCertificates(cluster);
   const hasOwn = isIssued && user?.spec.authentication === "Certificate";
@@ -112,7 +115,7 @@ function loginEntriesOf(observation: Observation, user: User | undefined): Entri
   return ref === undefined ? { username: userNameOf(user) } : passwordEntriesOf(observation, ref);
 }
 
-/** A password is handed out only after members have it. */
+/** A password is published only after it has been set in the cluster. */
 function passwordEntriesOf({ cluster, passwords }: Observation, ref: PasswordRef): Entries | undefined {
   const fact = passwords.get(passwordKeyOf(ref));
   const recorded = cluster.status?.accounts?.users.find(({ name }) => name === ref.user);

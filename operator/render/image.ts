@@ -1,15 +1,15 @@
-// The image of members, and of the agents that work for them.
+// Determines the image of a cluster's members and agents.
 import { defaultVersion } from "../api/cluster-spec.ts";
 import type { Cluster } from "../model/objects.ts";
 import type { Settings } from "../model/observation.ts";
 
-/** Why this operator runs no Pod of the cluster's image: whoever chooses the image reads what its Pods are given. */
+/** Returns an error if the cluster's image is not allowed. An image can read every Secret that its Pods get. */
 export function problemOfImage(cluster: Cluster | undefined, settings: Settings): string | undefined {
   const repository = cluster?.spec.image.repository;
   return repository === undefined ? undefined : problemOfRepository(repository, settings);
 }
 
-/** `image`: with tag or digest, as a container names it. */
+/** Strips the tag or digest from an image reference. */
 export function repositoryOf(image: string): string {
   return image.replace(/@.*$/, "").replace(/:[^/:]*$/, "");
 }
@@ -27,7 +27,7 @@ export function problemOfRepository(
     : `image repository ${repository} is not allowed; allowed repositories: ${allowed.join(", ")}`;
 }
 
-/** Returns a cluster's image; for a cluster that is gone, the one that a new cluster would get. */
+/** Returns the cluster's image, or the default image if the cluster was deleted. */
 export function imageOf(cluster: Cluster | undefined, { memberImageRepository }: Settings): string {
   if (cluster === undefined) return `${memberImageRepository}:${defaultVersion}`;
   const { image, version } = cluster.spec;

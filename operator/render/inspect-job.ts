@@ -1,4 +1,4 @@
-// The Job that asks the volume of a member that does not answer where its log ends. It only reads.
+// Renders the read-only Job that reads the last Raft log position from the volume of an unreachable member.
 
 import { labels } from "../api/group.ts";
 import { fnv1a } from "../lib/fnv1a.ts";
@@ -11,7 +11,7 @@ import { tmpMount, tmpVolume } from "./pod-parts.ts";
 
 const folder = "/survivor";
 
-/** A volume that cannot be mounted within this time is on a node that is gone, most likely. */
+/** A volume that cannot be mounted within this time is most likely on a lost node. */
 export const inspectSeconds = 120;
 
 export function inspectJobNameOf(restore: string, member: string): string {
@@ -33,7 +33,7 @@ export function inspectJobOf(of: {
     { name, owner: { kind, metadata }, activeDeadlineSeconds: inspectSeconds, retries: 1, cluster },
     {
       ...podBasicsOf(cluster, settings),
-      // Where the member's Pod still is, the volume can be mounted on that node alone.
+      // While the member's Pod exists, the volume can only be mounted on that Pod's node.
       affinity: {
         podAffinity: {
           preferredDuringSchedulingIgnoredDuringExecution: [

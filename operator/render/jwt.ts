@@ -1,4 +1,4 @@
-// Gives a member's Pod the key of spec.auth.jwt.
+// Mounts the signing key of spec.auth.jwt into a member's Pod.
 
 import type * as k8s from "../lib/manifests.ts";
 import type { Cluster } from "../model/objects.ts";
@@ -26,7 +26,7 @@ export function jwtPartsOf({ spec }: Cluster): JwtParts {
   };
 }
 
-/** Makes a Pod's spec mount the cluster's copy of the key. This is not part of the hash: running members need no restart. */
+/** Mounts the cluster's copy of the key instead of the original. This is not hashed, so running members are not restarted. */
 export function withJwtCopy(spec: k8s.PodSpec, cluster: Cluster): k8s.PodSpec {
   const ref = jwtKeyRefOf(cluster);
   const volumes = (spec.volumes ?? []).map((one) =>

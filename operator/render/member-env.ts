@@ -1,5 +1,5 @@
-// Settings that members get as variables. Unlike flags, an older image ignores one that it does not know, and
-// spec.template.pod can override them: a flag and a variable for the same setting are rejected.
+// Settings that members get as environment variables rather than flags. An older image ignores an unknown variable, and
+// spec.template.pod can override a variable, whereas a member rejects a flag and a variable for the same setting.
 
 import { must } from "../lib/assert.ts";
 import type * as k8s from "../lib/manifests.ts";
@@ -12,7 +12,7 @@ type Variables = Readonly<Record<string, string | undefined>>;
 
 export const learnersVariable = "ETCD_MAX_LEARNERS";
 
-/** Returns what the spec sets. A change of it is a rolling update. */
+/** Returns the variables that follow from the spec. Changing one triggers a rolling update. */
 export function declaredVariablesOf({ metadata, spec, status }: Cluster): Variables {
   const isProtected =
     (spec.membershipProtection ?? status?.membershipProtection) === true && isAtLeast030(spec.version);
@@ -31,14 +31,14 @@ export function declaredVariablesOf({ metadata, spec, status }: Cluster): Variab
   };
 }
 
-/** Returns what every new Pod gets. It is not part of the hash, so running members are not restarted for it. */
+/** Returns the variables that every new Pod gets. They are not hashed, so running members are not restarted for them. */
 export function defaultVariablesOf(cluster: Cluster): Variables {
   const always = {
-    // A member that meets another cluster exits and says so, instead of waiting.
+    // A member whose peers belong to another cluster exits with an error instead of waiting.
     ETCD_EXIT_ON_CLUSTER_MISMATCH: "true",
-    // A lost member is replaced by a learner first, also where the others have no voter to spare.
+    // A lost member is replaced by adding a learner first, even if the cluster cannot afford to lose another voter.
     ETCD_STRICT_LEARNER_CHECK: "false",
-    // Also after a rollback: a member of 0.1.0 replays the Raft log with its own limit, not with the one in the entry.
+    // This also applies after a rollback: a 0.1.0 member replays the Raft log with its own limit, not the one in the entry.
     [learnersVariable]: "2",
     // The start scripts of some charts add their member again when they find that it was removed.
     ETCD_BLOCKED_PEER_URLS: sourcePeerUrlsOf(cluster),
@@ -52,7 +52,7 @@ export function defaultVariablesOf(cluster: Cluster): Variables {
   };
 }
 
-/** Adds to the member's container of a Pod's spec those variables that have a value and that it does not set yet. */
+/** Adds variables to the member's container, except those that are undefined or already set. */
 export function withVariables(spec: k8s.PodSpec, variables: Variables): k8s.PodSpec {
   const [first, ...others] = spec.containers;
   const container = must(first, "a Pod has a container");

@@ -1,4 +1,4 @@
-// What a migration from etcd adds: the members' second peer listener, the Pod that checks the peer connections, and the
+// Renders what a migration from etcd needs: the members' second peer listener, the Pod that checks the peer connections, and the
 // snapshot that precedes the first change.
 
 import { annotations, apiVersion, clusterLabels, labels, resources } from "../api/group.ts";
@@ -22,13 +22,13 @@ import { fileMode, tlsItems } from "./tls.ts";
 
 const volumeName = "source-peer-tls";
 const folder = "/etc/etcdlike/source-peer";
-/** DNS may cache for 30 s that a name does not exist. */
+/** DNS resolvers may cache a negative response for 30 s. */
 const checkSeconds = 45;
 
 /** The parts of a Pod that let it talk to the source's members. */
 interface Listener {
   readonly listenUrl: string;
-  /** Flags without their prefix. */
+  /** The flag names lack their prefix. */
   readonly tlsFlags: readonly (readonly [string, string])[];
   readonly ports: NonNullable<k8s.Container["ports"]>;
   readonly mounts: readonly k8s.VolumeMount[];
@@ -61,12 +61,12 @@ export function migrationListenerOf(cluster: Cluster, { isIpv6 }: Settings): Lis
   };
 }
 
-/** Returns the peer URLs of the source's members that are on record, joined by commas; undefined without any. */
+/** Returns the recorded peer URLs of the source's members, joined by commas; undefined if there are none. */
 export function sourcePeerUrlsOf({ status }: Cluster): string | undefined {
   return status?.migration?.members?.flatMap(({ peerUrls }) => peerUrls).join() || undefined;
 }
 
-/** It has a member's kind of host name, its labels and its port, so DNS and NetworkPolicies treat it as they will treat a member. */
+/** The Pod has a member's form of host name, labels and port, so DNS and NetworkPolicies treat it like a member. */
 export function checkPodOf({ cluster, settings, source }: Observation): {
   readonly pod: k8s.Pod;
   readonly hash: string;
@@ -98,7 +98,7 @@ export function checkPodOf({ cluster, settings, source }: Observation): {
     volumes: [tmpVolume, ...volumes],
   };
   const { labels: marks, agentAnnotations } = cluster.spec.template;
-  // The result of a dry run may be old by the time that the migration starts.
+  // The dry run is hashed so that the check runs again when the migration starts, as the earlier result may be stale.
   const isDryRun = cluster.spec.bootstrap?.migrateFrom?.goal === "Check";
   const hash = hashOf({ spec, marks, isDryRun });
   const metadata: k8s.ObjectMeta = {
@@ -116,7 +116,7 @@ export function checkPodOf({ cluster, settings, source }: Observation): {
   return { pod: { apiVersion: "v1", kind: "Pod", metadata, spec }, hash };
 }
 
-/** It has no owner, so that it outlives the cluster. */
+/** The snapshot has no owner, so that it outlives the cluster. */
 export function sourceSnapshotOf({ metadata, spec }: Cluster, name: string) {
   const { snapshotTo } = must(
     spec.bootstrap?.migrateFrom,

@@ -1,4 +1,4 @@
-// The objects of a cluster beside its members: Services, a disruption budget, a network policy.
+// Renders a cluster's Services, EndpointSlices, PodDisruptionBudget and NetworkPolicy.
 
 import type { ClientAccess } from "../api/cluster-spec.ts";
 import { annotations, clusterLabels, group, labels } from "../api/group.ts";
@@ -19,7 +19,7 @@ export interface RenderedObject {
   readonly hash: string;
 }
 
-/** Kind and name, as decisions refer to objects. */
+/** Returns KIND/NAME, which identifies an object in observations and decisions. */
 export function objectKey({ kind, metadata }: k8s.AppliedObject): string {
   return `${kind}/${metadata.name}`;
 }
@@ -36,7 +36,7 @@ function objectsOf(observation: Observation, voters: number): readonly k8s.Appli
   ];
 }
 
-/** Kind and name of each. */
+/** Returns the kind and name of each object that the cluster needs. */
 export function objectRefsOf(
   observation: Observation,
 ): readonly { readonly kind: string; readonly name: string }[] {
@@ -63,8 +63,8 @@ export function renderedObjects(observation: Observation, voters: number): reado
 }
 
 /**
- * As much of an object as takes its name. The rest is applied to it: fields that are set at its creation would count as
- * somebody else's then, and stay when they are no longer wanted.
+ * Returns the minimal object that reserves the name. The rest is set by server-side apply, because fields that are set at
+ * creation get another field manager and would never be pruned.
  */
 export function minimalObjectOf(object: k8s.AppliedObject, { withLabels = false } = {}) {
   // The lists of an EndpointSlice are replaced as a whole.
@@ -72,7 +72,7 @@ export function minimalObjectOf(object: k8s.AppliedObject, { withLabels = false 
   const { apiVersion, kind } = object;
   const { name, namespace, ownerReferences, labels } = object.metadata;
   const metadata = { name, namespace, ownerReferences, ...(withLabels && { labels }) };
-  // A headless Service without a selector would become one of two address families. Selectors are replaced as a whole.
+  // A headless Service without a selector would default to dual-stack. Selectors are replaced as a whole.
   const kept = Object.entries(object.spec).filter(([field]) =>
     ["clusterIP", "selector", "ports", "podSelector"].includes(field),
   );
@@ -99,8 +99,8 @@ function metadataOf(
 }
 
 /**
- * The Pods of this very cluster, not those of one of the same name that was there before. Members that an operator made
- * which did not know the label get it first, so that no Service is ever empty.
+ * Selects this cluster's Pods by UID, to exclude those of a previous cluster with the same name. Pods from older operators lack
+ * the label and get it first, so that no Service ever loses its endpoints.
  */
 function selectorOf({ cluster, members, pods }: Observation): Readonly<Record<string, string>> {
   const { name, uid } = cluster.metadata;
@@ -110,7 +110,7 @@ function selectorOf({ cluster, members, pods }: Observation): Readonly<Record<st
   return { [labels.cluster]: name, ...(isLabelled ? { [labels.clusterUid]: uid } : {}) };
 }
 
-/** Names for the members. They find each other before they are ready. */
+/** The headless Service gives members their DNS names. They must find each other before they are ready. */
 function peerService(observation: Observation): k8s.Service {
   const { cluster } = observation;
   return {
@@ -171,7 +171,7 @@ export function aliasServiceOf(observation: Observation, alias: Alias): k8s.Serv
   };
 }
 
-/** An application's own often has the cluster's very name, which clusters of operators before have kept. */
+/** The name has a suffix because an application's own object often has the cluster's name. Older clusters keep the plain name. */
 function policyNameOf({ cluster, objects }: Observation, kind: string): string {
   const { name } = cluster.metadata;
   return objects[`${kind}/${name}`]?.owner === "Ours" ? name : newPolicyNameOf(cluster);
@@ -181,7 +181,7 @@ function newPolicyNameOf({ metadata }: Cluster): string {
   return `${metadata.name}-etcdlike`;
 }
 
-/** The names of the cluster's objects of a kind, of which there are those with the names `found`. */
+/** Returns the names of the cluster's objects of one kind. `found` lists the existing objects of that kind. */
 export function objectNamesOf(cluster: Cluster, kind: string, found: readonly string[]): readonly string[] {
   const aliases = (cluster.spec.services.aliases ?? []).map(({ name }) => name);
   if (kind === "Service") return [peerServiceName(cluster), clientServiceName(cluster), ...aliases];
@@ -189,7 +189,7 @@ export function objectNamesOf(cluster: Cluster, kind: string, found: readonly st
   return [found.includes(name) ? name : cluster.metadata.name];
 }
 
-/** Evictions leave a quorum of the voters there are or are meant to be. */
+/** Evictions must leave a quorum of the current or the desired voters, whichever number is larger. */
 function disruptionBudget(observation: Observation, voters: number): k8s.PodDisruptionBudget {
   const { cluster } = observation;
   const known = voters > 0 ? voters : (cluster.status?.votingMembers ?? 0);
@@ -199,7 +199,7 @@ function disruptionBudget(observation: Observation, voters: number): k8s.PodDisr
     kind: "PodDisruptionBudget",
     metadata: metadataOf(observation, policyNameOf(observation, "PodDisruptionBudget")),
     spec: {
-      // A node could never be drained that has the only member of a cluster.
+      // Otherwise the node of a single-member cluster could never be drained.
       minAvailable: members === 1 ? 0 : quorumOf(members),
       selector: { matchLabels: { ...selectorOf(observation), [labels.role]: "voter" } },
       unhealthyPodEvictionPolicy: "IfHealthyBudget",
@@ -207,7 +207,7 @@ function disruptionBudget(observation: Observation, voters: number): k8s.PodDisr
   };
 }
 
-/** Beside those that spec lets in: the operator, wherever it runs, and the Jobs that take snapshots. */
+/** Returns the peers that spec.access allows, plus the operator and the snapshot Jobs. */
 function clientsOf(
   { settings }: Observation,
   { from, peers = [] }: ClientAccess,
@@ -217,7 +217,7 @@ function clientsOf(
   return [...peers, operatorPeer(settings), jobs];
 }
 
-/** By the labels that the chart gives to it. */
+/** Selects the operator's Pods by the labels that the chart gives them. */
 function operatorPeer({ operator }: Observation["settings"]): k8s.NetworkPolicyPeer {
   const [namespace = ""] = operator.split("/");
   return {
@@ -226,16 +226,16 @@ function operatorPeer({ operator }: Observation["settings"]): k8s.NetworkPolicyP
   };
 }
 
-/** Members alone reach the peer port; without TLS nobody else may read what they send each other. */
+/** Only members may connect to the peer port, which protects peer traffic even without TLS. */
 function networkPolicy(observation: Observation): k8s.NetworkPolicy {
   const members = { matchLabels: selectorOf(observation) };
   const access = clientAccessOf(observation);
   const isOurs = access.from !== "Unmanaged";
-  // Policies add up, so one that is not wanted has to concern no Pod at all.
+  // NetworkPolicies are additive, so the policy is disabled by selecting no Pod.
   const noPods = { matchLabels: { ...members.matchLabels, [labels.role]: "none" } };
   const metrics = { port: "metrics", protocol: "TCP" };
   const client = { port: "client", protocol: "TCP" };
-  // The members of a migration's source may be wherever clients may be.
+  // The members of the migration source may run wherever clients may connect from.
   const sources =
     access.from === "Anywhere" ? {} : { from: [{ podSelector: members }, ...clientsOf(observation, access)] };
   const migration = { ...sources, ports: [{ port: "migration", protocol: "TCP" }] };

@@ -1,4 +1,4 @@
-// Clusters of other kinds: IPv6, ids that the platform gives, quotas that count every container, policies that ask for labels.
+// Rendering for other environments: IPv6, platform-assigned UIDs, ResourceQuotas, and policies that require labels.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { observationOf } from "../clusters/decide/testing/situation.ts";
@@ -15,7 +15,7 @@ function specOf(settings: Partial<Settings>, spec: object = {}) {
   return podOf(given, "c-0", "new").spec;
 }
 
-test("members listen on IPv6 where Pods have it first, and are reached by addresses in brackets", () => {
+test("members listen on IPv6 when it is the primary IP family, and their addresses get brackets", () => {
   const args = specOf({ isIpv6: true }).containers[0]?.args ?? [];
   assert.equal(args.filter((arg) => arg.includes("://[::]:")).length, 3);
   const observation = observationOf({});
@@ -23,13 +23,13 @@ test("members listen on IPv6 where Pods have it first, and are reached by addres
   assert.equal(endpointOf({ ...observation, pods }, "c-0").address, "[fd00::7]:2379");
 });
 
-test("ids are left to the platform on request", () => {
+test("leaves the UID and GID to the platform on request", () => {
   assert.equal(specOf({}).securityContext?.runAsUser, 65_532);
   const { securityContext = {} } = specOf({ leavesIdsToPlatform: true });
   assert.deepEqual(Object.keys(securityContext), ["runAsNonRoot", "fsGroupChangePolicy", "seccompProfile"]);
 });
 
-test("the container that restores has resources, which spec can set", () => {
+test("the restore container has default resources, which the spec can override", () => {
   const resourcesOf = (spec?: object) => specOf({}, spec).initContainers?.[0]?.resources;
   assert.ok(resourcesOf()?.requests !== undefined && resourcesOf()?.limits !== undefined);
   const agentResources = { limits: { memory: "4Gi" } };
@@ -37,7 +37,7 @@ test("the container that restores has resources, which spec can set", () => {
   assert.deepEqual(resourcesOf({ template }), agentResources);
 });
 
-test("Pods of Jobs have labels and annotations of their own, and none of the members'", () => {
+test("Job Pods get the agent labels and annotations, and none of the members'", () => {
   const template = {
     ...{ labels: { app: "shop" }, agentLabels: { team: "shop" }, agentAnnotations: { inject: "no" } },
     terminationGracePeriodSeconds: 30,

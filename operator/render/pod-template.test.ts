@@ -1,4 +1,4 @@
-// What people add to members' Pods, and what they cannot change.
+// Tests what spec.template.pod can add to the members' Pods, and what it cannot change.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { observationOf } from "../clusters/decide/testing/situation.ts";
@@ -11,7 +11,7 @@ function templated(pod: object, allowsPodTemplates = true) {
 
 const sidecar = { name: "log", image: "log:1" };
 
-test("containers, variables, mounts and a service account are added", () => {
+test("adds containers, environment variables, mounts and a ServiceAccount", () => {
   const observation = templated({
     serviceAccountName: "db",
     securityContext: { runAsUser: 1_000 },
@@ -39,7 +39,7 @@ test("containers, variables, mounts and a service account are added", () => {
   assert.notEqual(templateHashOf(observation, "c-0"), templateHashOf(observationOf({}), "c-0"));
 });
 
-test("the member's program, identity and data stay, and the operator has to allow any of it", () => {
+test("rejects a patch that changes the member's command, identity or data, and any patch unless the operator allows it", () => {
   const problem = (pod: object, isAllowed = true) => problemOfPod(templated(pod, isAllowed), "c-0") ?? "";
   const ours = (change: object) => ({ containers: [{ name: "etcdlike", ...change }] });
   assert.match(problem({ hostname: "x" }), /must not change hostname/);
@@ -57,7 +57,7 @@ test("the member's program, identity and data stay, and the operator has to allo
   assert.match(problem({ containers: [sidecar] }, false), /spec.template.pod is not allowed/);
 });
 
-test("images that are added are of the repositories that are allowed, whatever they are for", () => {
+test("rejects images from other repositories in containers, init containers and image volumes", () => {
   const problem = (pod: object) => {
     const observation = templated(pod);
     const allowedImageRepositories = ["registry.example:5000/team/"];

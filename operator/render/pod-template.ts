@@ -1,5 +1,4 @@
-// Merges spec.template.pod into the members' Pods. It must not change the member's own program, its identity and its
-// data.
+// Merges spec.template.pod into the members' Pods. The patch must not change the member's command, identity or data.
 
 import { canonical } from "../lib/canonical.ts";
 import type * as k8s from "../lib/manifests.ts";
@@ -13,7 +12,7 @@ export function withTemplate(spec: k8s.PodSpec, { spec: { template } }: Cluster)
   return template.pod === undefined ? spec : (strategicMerge(spec, template.pod) as k8s.PodSpec);
 }
 
-/** `spec`: of the Pod without the template. */
+/** Validates spec.template.pod. `spec` is the Pod spec before the patch. */
 export function problemOfTemplate(
   spec: k8s.PodSpec,
   cluster: Cluster,
@@ -41,7 +40,7 @@ export function problemOfTemplate(
     .find((problem) => problem !== undefined);
 }
 
-/** Checks the form of the fields that are read here; the API server checks the rest. */
+/** Checks only the types of the fields that this file reads; the API server validates the rest. */
 function malformedListOf<T>(of: T, fields: readonly (keyof T & string)[], path: string): string | undefined {
   const isObject = (item: unknown) => typeof item === "object" && item !== null && !Array.isArray(item);
   const wrong = fields.find((field) => {
@@ -51,7 +50,7 @@ function malformedListOf<T>(of: T, fields: readonly (keyof T & string)[], path: 
   return wrong === undefined ? undefined : `spec.template.pod.${path}${wrong} must be a list of objects`;
 }
 
-/** Returns the images of containers, and of volumes that are made from an image. */
+/** Returns the images of all containers and image volumes. */
 function imagesOf({ initContainers = [], containers, volumes = [] }: k8s.PodSpec): readonly string[] {
   const references = [
     ...[...initContainers, ...containers].map(({ image }) => image),

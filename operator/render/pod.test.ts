@@ -1,5 +1,5 @@
-// What the member's Pod looks like. The hash is part of what clusters out there carry: another operator that gave
-// another one for the same spec would restart every member.
+// Tests the member's Pod. Running Pods carry the template hash, so an operator that computed another hash for the same spec would
+// restart every member.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -19,7 +19,7 @@ function containerOf(situation: Parameters<typeof observationOf>[0]) {
   return { args: [], env: [], volumeMounts: [], ...specOf(situation).containers[0] };
 }
 
-test("the template's hash is the one that Pods of released operators carry", () => {
+test("keeps the template hashes that released operators computed", () => {
   const hash = (spec: object) => templateHashOf(observationOf({ spec }), "c-0");
   assert.equal(hash({ tls: tlsOf("Mutual", "None") }), "2b8cc14b3485b262");
   assert.equal(hash({ tls: tlsOf("Mutual", "Mutual") }), "1e84a4a9b4961bb0");
@@ -88,7 +88,7 @@ test("keeps the hashes of the Pods and other objects of a cluster that sets most
   });
 });
 
-test("the hash changes with what an update brings in, and with nothing else", () => {
+test("the template hash changes only with fields that require a rolling update", () => {
   const hash = (situation: Parameters<typeof observationOf>[0]) =>
     templateHashOf(observationOf(situation), "c-0");
   const plain = hash({});
@@ -106,7 +106,7 @@ test("the hash changes with what an update brings in, and with nothing else", ()
   assert.equal(hash({ unreachable: ["c-1"], leader: "c-2" }), plain);
 });
 
-test("a member is told to end when its peers are of another cluster, and to take learners while one is lost", () => {
+test("configures members to exit on a cluster ID mismatch, and to accept learners while a member is lost", () => {
   const { env } = containerOf({});
   assert.deepEqual(env.slice(-3), [
     { name: "ETCD_EXIT_ON_CLUSTER_MISMATCH", value: "true" },
@@ -115,7 +115,7 @@ test("a member is told to end when its peers are of another cluster, and to take
   ]);
 });
 
-test("Prometheus finds a member as monitoring says", () => {
+test("sets the scrape label and annotations according to spec.monitoring", () => {
   const metadata = (scrape: string) =>
     podOf(
       observationOf({ spec: { monitoring: { scrape }, template: { terminationGracePeriodSeconds: 30 } } }),
@@ -135,7 +135,7 @@ test("Prometheus finds a member as monitoring says", () => {
   ]);
 });
 
-test("the Pod is what the restricted security standard admits", () => {
+test("the Pod meets the restricted Pod Security Standard", () => {
   const { securityContext, containers, automountServiceAccountToken } = specOf({});
   assert.deepEqual(securityContext, {
     runAsNonRoot: true,
@@ -153,7 +153,7 @@ test("the Pod is what the restricted security standard admits", () => {
   assert.equal(automountServiceAccountToken, false);
 });
 
-test("a member is known by names, never by an address, and liveness asks for no quorum", () => {
+test("members advertise DNS names instead of IP addresses, and liveness does not require quorum", () => {
   const { hostname, subdomain } = specOf({});
   assert.deepEqual([hostname, subdomain], ["c-0", "c-peer"]);
   const { args, livenessProbe } = containerOf({});
@@ -178,14 +178,14 @@ const peerFlags = [
 const serverFlags = ["--cert-file=/etc/etcdlike/client/tls.crt", "--key-file=/etc/etcdlike/client/tls.key"];
 const mutualFlags = ["--trusted-ca-file=/etc/etcdlike/client/ca.crt", "--client-cert-auth=true"];
 
-test("each side has the flags that its mode asks for, and no others", () => {
+test("sets exactly the TLS flags that the peer and client modes require", () => {
   assert.deepEqual(tlsArgs(tlsOf("None", "None")), []);
   assert.deepEqual(tlsArgs(tlsOf("Mutual", "None")), peerFlags);
   assert.deepEqual(tlsArgs(tlsOf("None", "Server")), serverFlags);
   assert.deepEqual(tlsArgs(tlsOf("Mutual", "Mutual")), [...peerFlags, ...serverFlags, ...mutualFlags]);
 });
 
-test("URLs follow the mode of their side; health and metrics stay in clear text", () => {
+test("peer and client URLs follow their TLS modes, and health and metrics stay in plaintext", () => {
   const { args } = containerOf({ spec: { tls: tlsOf("Mutual", "Server") } });
   for (const arg of [
     "--listen-client-urls=https://0.0.0.0:2379",
@@ -200,7 +200,7 @@ test("URLs follow the mode of their side; health and metrics stay in clear text"
   assert.ok(plain.includes("--advertise-client-urls=http://c-0.c-peer.default.svc:2379"));
 });
 
-test("a member mounts its own Secrets, or those that spec names", () => {
+test("a member mounts its own Secrets, or those that the spec names", () => {
   const mounted = (tls: object) => {
     const { volumes = [] } = specOf({ spec: { tls } });
     const secrets = volumes.flatMap(({ name, secret }) =>
@@ -224,14 +224,14 @@ test("a member mounts its own Secrets, or those that spec names", () => {
   ]);
 });
 
-test("a Pod of a formed cluster is told the members of now", () => {
+test("a Pod of a formed cluster gets the current member list", () => {
   const { annotations = {} } = podOf(observationOf({}), "c-0", "existing").metadata;
   const url = (name: string) => `${name}=http://${name}.c-peer.default.svc:2380`;
   assert.equal(annotations["etcdlike.io/initial-cluster"], ["c-0", "c-1", "c-2"].map(url).join(","));
   assert.equal(annotations["etcdlike.io/initial-cluster-state"], "existing");
 });
 
-test("options become etcd's flags, and what is not set is not said", () => {
+test("turns options into etcd's flags, and omits those that are unset", () => {
   const options = { quotaBackendBytes: 1_000, autoCompaction: { mode: "periodic", retention: "1h" } };
   const { args } = containerOf({ spec: { options } });
   assert.ok(args.includes("--quota-backend-bytes=1000"));
@@ -246,7 +246,7 @@ test("the image is the repository with the version, or the digest", () => {
   assert.equal(containerOf({ spec: { image } }).image, `r.example/e@sha256:${"0".repeat(64)}`);
 });
 
-test("members keep apart as spread says", () => {
+test("spreads members according to spec.spread", () => {
   const rules = (mode: string) =>
     specOf({ spec: { spread: { mode, topologyKeys: ["a", "b"] } } }).topologySpreadConstraints?.map(
       (one) => one.whenUnsatisfiable,
@@ -256,7 +256,7 @@ test("members keep apart as spread says", () => {
   assert.equal(rules("None"), undefined);
 });
 
-test("a replacement does not keep away from the member that it replaces, and has the same hash afterwards", () => {
+test("the spread constraints of a replacement ignore the replaced member, without changing the template hash", () => {
   const spec = { spread: { mode: "Required", topologyKeys: ["a"] } };
   const operation = { type: "Replace", member: "old", replacement: "c-0" } as NonNullable<
     ClusterStatus["operation"]
@@ -271,7 +271,7 @@ test("a replacement does not keep away from the member that it replaces, and has
   );
 });
 
-test("members prefer to keep apart by each key alone, beside the affinity of the template", () => {
+test("adds a preferred anti-affinity for each topology key to the template's affinity", () => {
   const own = { weight: 1, podAffinityTerm: { topologyKey: "own" } };
   const affinityWith = (terms: readonly object[]) => ({
     nodeAffinity: {},

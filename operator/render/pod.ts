@@ -1,5 +1,5 @@
-// The Pod of a member. What decides its bytes is spec and the member's identity, never the operator's version:
-// another operator must not restart members. The hash of that part is what an update goes by.
+// Renders a member's Pod. The hashed part depends only on the spec and the member's identity, never on the operator's version, so
+// upgrading the operator restarts no member. A changed template hash triggers a rolling update.
 
 import type { RestoreOrigin } from "../api/artifact.ts";
 import { annotations, apiVersion, clusterLabels, labels, resources } from "../api/group.ts";
@@ -39,11 +39,11 @@ import { problemOfTemplate, withTemplate } from "./pod-template.ts";
 import { spreadOf, withPlacement } from "./spread.ts";
 import { tlsFlagsOf, tlsItems, tlsMountsOf, tlsVolumesOf } from "./tls.ts";
 
-/** A new member answers its probes only after it has received the store. */
+/** A new member responds to probes only after it has received the database. */
 const startSecondsMax = 600;
 const startProbeSeconds = 2;
 
-/** Names of the containers, by which their states are found. */
+/** The operator finds the container statuses by these names. */
 export const memberContainer = "etcdlike";
 export const restoreContainer = "restore";
 
@@ -74,7 +74,7 @@ export function podOf(
       namespace: cluster.metadata.namespace,
       labels: labelsOfPod(cluster, member),
       annotations: {
-        // The autoscaler otherwise never removes a node with a bare Pod; the disruption budget guards the quorum.
+        // Without this, the autoscaler never removes a node with a bare Pod. The PodDisruptionBudget protects the quorum.
         "cluster-autoscaler.kubernetes.io/safe-to-evict": "true",
         ...templateMetadata.annotations,
         [annotations.templateHash]: templateHashOf(observation, name),
@@ -95,7 +95,7 @@ export function podOf(
   };
 }
 
-/** Mounts only the named keys of Secrets with certificates. This is not part of the hash: running members need no restart. */
+/** Mounts only the required keys of TLS Secrets. This is not hashed, so running members are not restarted. */
 function withNamedKeys(spec: k8s.PodSpec): k8s.PodSpec {
   const volumes = (spec.volumes ?? []).map((volume) =>
     volume.secret === undefined || volume.name === jwtVolume
@@ -105,7 +105,7 @@ function withNamedKeys(spec: k8s.PodSpec): k8s.PodSpec {
   return { ...spec, volumes };
 }
 
-/** Before a first member that begins with a snapshot. It is not part of the hash: no update takes it away. */
+/** Adds the init container that restores the first member. It is not hashed, so no rolling update removes it. */
 function withRestore(
   spec: k8s.PodSpec,
   observation: Observation,
@@ -128,7 +128,7 @@ function withRestore(
       ...[...access.args, `--name=${name}`, `--data-dir=${dataFolder}/data`],
       `--initial-advertise-peer-urls=${peerUrlOf(cluster, name)}`,
       `--initial-cluster-token=${clusterToken}`,
-      // Read at each start: once the cluster is formed, an empty disk is a lost one.
+      // This is read at each start: once the cluster is formed, an empty volume means data loss and must not be restored again.
       "--initial-cluster-state=$(ETCD_INITIAL_CLUSTER_STATE)",
       `--bump-revision=${isInPlace ? raisedBumpOf(observation, bumpRevision) : bumpRevision}`,
     ],
@@ -153,7 +153,7 @@ function withRestore(
 
 const survivorFolder = "/survivor";
 
-/** The command and what it needs. */
+/** Returns the restore command with the environment and volumes that it needs. */
 function accessToOrigin({ source, latest, archive, identitySecretRef, survivor }: RestoreOrigin): Access {
   if (source !== undefined) {
     const access = accessTo(source, { isReadOnly: true });
@@ -174,7 +174,7 @@ function accessToOrigin({ source, latest, archive, identitySecretRef, survivor }
   };
 }
 
-/** Uses the current members if they are known: a member whose disk was emptied has to ask the others what became of it. */
+/** Prefers the current member list, because a member with a wiped volume must ask its peers whether it is still a member. */
 function initialClusterFor(
   { cluster, memberList }: Observation,
   { spec }: Member,
@@ -185,14 +185,14 @@ function initialClusterFor(
   return must(spec.initialCluster, "a Pod waits for initialCluster");
 }
 
-/** Returns the hash of everything in the Pod that an update brings in. */
+/** Returns the hash of all parts of the Pod whose change triggers a rolling update. */
 export function templateHashOf(observation: Observation, name: string): string {
   const member = observation.members.find((one) => one.metadata.name === name);
   if (member === undefined) return "";
   return hashOf({ spec: podSpecOf(observation, member), ...templateMetadataOf(observation.cluster) });
 }
 
-/** Returns the marks that spec puts on Pods: the template's own, and those by which metrics are found. */
+/** Returns the labels and annotations from spec.template, plus those by which Prometheus discovers the Pod. */
 function templateMetadataOf({ spec: { template, monitoring, restartedAt } }: Cluster): {
   readonly labels: Readonly<Record<string, string>>;
   readonly annotations: Readonly<Record<string, string>>;
@@ -213,7 +213,7 @@ function templateMetadataOf({ spec: { template, monitoring, restartedAt } }: Clu
   };
 }
 
-/** All that its Pod is made with. */
+/** Returns all labels of a new member Pod. */
 export function labelsOfPod(cluster: Cluster, { metadata, spec }: Member): Record<string, string> {
   return {
     ...templateMetadataOf(cluster).labels,
@@ -227,7 +227,7 @@ export function podLabels(cluster: string, member: string): Record<string, strin
   return { ...clusterLabels(cluster), [labels.member]: member };
 }
 
-/** The time for the start is not part of the template's hash, so that a growing store restarts no member. */
+/** The startup probe's limit is not part of the template hash, so that a growing database restarts no member. */
 function podSpecOf(observation: Observation, member: Member, startSeconds = startSecondsMax): k8s.PodSpec {
   const { cluster } = observation;
   const declared = withVariables(
@@ -237,7 +237,7 @@ function podSpecOf(observation: Observation, member: Member, startSeconds = star
   return withTemplate(declared, cluster);
 }
 
-/** Why the member's Pod cannot be made as spec.template says. */
+/** Returns why spec.template.pod cannot be applied to the member's Pod, or undefined if it can. */
 export function problemOfPod(observation: Observation, name: string): string | undefined {
   const member = observation.members.find((one) => one.metadata.name === name);
   if (member === undefined) return undefined;
@@ -270,7 +270,7 @@ function plainSpecOf(
         image: imageOf(cluster, settings),
         imagePullPolicy: image.pullPolicy,
         args: argsOf(cluster, member, settings),
-        // Read at every start of the container, so that a restart sees what the operator wrote since.
+        // These are read at every container start, so a restart sees the operator's latest annotations.
         env: [
           fromAnnotation("ETCD_INITIAL_CLUSTER", annotations.initialCluster),
           fromAnnotation("ETCD_INITIAL_CLUSTER_STATE", annotations.initialClusterState),
@@ -284,7 +284,7 @@ function plainSpecOf(
         ],
         ...(template.resources && { resources: template.resources }),
         securityContext: restrictedContainer,
-        // Liveness never needs a quorum: restarting a member does not bring one back.
+        // Liveness never requires quorum, because restarting a member does not restore it.
         startupProbe: {
           httpGet: { path: "/livez", port: "metrics" },
           periodSeconds: startProbeSeconds,
@@ -323,7 +323,7 @@ function plainSpecOf(
   };
 }
 
-/** The first member of a restore never meets the source of a migration. */
+/** The first member of a restore never connects to the migration source. */
 function listenerOf(cluster: Cluster, { spec }: Member, settings: Settings) {
   return isJoined(cluster) && spec.role !== "Seed" ? migrationListenerOf(cluster, settings) : undefined;
 }
@@ -334,7 +334,7 @@ function fromAnnotation(name: string, annotation: string): k8s.EnvVar {
 
 function argsOf(cluster: Cluster, member: Member, settings: Settings): readonly string[] {
   const migration = listenerOf(cluster, member, settings);
-  // All addresses of the Pod: where the first family is IPv6, this one takes both.
+  // The wildcard address. With IPv6 as the primary family, [::] accepts both families.
   const any = settings.isIpv6 === true ? "[::]" : "0.0.0.0";
   const name = member.metadata.name;
   const { options } = cluster.spec;
@@ -343,7 +343,7 @@ function argsOf(cluster: Cluster, member: Member, settings: Settings): readonly 
   if (cluster.spec.tls.client.allowPlaintext === true) schemes.add("http");
   const given: readonly (readonly [string, string | number | undefined])[] = [
     ["name", name],
-    // A folder of its own below the mount point, which belongs to the storage.
+    // The data is in a subdirectory, because the mount point itself belongs to the storage driver.
     ["data-dir", `${dataFolder}/data`],
     ["listen-client-urls", [...schemes].map((scheme) => `${scheme}://${any}:${clientPort}`).join()],
     ["advertise-client-urls", clientUrlOf(cluster, name)],

@@ -1,4 +1,4 @@
-// Which snapshot a cluster or a restore begins with, and why it does not yet.
+// Resolves the snapshot or archive that a new cluster or a restore starts from, or explains why it is not available.
 
 import type { ArtifactSource, LatestSource, PointInTime, RestoreOrigin, SecretRef } from "../api/artifact.ts";
 import type { Cluster } from "../model/objects.ts";
@@ -10,7 +10,7 @@ import { archiveIn } from "./archive.ts";
 import { sourceIn, sourceOf } from "./artifact.ts";
 
 export type FoundSource =
-  /** With `latest` or `archive`, the source is a folder in which the agent chooses. */
+  /** With `latest` or `archive`, the source is a directory from which the agent selects. */
   | {
       readonly ok: true;
       readonly source: ArtifactSource;
@@ -21,7 +21,7 @@ export type FoundSource =
   /** `isFinal`: waiting does not help. */
   | { readonly ok: false; readonly isFinal: boolean; readonly message: string };
 
-/** How it is declared: a snapshot of the namespace, a file that is there, the latest in a destination, or an archive. */
+/** The source as the user declares it: an EtcdLikeSnapshot, a file, the latest snapshot in a destination, or an archive. */
 interface Declared extends PointInTime {
   readonly snapshotRef?: { readonly name: string };
   readonly source?: ArtifactSource;
@@ -132,7 +132,7 @@ function findSnapshot(
   return { ok: true, source: sourceOf(snapshot) };
 }
 
-/** Returns the source of the first member's data after a restore. `chosen` is the member whose data is taken over. */
+/** Returns the source of the first member's data after a restore. `chosen` is the selected survivor. */
 export function originOfRestore(
   restore: Restore,
   observation: Observation,
@@ -141,7 +141,7 @@ export function originOfRestore(
   const { survivor, bumpRevision } = restore.spec;
   const { members, volumes } = observation;
   if (survivor === undefined) return withBump(findSourceOfRestore(restore, observation), bumpRevision);
-  // Operators before recorded no choice: the restore named one.
+  // Older operators did not record the survivor, because the restore had to name it.
   const name = chosen ?? survivor.member;
   const member = members.find(({ metadata }) => metadata.name === name);
   const volume = volumes.find((one) => one.name === member?.spec.volumeName);
@@ -155,7 +155,7 @@ export type FoundOrigin =
   | { readonly ok: true; readonly origin: RestoreOrigin | undefined }
   | { readonly ok: false; readonly message: string };
 
-/** Returns the source of a new cluster's data: a snapshot, or nothing. */
+/** Returns the source of a new cluster's data. The origin is undefined for a cluster that starts empty. */
 export function originOf(observation: Observation): FoundOrigin {
   const declared = observation.cluster.spec.bootstrap?.restoreFrom;
   if (declared === undefined) return { ok: true, origin: undefined };

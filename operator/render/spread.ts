@@ -1,4 +1,4 @@
-// Keeps the Pods of members apart, so that one node or zone that fails does not take the quorum.
+// Spreads the members' Pods, so that the failure of one node or zone does not cost the quorum.
 
 import { labels } from "../api/group.ts";
 import type * as k8s from "../lib/manifests.ts";
@@ -23,12 +23,11 @@ export function spreadOf({
 }
 
 /**
- * Adds to the Pod of the member `name` what only the scheduler reads. It is not part of the hash: running members need no
- * restart for it.
+ * Adds scheduling constraints to the Pod of member `name`. They are not hashed, so running members are not restarted.
  *
- * A replacement is scheduled while the member that it replaces still has its Pod. If that one counted, all nodes would look
- * alike, and two of three members could end up on one. The scheduler also ignores preferred constraints altogether on nodes
- * that lack one of their keys, as nodes without zones do, so the same wish is given as an anti-affinity, too.
+ * A replacement is scheduled while the old member's Pod still exists. If that Pod counted, all nodes would look equally full, and
+ * two of three members could end up on one node. The scheduler also ignores preferred spread constraints on nodes that lack one
+ * of the topology keys, such as nodes without zones, so the preference is repeated as an anti-affinity.
  */
 export function withPlacement(
   spec: k8s.PodSpec,

@@ -1,5 +1,5 @@
-// Adds TLS to a member's Pod: the Secrets it mounts and the flags that name the files. The member reads files anew when
-// they change, so what is in a Secret is no part of the Pod.
+// Adds TLS to a member's Pod: the Secret volumes and the flags that name the files. The member reloads changed files, so the
+// content of a Secret does not affect the Pod spec.
 import type * as k8s from "../lib/manifests.ts";
 import type { Plane } from "../model/names.ts";
 import type { Cluster } from "../model/objects.ts";
@@ -35,14 +35,14 @@ export function tlsFlagsOf(cluster: Cluster): readonly (readonly [string, string
     ["peer-trusted-ca-file", file("peer", "ca.crt")],
     ["peer-client-cert-auth", "true"],
     ["peer-cert-allowed-hostname", peerNameOf(cluster)],
-    // etcd otherwise looks the names of a certificate up, and refuses a member that moved until DNS has caught up.
+    // Otherwise etcd resolves the certificate's names, and rejects a member that has moved until DNS has caught up.
     ["peer-skip-client-san-verification", "true"],
   ] as const;
   const client = [
     ["cert-file", file("client", "tls.crt")],
     ["key-file", file("client", "tls.key")],
   ] as const;
-  // A CA alone would already demand certificates.
+  // These are only set for mutual TLS, because a trusted CA alone makes the member require client certificates.
   const mutual = [
     ["trusted-ca-file", file("client", "ca.crt")],
     ["client-cert-auth", "true"],

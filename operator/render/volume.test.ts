@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { observationOf } from "../clusters/decide/testing/situation.ts";
 import { pvcOf } from "./volume.ts";
 
-test("a claim asks for the size of its member, the access mode of spec, and belongs to the cluster only under Delete", () => {
+test("a PVC requests the member's size and the spec's access mode, and is owned by the cluster only with reclaimPolicy Delete", () => {
   const pvc = (storage: object) =>
     pvcOf(
       observationOf({
@@ -23,7 +23,7 @@ test("a claim asks for the size of its member, the access mode of spec, and belo
   assert.deepEqual([owners({}), owners({ reclaimPolicy: "Delete" })], [0, 1]);
 });
 
-test("a claim that is not of a formed cluster yet goes with its member", () => {
+test("a PVC is owned by its member until the cluster is formed", () => {
   const formed = observationOf({});
   const members = formed.members.map(({ metadata, spec: { clusterId: _, ...spec } }) => ({ metadata, spec }));
   const { metadata } = pvcOf({ ...formed, members }, "c-1");

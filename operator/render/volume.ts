@@ -6,7 +6,7 @@ import type { Cluster } from "../model/objects.ts";
 import type { Observation } from "../model/observation.ts";
 import { podLabels } from "./pod.ts";
 
-/** The volume claim of a member. Until it is latched there is nothing on it to be kept: it goes with the member. */
+/** Renders a member's PVC. Until the cluster is formed it holds no data worth keeping, so the member owns it. */
 export function pvcOf({ cluster, members }: Observation, name: string): k8s.PersistentVolumeClaim {
   const { metadata: of, spec } = must(
     members.find((one) => one.metadata.name === name),
@@ -41,7 +41,7 @@ export function pvcOf({ cluster, members }: Observation, name: string): k8s.Pers
   };
 }
 
-/** Volumes outlive their cluster, and then have no owner. */
+/** PVCs can outlive their cluster without an owner, so they lack the instance label by which Argo CD would prune them. */
 export function volumeLabelsOf(
   { metadata, spec }: Cluster,
   member: { readonly name: string; readonly slot: number },
@@ -56,7 +56,7 @@ export function volumeLabelsOf(
 
 type Labels = Readonly<Record<string, string>>;
 
-/** Returns the owners of a volume with a cluster's data: only under Delete it goes with its cluster. */
+/** Returns the owners of a PVC that holds cluster data. Only with reclaimPolicy Delete does the cluster own it. */
 export function volumeOwnersOf({ metadata, spec }: Cluster): readonly k8s.OwnerReference[] {
   if (spec.storage.reclaimPolicy !== "Delete") return [];
   return [{ apiVersion, kind: resources.cluster.kind, name: metadata.name, uid: metadata.uid }];
