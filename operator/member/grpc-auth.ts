@@ -1,5 +1,5 @@
-// Users and roles of a cluster over etcd's Auth service. All of them are read again only when the members say that they
-// have changed.
+// Manages a cluster's users and roles through etcd's Auth service. They are cached, and read again only when the auth revision
+// changes.
 import { create } from "@bufbuild/protobuf";
 import { notEnabled, wrongLogin } from "../../node/common/etcd-client/session.ts";
 import { Permission_Type, PermissionSchema } from "../../proto/gen/authpb/auth_pb.ts";
@@ -82,7 +82,7 @@ const methods = {
 
 const timeoutMs = 10_000;
 const clustersMax = 1_000;
-/** So many users or roles are asked for at a time. */
+/** How many users or roles are read concurrently. */
 const readConcurrency = 16;
 
 const types = {
@@ -94,7 +94,7 @@ const accesses: ReadonlyMap<number, Permission["access"]> = new Map(
   (["Read", "Write", "ReadWrite"] as const).map((access) => [types[access], access]),
 );
 
-/** An earlier attempt, whose answer was lost, has made the change already. */
+/** Errors that mean that an earlier attempt, whose response was lost, has already made the change. */
 const alreadyDoneErrors: readonly string[] = [
   "user name not found",
   "role name already exists",
@@ -150,7 +150,7 @@ export class AuthCalls {
     };
   }
 
-  /** `password`: what the Secret holds that the change names. */
+  /** `password` is the value of the Secret that the change refers to. */
   async change(at: Endpoint, change: AuthChange, password = ""): Promise<void> {
     try {
       await this.#change(at, change, password);
@@ -210,7 +210,7 @@ export class AuthCalls {
     }
   }
 
-  /** Leaves a password that counts already: a change would end the user's sessions. */
+  /** Does nothing if the password already works, because changing it would invalidate the user's tokens. */
   async #setPassword(at: Endpoint, name: string, password: string): Promise<void> {
     try {
       await this.#call(at, methods.authenticate, { name, password }, timeoutMs);

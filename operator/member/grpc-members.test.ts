@@ -3,15 +3,15 @@ import { test } from "node:test";
 import { alarmsOf, GrpcMembers, reasonOf } from "./grpc-members.ts";
 import { MemberError } from "./port.ts";
 
-test("alarms are read from the texts of a status", () => {
+test("parses alarms from the errors of a Status response", () => {
   assert.deepEqual(alarmsOf(["memberID:10501334649042878790 alarm:NOSPACE ", "etcdserver: no leader"]), [
     { memberId: "91bc3c398fb3c146", alarm: "NOSPACE" },
   ]);
-  // Without a majority members cannot tell who is wrong, and a zero is left out.
+  // Without a majority, etcd raises CORRUPT for member 0, and the text omits the zero.
   assert.deepEqual(alarmsOf(["alarm:CORRUPT "]), [{ memberId: "0", alarm: "CORRUPT" }]);
 });
 
-test("the reason why a member does not answer keeps still while nothing changes", () => {
+test("describes the same kind of failure with the same text every time", () => {
   const deadline = (seconds: string) =>
     reasonOf(new MemberError(4, `Deadline exceeded after ${seconds}s,LB pick: 0.001s`, "Maintenance/Status"));
   assert.equal(deadline("5.003"), "no response within 5 s");
@@ -23,7 +23,7 @@ test("the reason why a member does not answer keeps still while nothing changes"
   assert.equal(reasonOf(new MemberError(9, "etcdserver: not leader", "y")), "etcdserver: not leader");
 });
 
-test("a member that nobody listens for is an answer, not an error", async (t) => {
+test("reports an unreachable member in the probe result instead of throwing", async (t) => {
   const members = new GrpcMembers();
   t.after(() => members.close());
   assert.deepEqual(await members.probeMember({ address: "127.0.0.1:1" }), {
@@ -31,7 +31,7 @@ test("a member that nobody listens for is an answer, not an error", async (t) =>
   });
 });
 
-test("what was done by an attempt whose answer was lost is told apart from what has to wait", () => {
+test("distinguishes errors for a change that was already made from errors that need a retry", () => {
   const errorOf = (text: string) => new MemberError(9, text, "x");
   assert.equal(errorOf("etcdserver: member not found").isDoneAlready, true);
   assert.equal(errorOf("etcdserver: Peer URLs already exists").isDoneAlready, true);

@@ -1,5 +1,5 @@
-// The adapter that calls etcd's gRPC API through the common client. Connections are kept by address and credentials; when there are
-// too many, the least recently used are closed.
+// Implements the Members port with etcd's gRPC API. Connections are cached by address and credentials; when there are too many,
+// the least recently used are closed.
 
 import { createHash } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -60,7 +60,8 @@ const changeTimeoutMs = 10_000;
 const connectionsMax = 1_000;
 /** Members with --membership-manager recognize the operator by this header. */
 const operatorHeaders = { "etcdlike-membership-override": "true" };
-// Hashes and defragmentations take as long as the store is large. This limit only ends a call that nobody waits for any more.
+// Hashing and defragmentation take longer as the database grows. This timeout only cleans up requests that nothing waits for any
+// more.
 const wholeStoreTimeoutMs = 24 * 3_600_000;
 const hashPauseMs = 250;
 const defragmentWaitMs = 5_000;
@@ -143,8 +144,8 @@ export class GrpcMembers implements Members {
   }
 
   /**
-   * Returns the member list, or undefined when the member cannot give it. The request is linearizable, so an answer
-   * also proves that this member has a quorum.
+   * Returns the member list, or undefined if the request fails. The request is linearizable, so a response also proves that this
+   * member has quorum.
    */
   async #memberList(at: Endpoint, errors: readonly string[]): Promise<MemberList | undefined> {
     try {
@@ -193,8 +194,7 @@ export class GrpcMembers implements Members {
     });
     if (!outcome.isOver || outcome.error === undefined) return outcome;
     const { error } = outcome;
-    // Either an operator that is gone began this defragmentation, or the member went away meanwhile. It is asked again
-    // in the next pass.
+    // Either a previous operator process started this defragmentation, or the member became unavailable. The next reconcile retries.
     const shouldRetry =
       error instanceof MemberError &&
       (error.text.includes("another defragmentation") || error.code === codes.unavailable);
@@ -247,7 +247,7 @@ export class GrpcMembers implements Members {
   async changeAuth(at: Endpoint, change: AuthChange, password?: string): Promise<void> {
     await this.#auth.change(at, change, password);
     if (change.kind !== "SetPassword") return;
-    // A login that was refused before may be accepted now.
+    // Credentials that were rejected before may be accepted now.
     const [first] = at.logins ?? [];
     if (change.user !== first?.name) return;
     for (const { session } of this.#connections.values()) {
@@ -280,7 +280,7 @@ export class GrpcMembers implements Members {
   }
 
   #connection(at: Endpoint): Connection {
-    // Other credentials need another connection. The one before is closed later, as one of the least recently used.
+    // Changed credentials need a new connection. The old one is evicted later, as least recently used.
     const key = keyOf(at);
     const known = this.#connections.get(key);
     if (known !== undefined) {
@@ -312,7 +312,7 @@ function channelTo({ address, tls }: Endpoint): Channel {
     options: {
       "grpc.enable_retries": 0,
       "grpc.max_receive_message_length": 4 << 20,
-      // Calls fail at once between two attempts, so this is how late a member that has started is noticed.
+      // Requests fail immediately between reconnect attempts, so the backoff is the delay until a started member is noticed.
       "grpc.initial_reconnect_backoff_ms": 200,
       "grpc.max_reconnect_backoff_ms": 500,
       // The members of a migration's source are reached by name, and their Pods get new addresses.
@@ -332,8 +332,8 @@ function hex(id: bigint): string {
 }
 
 /**
- * Returns the reason of an error in words that stay the same as long as nothing changes. They are written into a
- * status, and gRPC's own texts contain durations.
+ * Describes an error with a text that is the same for the same cause. The text goes into a status, and gRPC's own messages
+ * contain durations that would change it on every reconcile.
  */
 export function reasonOf(error: unknown): string {
   if (!(error instanceof MemberError)) return error instanceof Error ? error.message : String(error);
@@ -343,8 +343,8 @@ export function reasonOf(error: unknown): string {
 }
 
 /**
- * Returns the alarms in the errors of a Status answer, which are texts such as "memberID:123 alarm:NOSPACE ". Member 0,
- * which stands for nobody, is left out of them.
+ * Parses the alarms in the errors of a Status response, such as "memberID:123 alarm:NOSPACE ". The text omits a member ID of 0,
+ * which means that no particular member is blamed.
  */
 export function alarmsOf(errors: readonly string[]): MemberList["alarms"] {
   return errors.flatMap((text) => {

@@ -5,7 +5,7 @@ import { MemberError } from "./port.ts";
 
 const rejected = (text: string) => Promise.reject(new MemberError(11, `etcdserver: ${text}`, "HashKV"));
 
-/** A store whose hash is the revision that it is asked for. */
+/** A fake store whose hash equals the requested revision. */
 function hashOf(store: Omit<KvHash, "hash">, revision: number): Promise<KvHash> {
   if (revision > store.revision) return rejected("mvcc: required revision is a future revision");
   return Promise.resolve({
@@ -24,13 +24,13 @@ async function compare(
   return Object.fromEntries(await hashAll(["a", "b", "learner"], requestHash, async () => onPause()));
 }
 
-test("a member that is behind is hashed at the newest revision once it has it", async () => {
+test("waits for a lagging member to reach the newest revision before hashing it", async () => {
   const b = { revision: 7, compactRevision: 0 };
   const found = await compare({ a: { revision: 9, compactRevision: -1 }, b }, () => (b.revision += 3));
   assert.deepEqual(found, { a: { hash: "0/9" }, b: { hash: "0/9" } });
 });
 
-test("a member that never reaches the revision of another is reported", async () => {
+test("reports a member that never reaches another member's revision", async () => {
   const found = await compare({
     a: { revision: 9, compactRevision: 0 },
     b: { revision: 8, compactRevision: 0 },
@@ -38,7 +38,7 @@ test("a member that never reaches the revision of another is reported", async ()
   assert.deepEqual(found["b"], { error: "it lacks revisions that another member has" });
 });
 
-test("a compaction between two requests causes another round", async () => {
+test("starts another round after a compaction between two requests", async () => {
   const b = { revision: 9, compactRevision: 0 };
   const found = await compare({ a: { revision: 9, compactRevision: 5 }, b }, () => (b.compactRevision = 5));
   assert.deepEqual(found, { a: { hash: "5/9" }, b: { hash: "5/9" } });

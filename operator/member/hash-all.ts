@@ -8,11 +8,11 @@ export interface KvHash {
   readonly hash: number;
 }
 
-/** Asks a member for its hash at a revision, or at its newest for 0. */
+/** Requests a member's KV hash at a revision; 0 means its current revision. */
 type RequestHash = (member: string, revision: number) => Promise<KvHash>;
 
 const roundsMax = 3;
-/** So many pauses are granted to a member that has not applied the revision yet. */
+/** How often to wait for a member that has not applied the revision yet. */
 const pausesMax = 20;
 
 /** Starts again if a compaction has come between the requests, because a hash depends on the compacted revision. */
@@ -27,7 +27,8 @@ export async function hashAll(
       return error;
     });
   for (let round = 1; ; round++) {
-    // On an idle cluster these are final. At the compacted revision, etcd would return the hash from before the compaction.
+    // On an idle cluster these hashes are final. Passing the revision explicitly would not do: at the compacted revision, etcd
+    // returns the hash from before the compaction.
     const newest = await Promise.all(members.map((member) => attempt(member, 0)));
     const revision = Math.max(...newest.map((one) => (one instanceof MemberError ? 0 : one.revision)));
     const found = await Promise.all(

@@ -1,4 +1,4 @@
-// Reads from a member's metrics how much history its store holds. etcd's Status does not tell the compacted revision.
+// Reads the size of a member's MVCC history from its metrics. etcd's Status response lacks the compacted revision.
 import type { Clock } from "../lib/clock.ts";
 import type { History } from "../model/observation.ts";
 import { fetchPage, metricValueOf } from "./metrics-page.ts";
@@ -14,7 +14,7 @@ export class HistoryCache {
     this.#clock = clock;
   }
 
-  /** Resolves to figures that are at most a minute old, or to undefined when the metrics could not be read. */
+  /** Resolves to values that are at most a minute old, or to undefined if the metrics could not be read. */
   async read(metricsAddress: string): Promise<History | undefined> {
     if (this.#clock.nowMs() - this.#readAtMs >= freshMs) {
       this.#history = historyOf((await fetchPage(metricsAddress, "/metrics")) ?? "");

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { KvHashes } from "./kv-hashes.ts";
 
-test("a hash is made once, however often it is asked for, and anew after a minute", async () => {
+test("shares one hash request between callers and caches the result for a minute", async () => {
   let [nowMs, requests] = [0, 0];
   let finish = (_: string): void => {};
   const hashes = new KvHashes(() => nowMs, 1);
@@ -22,7 +22,7 @@ test("a hash is made once, however often it is asked for, and anew after a minut
   assert.equal(await requestHash(), "i");
 });
 
-test("a member that cannot tell is not asked again at once", async () => {
+test("does not retry a failed hash request immediately", async () => {
   let requests = 0;
   const hashes = new KvHashes(() => 0);
   const requestHash = () =>

@@ -1,4 +1,4 @@
-// Hashes of what members hold. A hash reads the whole store, so it may outlive a pass, and an answer serves for a while.
+// Caches members' KV hashes. Hashing reads the whole database and may outlast a reconcile, so a result is reused for a minute.
 import { LongCalls } from "./long-calls.ts";
 
 const waitMs = 5_000;
@@ -15,7 +15,7 @@ export class KvHashes<T = string> {
     this.#calls = new LongCalls(callWaitMs);
   }
 
-  /** Resolves to undefined while the member has not answered, or when it cannot. */
+  /** Resolves to undefined while the request is running, or if it failed. */
   async of(member: string, requestHash: () => Promise<T>): Promise<T | undefined> {
     const known = this.#results.get(member);
     if (known !== undefined && this.#nowMs() - known.atMs < freshMs) return known.hash;

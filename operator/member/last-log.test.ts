@@ -4,7 +4,7 @@ import type { AddressInfo } from "node:net";
 import { test } from "node:test";
 import { readLastLog } from "./last-log.ts";
 
-test("the end of a member's log stands among its metrics", async (t) => {
+test("reads a member's last Raft log term and index from its metrics", async (t) => {
   const pages: Readonly<Record<string, string>> = {
     complete:
       "# TYPE etcdlike_raft_last_log_term gauge\netcdlike_raft_last_log_term 3\netcdlike_raft_last_log_index 1200345\n",

@@ -1,11 +1,11 @@
-// Asks a member where its log ends. etcd's Status only says which entries the member knows to be committed, and the
-// member may have acknowledged more to a leader. So our members report the end of the log among their metrics.
+// Reads the term and index of a member's last Raft log entry. etcd's Status only has the commit index, and the member may have
+// acknowledged later entries to a leader. etcdlike members therefore export both as metrics.
 import type { Probe } from "../model/observation.ts";
 import { fetchPage, metricValueOf } from "./metrics-page.ts";
 
 const prefix = "etcdlike_raft_last_log_";
 
-/** The part of a probe about the end of the log. It is empty when the member's release does not report it. */
+/** The fields of a probe that describe the last Raft log entry. Empty if the member's release does not export them. */
 type LastLog = Pick<Probe & { hasResponded: true }, "lastLog" | "isLastLogUnknown">;
 
 /** `address` is ADDRESS:PORT of the member's metrics. */

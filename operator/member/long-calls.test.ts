@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { LongCalls } from "./long-calls.ts";
 
-/** A call whose end the test decides. */
+/** A call that the test completes by hand. */
 function controlled(): { call: () => Promise<void>; started: () => number; end: (error?: Error) => void } {
   let count = 0;
   let finish: (error?: Error) => void = () => {};
@@ -17,7 +17,7 @@ function controlled(): { call: () => Promise<void>; started: () => number; end: 
 
 const longWaitMs = 60_000;
 
-test("a call that takes long is joined, not begun again, and its end is told", async () => {
+test("joins a running call instead of starting it again, and reports its completion", async () => {
   const calls = new LongCalls(1);
   const { call, started, end } = controlled();
   assert.deepEqual(await calls.joinOrStart("a", call), { isOver: false });
@@ -28,7 +28,7 @@ test("a call that takes long is joined, not begun again, and its end is told", a
   assert.equal(started(), 1);
 });
 
-test("an end is told once: the next call of the key is a new one", async () => {
+test("reports a completion once, then starts a new call for the same key", async () => {
   const calls = new LongCalls(longWaitMs);
   let count = 0;
   const call = async () => {
@@ -39,7 +39,7 @@ test("an end is told once: the next call of the key is a new one", async () => {
   assert.equal(count, 2);
 });
 
-test("a call that fails tells its error, and keys know nothing of each other", async () => {
+test("reports the error of a failed call, and keeps keys independent", async () => {
   const calls = new LongCalls(1);
   const { call, end } = controlled();
   assert.deepEqual(await calls.joinOrStart("a", call), { isOver: false });

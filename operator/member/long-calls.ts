@@ -1,9 +1,8 @@
-// Keeps calls that may take longer than a pass over a cluster may wait. A later pass finds the call that an earlier one
-// has started.
+// Tracks calls that may take longer than a reconcile can wait. A later reconcile joins the call that an earlier one started.
 
 export type LongCall = { readonly isOver: false } | { readonly isOver: true; readonly error?: unknown };
 
-/** No more calls are kept. The oldest is forgotten first, and would be started again. */
+/** Beyond this number the oldest call is dropped, and would be started again. */
 const callsMax = 1_000;
 
 export class LongCalls {
@@ -14,7 +13,7 @@ export class LongCalls {
     this.#waitMs = waitMs;
   }
 
-  /** Starts the call, unless one with this key is running, and waits for its end for a limited time. */
+  /** Starts the call unless one with this key is running, and waits a limited time for it to finish. */
   async joinOrStart(key: string, call: () => Promise<void>): Promise<LongCall> {
     const running = this.#running.get(key) ?? this.#start(key, call);
     let timer: NodeJS.Timeout | undefined;
@@ -23,7 +22,7 @@ export class LongCalls {
     });
     const outcome = await Promise.race([running, timeout]);
     clearTimeout(timer);
-    // The end of a call is reported once. The next call with this key is a new one.
+    // A completion is reported once. The next call with this key starts afresh.
     if (outcome.isOver && this.#running.get(key) === running) this.#running.delete(key);
     return outcome;
   }

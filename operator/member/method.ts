@@ -1,4 +1,4 @@
-// A method of etcd's gRPC API with its messages, and how one is called.
+// Typed descriptors of etcd's gRPC methods.
 import {
   create,
   type DescMessage,

@@ -1,4 +1,4 @@
-// Reads a member's metrics, which hold what etcd's API has no field for, or an archiver's status.
+// Fetches a member's metrics, for values that etcd's API lacks, or an archiver's status page.
 
 const timeoutMs = 3_000;
 /** This is many times the size of a member's metrics. */

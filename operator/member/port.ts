@@ -1,8 +1,8 @@
-// The port to the members: the part of etcd's API that the operator uses. The adapter is grpc-members.ts.
+// The part of etcd's API that the operator uses. grpc-members.ts implements it.
 import type { AuthChange, AuthState } from "../model/accounts.ts";
 import type { HashResult, Login, MemberAccess, MemberList, Probe } from "../model/observation.ts";
 
-/** A member's report about itself. The member list is there only if the member has a quorum. */
+/** The result of probing a member. It includes the member list only if the member has quorum. */
 export interface ProbeResult {
   readonly probe: Probe;
   readonly memberList?: MemberList;
@@ -19,13 +19,10 @@ export interface Endpoint {
   /** Identifies one run of the container: another run at the same address may be of another release. */
   readonly run?: string;
   readonly tls?: MemberAccess & {
-    /**
-     * The name that the member's certificate must have. It is needed because Pods are reached by addresses, which are
-     * in no certificate.
-     */
+    /** The name that the member's certificate must contain. Pods are reached by IP addresses, which no certificate lists. */
     readonly serverName: string;
   };
-  /** The users to sign in as while authentication is enabled: the first that the member accepts counts. */
+  /** Credentials to try while authentication is enabled. The first that the member accepts is used. */
   readonly logins?: readonly Login[];
   /** The voter to authenticate at, if this member is a learner. A token is valid on every member. */
   readonly loginAt?: Endpoint;
@@ -37,7 +34,7 @@ export type Defragmentation =
   | { readonly isOver: true; readonly problem?: string };
 
 export interface Members {
-  /** Asks one member about itself. When the member does not answer, this resolves, too, and the probe says so. */
+  /** Requests one member's status. If the member does not respond, this still resolves, with the error in the probe. */
   probeMember(at: Endpoint): Promise<ProbeResult>;
   addLearner(at: Endpoint, peerUrl: string): Promise<void>;
   promote(at: Endpoint, id: string): Promise<void>;
@@ -45,13 +42,13 @@ export interface Members {
   updatePeerUrl(at: Endpoint, id: string, peerUrl: string): Promise<void>;
   /** Only the leader accepts this. */
   moveLeader(at: Endpoint, toId: string): Promise<void>;
-  /** Starts a defragmentation, or finds the one that is running, and waits some seconds for its end. */
+  /** Starts a defragmentation, or joins the running one, and waits a few seconds for it to finish. */
   defragment(at: Endpoint): Promise<Defragmentation>;
-  /** Returns the hash of the member's keys, with the revisions that belong to it. Undefined while it is not known. */
+  /** Returns the member's KV hash together with its revision and compacted revision. Undefined while it is not known. */
   hashKv(at: Endpoint): Promise<string | undefined>;
   /**
-   * Hashes the keys of all these members at one revision. Resolves to undefined while that runs: ask again with the same
-   * `key`. A learner that serves no hashes is left out.
+   * Computes the KV hashes of these members at one revision. Resolves to undefined while that runs: call again with the same
+   * `key`. A learner that does not serve HashKV is omitted.
    */
   hashAll(
     key: string,
@@ -59,18 +56,18 @@ export interface Members {
   ): Promise<ReadonlyMap<string, HashResult> | undefined>;
   /** Makes the member reject client writes for this time. Resolves to a revision that no acknowledged write exceeds. */
   fenceWrites(at: Endpoint, ttlSeconds: number): Promise<number>;
-  /** Clears an alarm of a member. */
+  /** Disarms a member's alarm. */
   disarm(at: Endpoint, id: string, alarm: "NOSPACE" | "CORRUPT"): Promise<void>;
   /** Reads all users and roles. Needs the role root while authentication is enabled. */
   readAuth(at: Endpoint): Promise<AuthState>;
-  /** `password` is for a change that names a Secret. A change that was made before counts as made. */
+  /** `password` is needed for a change that refers to a Secret. A change that was already made succeeds. */
   changeAuth(at: Endpoint, change: AuthChange, password?: string): Promise<void>;
 }
 
-/** The numbers of those gRPC codes that matter here. */
+/** The gRPC status codes that the operator checks for. */
 export const codes = { deadlineExceeded: 4, failedPrecondition: 9, unavailable: 14 } as const;
 
-/** Thrown when a member refuses a request or does not answer. `text` is etcd's own text. */
+/** Thrown when a member rejects a request or does not respond. `text` is etcd's error message. */
 export class MemberError extends Error {
   override readonly name = "MemberError";
   readonly code: number;
@@ -92,18 +89,18 @@ export class MemberError extends Error {
     return this.text.includes("in sync with leader");
   }
 
-  /** True when the cluster refuses a change because not all voters are connected. */
+  /** True when the cluster rejects a change because not all voters are connected. */
   get isUnhealthyCluster(): boolean {
     return this.text.includes("unhealthy cluster") || this.text.includes("not enough started members");
   }
 
-  /** True when an earlier attempt, whose answer was lost, has made the change already. */
+  /** True when an earlier attempt, whose response was lost, has already made the change. */
   get isDoneAlready(): boolean {
     return (
       this.text.includes("member not found") ||
       this.text.includes("Peer URLs already exists") ||
-      // An id is made from the peer URL and the current second, so a request that is repeated within that second gets
-      // this answer.
+      // A member ID is derived from the peer URL and the current second, so a request that is repeated within that second gets
+      // this error.
       this.text.includes("member ID already exist") ||
       this.text.endsWith("can only promote a learner member")
     );

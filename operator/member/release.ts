@@ -6,7 +6,7 @@ import { fetchPage } from "./metrics-page.ts";
 /** A metrics port that a NetworkPolicy blocks must not delay every reconcile. */
 const retryMs = 60_000;
 
-/** The release behind one address. It is read once for each run of the container. */
+/** Caches the release of the member at one address. It is read once for each run of the container. */
 export class ReleaseCache {
   readonly #clock: Pick<Clock, "nowMs">;
   #known:

@@ -1,8 +1,6 @@
 import type { Random } from "../lib/clock.ts";
 
-/**
- * Delays double from `firstMs` to `mostMs`. Each is shortened by up to half, so that many of them do not end together.
- */
+/** Delays double from `firstMs` up to `maxMs`. Jitter shortens each by up to half, so that retries do not coincide. */
 export interface BackoffOptions {
   readonly firstMs: number;
   readonly maxMs: number;

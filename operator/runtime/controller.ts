@@ -1,4 +1,4 @@
-// Runs workers that take keys from a queue. When a pass throws, its key comes back later, and the worker goes on.
+// Runs workers that take keys from a queue. If a reconcile throws, its key is requeued with backoff.
 import { isStatus } from "../kube/client.ts";
 import type { Clock } from "../lib/clock.ts";
 import { describeError, type LogFields, type Logger } from "../lib/log.ts";
@@ -9,17 +9,14 @@ export interface ControllerOptions {
   readonly workers: number;
   readonly clock: Clock;
   readonly log: Logger;
-  /**
-   * Runs a pass over a key. Returns after how many milliseconds the key needs another pass; undefined waits for a
-   * change.
-   */
+  /** Reconciles a key. Returns the delay in milliseconds until the next reconcile, or undefined to wait for a change. */
   readonly reconcile: (key: string, signal: AbortSignal) => Promise<number | undefined>;
   /** Returns the fields by which log lines name the object of a key. */
   readonly fieldsOf?: (key: string) => LogFields;
   readonly onReconcile?: (result: "success" | "requeue_after" | "error", durationMs: number) => void;
 }
 
-/** Runs until the signal is aborted, and then waits for passes under way. It does not reject. */
+/** Runs until the signal is aborted, and then waits for the reconciles in progress. It does not reject. */
 export async function runController(options: ControllerOptions, signal: AbortSignal): Promise<void> {
   const close = () => options.queue.close();
   if (signal.aborted) close();

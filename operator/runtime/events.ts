@@ -1,6 +1,5 @@
-// Writes Kubernetes Events, which tell in `kubectl describe` what happened to an object. When the same event happens
-// again, only its count goes up. Events are for information, so a failure to write one is logged and never stops the
-// work.
+// Writes Kubernetes Events. A repeated Event only increments its count. Events are informational, so a failure to write one is
+// logged and never stops a reconcile.
 
 import { isStatus, type KubeClient, patchTypes } from "../kube/client.ts";
 import { type KubeObject, kinds, type Resource, resourcePath } from "../kube/objects.ts";
@@ -24,7 +23,7 @@ export interface EventToRecord {
   readonly message: string;
 }
 
-/** Events about objects without a namespace are written to this one, as Kubernetes demands. */
+/** Kubernetes requires Events about cluster-scoped objects to be in this namespace. */
 const defaultNamespace = "default";
 const seriesMax = 1_000;
 /** When the same event happens again within this time, it is counted but not written. */

@@ -1,9 +1,9 @@
-// A client that refuses changes once leadership is not certain any more, and aborts those that are under way then. Some
-// seconds pass between this and the first action of another operator.
+// A client that rejects writes, and aborts those in flight, once leadership is no longer certain. That happens several seconds
+// before another operator can act.
 import type { ApiRequest, KubeClient } from "../kube/client.ts";
 import type { Clock } from "../lib/clock.ts";
 
-/** The API server waits for admission webhooks one after the other, and each may take up to 30 s. This is longer. */
+/** The API server calls admission webhooks in sequence, and each may take up to 30 s, so this timeout is longer than that. */
 const changeTimeoutMs = 45_000;
 const pollIntervalMs = 1_000;
 

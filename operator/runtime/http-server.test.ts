@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { startHttpServer } from "./http-server.ts";
 import { createMetrics } from "./metrics.ts";
 
-test("health says which check fails, and metrics carry what the sources give", async (t) => {
+test("the health endpoints name the failing check, and /metrics exports the current values", async (t) => {
   let problem: string | undefined = "not synced: pods";
   let clusters = [{ namespace: "n", name: "gone", isReady: true }];
   const metrics = createMetrics({

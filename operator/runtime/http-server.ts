@@ -5,7 +5,7 @@ import type { Registry } from "prom-client";
 
 export interface Check {
   readonly name: string;
-  /** Returns what is wrong, or undefined when all is well. */
+  /** Returns the problem, or undefined if the check passes. */
   readonly problem: () => string | undefined;
 }
 
@@ -18,9 +18,9 @@ export interface HttpServerOptions {
 }
 
 export interface HttpServer {
-  /** The port that it got. */
+  /** The port that the server is bound to. */
   readonly port: number;
-  /** Also ends the connections that are open. */
+  /** Also closes open connections. */
   close(): Promise<void>;
 }
 
@@ -33,7 +33,7 @@ export async function startHttpServer({
   ready,
 }: HttpServerOptions): Promise<HttpServer> {
   const app = Fastify({ requestTimeout: 10_000, forceCloseConnections: true });
-  // This comes before a body is read.
+  // This hook runs before the request body is read.
   app.addHook("onRequest", async ({ method }, reply) => {
     if (method !== "GET") return reply.code(405).header("allow", "GET").send();
     return undefined;

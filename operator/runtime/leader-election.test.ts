@@ -42,7 +42,7 @@ test("one of two acquires the Lease, and the other gets it when it is released",
   });
 });
 
-test("a holder that stands still stops acting before anybody else begins", async () => {
+test("a suspended leader stops acting before another candidate starts", async () => {
   const [api, signal] = [new LeaseApi(), new AbortController().signal];
   const [firstClock, secondClock] = [new ManualClock(), new ManualClock()];
   const first = candidate(api, firstClock, "first");
@@ -61,7 +61,7 @@ test("a holder that stands still stops acting before anybody else begins", async
   assert.equal(first.mayAct, false);
 });
 
-test("a holder that woke up after losing the Lease does not get a change through", async () => {
+test("a leader that resumes after losing the Lease cannot write", async () => {
   const [api, clock, signal] = [new LeaseApi(), new ManualClock(), new AbortController().signal];
   const first = candidate(api, clock, "first");
   await first.acquire(signal);
@@ -70,7 +70,7 @@ test("a holder that woke up after losing the Lease does not get a change through
   await assert.rejects(fenced.request({ method: "DELETE", path: "/x" }), /this operator is not the leader/);
 });
 
-test("a Lease that another clock says is old is not taken before its duration was seen to pass", async () => {
+test("waits a full Lease duration by its own clock, however old the Lease's renewTime is", async () => {
   const [api, clock, signal] = [new LeaseApi(), new ManualClock(), new AbortController().signal];
   api.lease = {
     metadata: { name: "operator", resourceVersion: "old" },
@@ -90,7 +90,7 @@ test("a Lease that another clock says is old is not taken before its duration wa
   assert.equal(leads, true);
 });
 
-test("while the Lease cannot be renewed nothing is done, and then it goes on, as nobody else had it", async () => {
+test("stops acting while the Lease cannot be renewed, and resumes if nobody else held it", async () => {
   const [api, clock] = [new LeaseApi(), new ManualClock()];
   let reconnects = 0;
   const election = candidate(api, clock, "first", () => reconnects++);
@@ -118,7 +118,7 @@ test("while the Lease cannot be renewed nothing is done, and then it goes on, as
   assert.equal(outcome, "lost", "somebody had it meanwhile, and gave it up");
 });
 
-test("a change that a slow webhook holds up goes on while this operator leads, and ends when it may not", async () => {
+test("a write that a slow webhook delays continues while the operator leads, and is aborted when it may not", async () => {
   const [api, clock] = [new LeaseApi(), new ManualClock()];
   const election = candidate(api, clock, "first");
   await election.acquire(new AbortController().signal);
@@ -139,7 +139,7 @@ test("a change that a slow webhook holds up goes on while this operator leads, a
   assert.equal(signal?.aborted, true);
 });
 
-test("a Lease taken by another ends keeping at once", async () => {
+test("loses leadership at once when another candidate holds the Lease", async () => {
   const [api, clock] = [new LeaseApi(), new ManualClock()];
   const election = candidate(api, clock, "first");
   await election.acquire(new AbortController().signal);

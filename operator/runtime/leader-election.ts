@@ -1,10 +1,8 @@
-// Lets only one of several operators act: the one that holds a Lease. Another operator takes the Lease over when it was
-// not renewed for its duration. It measures this by its own clock since it last saw the Lease change, never by times
-// that another machine wrote.
+// Leader election with a Lease. Another operator takes over when the Lease has not been renewed for its duration. It measures
+// that by its own clock from the last change that it saw, never by timestamps that another machine wrote.
 //
-// `mayAct` is the fence, which is asked before every change. It becomes false some seconds before others may take over,
-// even if this process was stopped meanwhile. When the API server was away, and the Lease is as this process left it,
-// nobody else has acted, and this process goes on.
+// `mayAct` is checked before every write. It becomes false several seconds before others may take over, even if this process was
+// suspended meanwhile. If the Lease is unchanged after an API server outage, no other operator has acted, and this one continues.
 import { isStatus, type KubeClient } from "../kube/client.ts";
 import { type KubeObject, kinds, resourcePath } from "../kube/objects.ts";
 import { type Clock, pause } from "../lib/clock.ts";
@@ -17,9 +15,9 @@ export interface LeaderElectionOptions {
   readonly log: Logger;
   readonly namespace: string;
   readonly name: string;
-  /** The name of this process, which no other process has. */
+  /** The unique name of this process. */
   readonly identity: string;
-  /** Called when the Lease was renewed after attempts that failed. */
+  /** Called when the Lease is renewed after failed attempts. */
   readonly onReconnect?: () => void;
 }
 
@@ -68,7 +66,7 @@ export class LeaderElection {
     return false;
   }
 
-  /** Renews the Lease until the signal is aborted ("stopped") or somebody else has held it ("lost"). */
+  /** Renews the Lease until the signal is aborted ("stopped") or another operator has held it ("lost"). */
   async keep(signal: AbortSignal): Promise<"stopped" | "lost"> {
     const { clock, log, onReconnect } = this.#options;
     let failures = 0;
@@ -91,7 +89,7 @@ export class LeaderElection {
     }
   }
 
-  /** Gives the Lease up, so that others need not wait for its end. This process must not act afterwards. */
+  /** Releases the Lease, so that others need not wait for it to expire. This process must not act afterwards. */
   async release(): Promise<void> {
     const wasLeading = this.mayAct;
     this.#renewedAtMs = Number.NEGATIVE_INFINITY;
@@ -119,15 +117,14 @@ export class LeaderElection {
       if (resourceVersion !== undefined && resourceVersion !== this.#observed?.resourceVersion) {
         this.#observed = { resourceVersion, atMs: startedMs };
       }
-      // Every other holder would have put its own name into the Lease. So if it still names this process, nobody else
-      // has led.
+      // Any other holder would have written its own name, so if the Lease still names this process, no other has led.
       const isOurs = lease?.spec?.holderIdentity === this.#options.identity;
       if (purpose === "renew" ? !isOurs : !this.#isFree(lease)) return "Taken";
       this.#lease = await this.#write(lease, isOurs);
       this.#renewedAtMs = startedMs;
       return "Held";
     } catch (error) {
-      // With status 409 somebody else wrote first, and the next attempt sees who it was.
+      // Status 409 means that another operator wrote first. The next attempt sees which.
       if (!isStatus(error, 409))
         log.warn("failed to read or write the Lease", { purpose, error: describeError(error) });
       return "Unknown";

@@ -24,7 +24,7 @@ export interface MetricSources {
     readonly name: string;
     readonly isReady: boolean;
   }[];
-  /** Returns when the first certificate of each side of each cluster expires, in Unix time. */
+  /** Returns the earliest expiry of each cluster's peer certificates and of its client certificates, in Unix time. */
   readonly certificates: () => readonly {
     readonly namespace: string;
     readonly name: string;

@@ -18,11 +18,11 @@ interface OpenWatch {
   fail(error: Error): void;
 }
 
-/** Answers lists from a script and hands watches to the test. */
+/** Responds to lists from a script, and hands watches to the test. */
 class ScriptedApi implements KubeClient {
   readonly lists: ApiRequest[] = [];
   readonly watches: OpenWatch[] = [];
-  /** Answers in turn; the last one stays. */
+  /** The responses in order. The last one is repeated. */
   readonly responses: (() => unknown)[] = [];
 
   async request(request: ApiRequest): Promise<unknown> {
@@ -68,7 +68,7 @@ async function reflecting(...responses: (() => unknown)[]) {
   return { api, clock, stop, running, reflector, changes, names };
 }
 
-test("a list comes in pages, and the watch begins where it ended", async () => {
+test("lists in pages, and starts the watch at the list's resourceVersion", async () => {
   const { api, reflector, names } = await reflecting(
     () => ({ metadata: { resourceVersion: "7", continue: "more" }, items: [object("a", "1")] }),
     list("7", object("b", "2")),
@@ -80,7 +80,7 @@ test("a list comes in pages, and the watch begins where it ended", async () => {
   assert.equal(api.last.request.query["allowWatchBookmarks"], "true");
 });
 
-test("nothing counts as synced before the last page", async () => {
+test("is not synced before the last page", async () => {
   const { reflector } = await reflecting(
     () => ({ metadata: { resourceVersion: "7", continue: "more" }, items: [object("a", "1")] }),
     () => {
@@ -91,7 +91,7 @@ test("nothing counts as synced before the last page", async () => {
   assert.deepEqual([...reflector.all()], []);
 });
 
-test("events change the copy, and a watch that ends resumes after the last of them", async () => {
+test("events update the cache, and a closed watch resumes after the last event", async () => {
   const { api, clock, names, changes } = await reflecting(list("7", object("a", "1")));
   const { request } = api.last;
   request.onEvent({ type: "ADDED", object: object("b", "8") });
@@ -105,7 +105,7 @@ test("events change the copy, and a watch that ends resumes after the last of th
   assert.equal(api.last.request.query["resourceVersion"], "10");
 });
 
-test("a bookmark moves the point to resume from and changes nothing else", async () => {
+test("a bookmark only advances the resourceVersion", async () => {
   const { api, clock, changes } = await reflecting(list("7"));
   api.last.request.onEvent({ type: "BOOKMARK", object: { metadata: { resourceVersion: "500" } } });
   api.last.end();
@@ -115,9 +115,9 @@ test("a bookmark moves the point to resume from and changes nothing else", async
 });
 
 for (const [what, breakIt] of [
-  ["an answer of 410", (watch: OpenWatch) => watch.fail(expired())],
+  ["a 410 response", (watch: OpenWatch) => watch.fail(expired())],
   [
-    "an ERROR event of 410",
+    "a 410 ERROR event",
     (watch: OpenWatch) => {
       try {
         watch.request.onEvent({
@@ -130,7 +130,7 @@ for (const [what, breakIt] of [
     },
   ],
 ] as const) {
-  test(`after ${what} a list tells what was missed, deletions too`, async () => {
+  test(`relists after ${what}, and reports the missed changes and deletions`, async () => {
     const { api, clock, names, changes } = await reflecting(
       list("7", object("a", "1"), object("b", "2"), object("c", "3")),
       list("90", object("a", "1"), object("c", "80")),
@@ -143,7 +143,7 @@ for (const [what, breakIt] of [
   });
 }
 
-test("a page that expired begins the list anew", async () => {
+test("restarts the list when its continue token has expired", async () => {
   const { clock, names } = await reflecting(
     () => ({ metadata: { resourceVersion: "7", continue: "more" }, items: [object("a", "1")] }),
     () => {
@@ -155,7 +155,7 @@ test("a page that expired begins the list anew", async () => {
   assert.deepEqual(names(), ["b"]);
 });
 
-test("a broken connection resumes without a list, after a delay that grows", async () => {
+test("resumes a broken watch with exponential backoff, without relisting", async () => {
   const { api, clock } = await reflecting(list("7"));
   const openedAt: number[] = [];
   for (let i = 0; i < 4; i++) {
@@ -169,7 +169,7 @@ test("a broken connection resumes without a list, after a delay that grows", asy
   assert.deepEqual(delays, [500, 1_000, 2_000, 4_000]);
 });
 
-test("a server that was away long is asked again soon once it answers, also that it has forgotten or begins", async () => {
+test("resets the backoff after a long outage as soon as the server responds, even with 410 or 429", async () => {
   const starting = () => {
     throw new ApiError({ status: 429, reason: "TooManyRequests", message: "storage is (re)initializing" });
   };
@@ -187,7 +187,7 @@ test("a server that was away long is asked again soon once it answers, also that
   assert.deepEqual(names(), ["a"]);
 });
 
-test("it never gives up, whatever the server answers", async () => {
+test("keeps retrying after any number of server errors", async () => {
   const { api, clock, names } = await reflecting(
     ...Array.from({ length: 50 }, () => () => {
       throw new ApiError({ status: 500, reason: "InternalError", message: "no" });
@@ -199,7 +199,7 @@ test("it never gives up, whatever the server answers", async () => {
   assert.deepEqual(names(), ["a"]);
 });
 
-test("a server that is too busy is left alone for as long as it asked", async () => {
+test("honors Retry-After", async () => {
   const { api, clock } = await reflecting(() => {
     throw new ApiError({ status: 429, reason: "TooManyRequests", message: "busy", retryAfterMs: 20_000 });
   }, list("7"));
@@ -209,7 +209,7 @@ test("a server that is too busy is left alone for as long as it asked", async ()
   assert.equal(api.lists.length, 2);
 });
 
-test("a watch that falls silent is opened again from where it was", async () => {
+test("reopens a silent watch from its last resourceVersion", async () => {
   const { api, clock } = await reflecting(list("7"));
   await clock.advance(60_000);
   api.last.request.onBytes();
@@ -221,7 +221,7 @@ test("a watch that falls silent is opened again from where it was", async () => 
   assert.equal(api.last.request.query["resourceVersion"], "7");
 });
 
-test("every ten minutes a list makes sure, although the watches went well", async () => {
+test("relists every ten minutes even if the watches are healthy", async () => {
   const { api, clock } = await reflecting(list("7"));
   for (let i = 0; i < 11; i++) {
     await clock.advance(60_000);
@@ -231,7 +231,7 @@ test("every ten minutes a list makes sure, although the watches went well", asyn
   assert.equal(api.lists.length, 2);
 });
 
-test("an exception of a handler breaks one watch and not the reflector", async () => {
+test("an exception while handling an event ends one watch, but not the reflector", async () => {
   const { api, clock, names } = await reflecting(list("7"));
   try {
     api.last.request.onEvent({ type: "SURPRISE", object: object("a", "8") });
@@ -243,7 +243,7 @@ test("an exception of a handler breaks one watch and not the reflector", async (
   assert.deepEqual(names(), ["a"]);
 });
 
-test("stopping ends the watch and the run", async () => {
+test("aborting the signal ends the watch and the reflector", async () => {
   const { stop, running, api } = await reflecting(list("7"));
   stop.abort();
   await running;

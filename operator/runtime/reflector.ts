@@ -1,7 +1,6 @@
-// Keeps a copy of all objects of one kind, from a list in pages and then a watch. It resumes where a watch broke off,
-// lists again when the server has forgotten that point, and never gives up. The operator decides everything from such
-// copies. The code here does not know what the objects mean. Tested with a scripted API (reflector.test.ts) and against
-// a real API server (test/k8s/reflector.test.ts).
+// Caches all objects of one kind with a paginated list followed by a watch, like client-go's Reflector. It resumes a broken
+// watch, relists when the resourceVersion has expired, and retries forever. It knows nothing about the objects' meaning. Tested
+// with a scripted API (reflector.test.ts) and against a real API server (test/k8s/reflector.test.ts).
 import { type ApiError, apiErrorOf, isStatus, type KubeClient, type WatchEvent } from "../kube/client.ts";
 import type { KubeObject } from "../kube/objects.ts";
 import { type Clock, pause, type Random } from "../lib/clock.ts";
@@ -15,12 +14,12 @@ export interface ReflectorOptions<T extends KubeObject> {
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Logger;
-  /** Called after every change of the copy, with the object as it was before and as it is now. */
+  /** Called after every change to the cache, with the old and the new object. */
   readonly onChange: (change: { readonly before?: T; readonly now?: T }) => void;
 }
 
 const pageSize = 500;
-// The server ends a watch after this time. A random part is added, so that many watches do not end together.
+// The server ends a watch after this time. Jitter is added so that watches do not all end at once.
 const watchSeconds = 300;
 // The server sends a bookmark about once a minute, so a longer silence means that the connection is dead.
 const silenceMaxMs = 90_000;
@@ -51,12 +50,12 @@ export class Reflector<T extends KubeObject> {
     return this.#hasSynced;
   }
 
-  /** The API server's message while it forbids the list or the watch. The copy may be out of date then. */
+  /** The API server's message while it forbids the list or the watch. The cache may then be stale. */
   get rejection(): string | undefined {
     return this.#rejection;
   }
 
-  /** Number of complete lists. */
+  /** The number of completed lists. */
   get lists(): number {
     return this.#lists;
   }
@@ -75,10 +74,7 @@ export class Reflector<T extends KubeObject> {
     return this.#objects.values();
   }
 
-  /**
-   * Called when the API server can be reached again. Ends the pause after a failure, so that the server is asked at
-   * once.
-   */
+  /** Called when the API server is reachable again. Ends the backoff, so that the next attempt starts at once. */
   retryNow(): void {
     this.#wake();
   }
@@ -94,17 +90,15 @@ export class Reflector<T extends KubeObject> {
         if (this.#resourceVersion === undefined || isStale) await this.#list(signal);
         await this.#watch(signal);
         failures = 0;
-        // This pause keeps a server that ends watches as soon as they begin from being asked without a break.
+        // This pause prevents a busy loop against a server that ends watches immediately.
         if (clock.nowMs() - startedMs < shortWatchMs) await pause(clock, shortWatchMs, signal);
       } catch (error) {
         if (signal.aborted) return;
-        // The server has forgotten the point to resume from. Nothing went wrong, but a new list is needed. After a
-        // refusal, a list shows when access is back.
+        // 410 means that the resourceVersion has expired, which requires a relist. After a 403, a list shows when access is back.
         if (isStatus(error, 410, 403)) this.#resourceVersion = undefined;
         const isStillForbidden = isStatus(error, 403) && this.#rejection !== undefined;
         if (isStatus(error, 403)) this.#rejection = error.message;
-        // A server that is starting gives these answers for some seconds. It can be reached again, so the pause is
-        // short, however long the server was away.
+        // A starting server responds with these codes for a few seconds. It is reachable again, so the backoff is reset.
         const isReachable = isStatus(error, 410, 429);
         failures = isReachable || clock.nowMs() - startedMs >= healthyAfterMs ? 1 : failures + 1;
         const delayMs = Math.max(backoffMs(failures, { ...backoff, random }), retryAfterMs(error));

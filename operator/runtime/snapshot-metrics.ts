@@ -5,7 +5,7 @@ export interface ScheduleMetricValues {
   readonly namespace: string;
   readonly name: string;
   readonly cluster: string;
-  /** Both times are Unix time, and 0 when there was none yet. */
+  /** Both are in Unix time, and 0 before the first run. */
   readonly lastRunSeconds: number;
   readonly lastSuccessSeconds: number;
 }

@@ -1,11 +1,11 @@
-// What the controllers share about the operator's copies of objects.
+// The declarations about caches that the controllers share.
 import type { KubeObject, Resource } from "../kube/objects.ts";
 import type { Reflector } from "./reflector.ts";
 
-/** An object in a namespace whose copies are not complete is looked at again after this time. */
+/** An object is requeued after this time if the caches of its namespace have not synced. */
 export const unsyncedRetryMs = 2_000;
 
-/** The copy of one kind. `namespace` is undefined for a copy of all namespaces. */
+/** The cache of one kind. `namespace` is undefined if it covers all namespaces. */
 export interface Watched {
   readonly resource: Resource;
   readonly namespace: string | undefined;

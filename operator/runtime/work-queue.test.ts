@@ -9,7 +9,7 @@ function queueOn(clock = new ManualClock()) {
   return { clock, queue: new WorkQueue({ clock, random: () => 0 }) };
 }
 
-test("a key waits once however often it is added", async () => {
+test("queues a key once, however often it is added", async () => {
   const { queue } = queueOn();
   for (let i = 0; i < 5; i++) queue.add("a");
   queue.add("b");
@@ -19,7 +19,7 @@ test("a key waits once however often it is added", async () => {
   assert.equal(queue.depth, 0);
 });
 
-test("a key added while it is worked on comes back once it is done, and not before", async () => {
+test("a key that is added while it is processed is queued again only when it is done", async () => {
   const { queue } = queueOn();
   queue.add("a");
   assert.equal(await queue.take(), "a");
@@ -30,7 +30,7 @@ test("a key added while it is worked on comes back once it is done, and not befo
   assert.equal(queue.depth, 1);
 });
 
-test("a delayed key comes at the earlier of two times, and an addition takes the place of a delay", async () => {
+test("a delayed key is queued at the earliest requested time, and adding it cancels the delay", async () => {
   const { queue, clock } = queueOn();
   queue.addAfter("a", 1_000);
   queue.addAfter("a", 500);
@@ -49,7 +49,7 @@ test("a delayed key comes at the earlier of two times, and an addition takes the
   assert.equal(queue.depth, 0);
 });
 
-test("delays double with failures in a row up to a minute, and start over after forgetting", () => {
+test("the backoff doubles up to a minute, and forget resets it", () => {
   const { queue } = queueOn();
   const delays = Array.from({ length: 12 }, () => queue.addAfterFailure("a"));
   assert.deepEqual(delays.slice(0, 4), [200, 400, 800, 1_600]);
@@ -58,7 +58,7 @@ test("delays double with failures in a row up to a minute, and start over after 
   assert.equal(queue.addAfterFailure("a"), 200);
 });
 
-test("a pass that throws neither ends its worker nor loses its key", async () => {
+test("a reconcile that throws neither stops its worker nor loses its key", async () => {
   const { queue, clock } = queueOn();
   const stop = new AbortController();
   const reconciles: string[] = [];

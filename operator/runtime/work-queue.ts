@@ -1,5 +1,5 @@
-// A queue of keys to be worked on. A key waits at most once. One that is added while a worker has it waits again
-// afterwards, so no change is missed, and no two workers ever have the same key.
+// A deduplicating work queue, like client-go's. A key that is added while a worker processes it is queued again afterwards, so no
+// change is missed, and no two workers ever process the same key.
 import type { Clock, Random } from "../lib/clock.ts";
 import { backoffMs } from "./backoff.ts";
 
@@ -26,7 +26,7 @@ export class WorkQueue {
     this.#options = options;
   }
 
-  /** The number of keys that wait now, without the delayed ones. */
+  /** The number of queued keys, excluding delayed ones. */
   get depth(): number {
     return this.#waiting.size;
   }
@@ -49,7 +49,7 @@ export class WorkQueue {
     consumer(key);
   }
 
-  /** Adds a key after a delay. If an addition of the key is planned already, the earlier of the two counts. */
+  /** Adds a key after a delay. If the key is already scheduled, the earlier time wins. */
   addAfter(key: string, delayMs: number): void {
     if (this.#isClosed) return;
     const atMs = this.#options.clock.nowMs() + delayMs;
@@ -60,7 +60,7 @@ export class WorkQueue {
     this.#delayed.set(key, { atMs, cancel });
   }
 
-  /** Adds a key after a delay that grows with its failures in a row. Returns the delay. */
+  /** Adds a key with exponential backoff, and returns the delay. */
   addAfterFailure(key: string): number {
     const failures = (this.#failures.get(key) ?? 0) + 1;
     this.#failures.set(key, failures);
@@ -70,14 +70,14 @@ export class WorkQueue {
     return delayMs;
   }
 
-  /** Called when the cause of the failures is over. Adds all keys at once that wait after a failure. */
+  /** Called when the cause of the failures is over. Immediately adds all keys that are backing off. */
   retryNow(): void {
     const failed = [...this.#failures.keys()];
     this.#failures.clear();
     for (const key of failed) if (this.#delayed.has(key)) this.add(key);
   }
 
-  /** Forgets the failures of a key, so that its next delay is short again. */
+  /** Resets the backoff of a key. */
   forget(key: string): void {
     this.#failures.delete(key);
   }
@@ -101,7 +101,7 @@ export class WorkQueue {
     if (this.#again.delete(key)) this.add(key);
   }
 
-  /** Closes the queue. Those that wait for a key get undefined, and keys that wait are dropped. */
+  /** Closes the queue. Pending `take` calls resolve to undefined, and queued keys are dropped. */
   close(): void {
     this.#isClosed = true;
     for (const key of [...this.#delayed.keys()]) this.#dropDelay(key);

@@ -4,7 +4,7 @@ import type { KubeObject } from "../../kube/objects.ts";
 /** The part of an API server that a Lease needs, with optimistic locking. Tests can make it fail. */
 export class LeaseApi implements KubeClient {
   lease: KubeObject | undefined;
-  /** Requests fail while it is true. */
+  /** Requests fail while this is true. */
   isDown = false;
   #revision = 0;
 

@@ -37,7 +37,7 @@ export class ManualClock implements Clock {
     await settled();
   }
 
-  /** Moves the clock without firing timers, as if the process had been stopped meanwhile. */
+  /** Moves the clock without firing timers, as if the process had been suspended. */
   jump(durationMs: number): void {
     this.#nowMs += durationMs;
   }
