@@ -40,7 +40,7 @@ function userOf(name: string, spec: Partial<User["spec"]> = {}, uid?: string): U
   return { metadata: metadataOf(name, uid), spec: { ...defaults, ...spec } as User["spec"] };
 }
 
-/** What is done, as short words, and what is told. */
+/** Summarizes the planned changes and the reported reasons. */
 function outcomeOf(situation: Situation) {
   const { step, accounts, status } = decide(observationOf({ ...settled, ...situation }));
   const wordOf = (change: AuthChange) =>
@@ -59,18 +59,18 @@ function outcomeOf(situation: Situation) {
   };
 }
 
-test("nothing is done where everything is as it is declared", () => {
+test("does nothing when users and roles match their declarations", () => {
   const { done, auth } = outcomeOf({});
   assert.deepEqual([done, auth], [[], "Enabled"]);
 });
 
-test("a password of root that is about to change does not count as followed yet", () => {
+test("AuthReady is Changing until root's new password is applied", () => {
   const passwords = { ...own, "root@c-root-login": fact("r2") };
   const { done, auth } = outcomeOf({ passwords });
   assert.deepEqual([done, auth], [["SetPassword root"], "Changing"]);
 });
 
-test("a user is made once its password is there, and its name is on record before", () => {
+test("creates a user once its password exists, and records its name first", () => {
   const shop = userOf("shop");
   assert.deepEqual(outcomeOf({ users: [shop] }).done, ["make shop-login"]);
   const { done, record } = outcomeOf({
@@ -81,7 +81,7 @@ test("a user is made once its password is there, and its name is on record befor
   assert.ok(record?.includes("shop"));
 });
 
-test("a lost password is not made again, unless the user is declared anew", () => {
+test("does not regenerate a lost password unless the user's object is recreated", () => {
   const before = { auth: liveOf({ shop: ["reader"] }) };
   const accounts = recordOf({ name: "shop", password: "s1", object: "uid-of-shop" });
   const lost = outcomeOf({ ...before, users: [userOf("shop")], status: { accounts } });
@@ -90,7 +90,7 @@ test("a lost password is not made again, unless the user is declared anew", () =
   assert.deepEqual(anew.done, ["make shop-login"]);
 });
 
-test("a user that was there before is only changed on request, and never one with the role root", () => {
+test("adopts an existing user only on request, and never one with the root role", () => {
   const passwords = { ...own, "web@web-login": fact("w1") };
   const outcome = (adopt: boolean, roles: readonly string[]) =>
     outcomeOf({ users: [userOf("web", { adopt })], passwords, auth: liveOf({ web: roles }) });
@@ -108,7 +108,7 @@ test("a user that was there before is only changed on request, and never one wit
   assert.deepEqual([outcome(true, ["root"]).done, outcome(true, ["root"]).reported], [[], ["NameTaken"]]);
 });
 
-test("users that get other names are never more than the record takes", () => {
+test("renaming users never exceeds the capacity of status.accounts", () => {
   const numbers = Array.from({ length: 600 }, (_, number) => number);
   const accounts = recordOf(...numbers.map((number) => ({ name: `old-${number}` })));
   const users = numbers.map((number) =>
@@ -124,7 +124,7 @@ test("users that get other names are never more than the record takes", () => {
   assert.equal(reported.filter((reason) => reason === "Applied").length, 10, "those on record stay");
 });
 
-test("after a restore every password is set again, as those of the snapshot may be older", () => {
+test("sets every password again after a restore, because the snapshot's may be older", () => {
   const accounts = { ...recordOf(), clusterId: "c0" };
   assert.deepEqual(outcomeOf({ status: { accounts } }).done, [
     "SetPassword etcdlike-operator",
@@ -132,7 +132,7 @@ test("after a restore every password is set again, as those of the snapshot may 
   ]);
 });
 
-test("a Secret of one user's is nobody else's, whatever objects are called", () => {
+test("a user cannot get the Secret of root or the operator by its object's name", () => {
   // Their Secrets would have the names of root's and the operator's.
   const users = [userOf("c-root"), userOf("c-operator")];
   const { done, reported, auth } = outcomeOf({ users });
@@ -141,7 +141,7 @@ test("a Secret of one user's is nobody else's, whatever objects are called", () 
   assert.deepEqual([before.done, before.reported], [[], ["SecretUnfit", "SecretUnfit"]]);
 });
 
-test("keys, prefixes and ranges become ranges of bytes", () => {
+test("converts keys, prefixes and ranges to byte ranges", () => {
   const hex = (text: string) => Buffer.from(text).toString("hex");
   const rangeOf = (keys: object) => {
     const [found] = permissionsOf([{ access: "Read", ...keys }]);

@@ -1,5 +1,5 @@
-// Users, roles and whether clients have to sign in: from what is declared and what members have to the changes between
-// them. A name that was in the cluster before it was declared is somebody else's, and stays as it is.
+// Plans the changes that bring a cluster's users, roles and authentication setting to the declared state. A user or role that
+// existed before it was declared is not the operator's, and is left unchanged.
 import { type AccountsRecord, accountsMax } from "../../api/cluster-status.ts";
 import { operatorUser } from "../../api/group.ts";
 import type { AccountReason } from "../../api/reasons.ts";
@@ -28,77 +28,77 @@ export interface AccountReport {
   readonly kind: "User" | "Role";
   readonly reason: AccountReason;
   readonly message: string;
-  /** The cluster that has it, once it is applied. */
+  /** The cluster's ID, once the object is applied. */
   readonly clusterId?: string;
 }
 
 export interface AccountsPlan {
-  /** The Secret that is made next. */
+  /** The password Secret to create next. */
   readonly missing: PasswordRef | undefined;
-  /** In this order. */
+  /** The changes must be applied in this order. */
   readonly changes: readonly AuthChange[];
-  /** The current record, with the names that are about to be taken. */
+  /** The record to write before the changes. It includes the users and roles that are about to be created. */
   readonly record: AccountsRecord | undefined;
-  /** Once the changes are made. */
+  /** The record to write after the changes. */
   readonly recordAfter: AccountsRecord | undefined;
   readonly reports: readonly AccountReport[];
-  /** Why authentication cannot be enabled, or root's password not be followed. */
+  /** Why authentication cannot be enabled, or root's password cannot be updated. */
   readonly problem: PasswordProblem | undefined;
 }
 
 export interface PasswordProblem {
   readonly reason: "SecretMissing" | "SecretUnfit";
-  /** The operator is about to make the Secret. */
+  /** The operator is about to create the Secret. */
   readonly isBeingCreated?: true;
   readonly message: string;
 }
 
-/** More wait for the next pass: a password takes a while to be hashed. */
+/** Further changes wait for the next reconcile, because hashing a password is slow. */
 const changesMax = 20;
 
 const known = new WeakMap<Observation, AccountsPlan>();
 
-/** Once for the step, the status and the reports. */
+/** Cached per observation, because the next step, the status and the reports all need the plan. */
 export function accountsPlanOf(observation: Observation): AccountsPlan {
   const plan = known.get(observation) ?? new Planner(observation).plan();
   known.set(observation, plan);
   return plan;
 }
 
-/** A user that is wanted, by its name in the cluster. */
+/** A desired user. `name` is its name in the cluster. */
 interface Wanted {
   readonly name: string;
   readonly ref: PasswordRef | undefined;
-  /** Uid of the EtcdLikeUser. */
+  /** The UID of the EtcdLikeUser. */
   readonly object?: string | undefined;
   readonly roles: readonly string[];
-  /** Roles that are not wanted are revoked. */
+  /** Whether roles that are not listed are revoked. */
   readonly isExact: boolean;
 }
 
 type RecordedUser = Omit<AccountsRecord["users"][number], "name">;
 
-/** The names of users, or of roles, that are given out in one pass. */
+/** The user names, or the role names, that are assigned in one reconcile. */
 interface Names {
   readonly taken: Set<string>;
-  /** Those that are on record until they are free, too: the record takes no more than `accountsMax`. */
+  /** Also includes recorded names that are not deleted yet, because the record holds at most `accountsMax`. */
   readonly held: Set<string>;
 }
 
 class Planner {
   readonly #observation: Observation;
   readonly #before: AccountsRecord;
-  /** Users whose password came from a Secret, whatever became of the data since, with its name if spec named it. */
+  /** Users whose password was once set from a Secret, even before a restore. The value is the Secret's name if the spec named it. */
   readonly #hadPassword: ReadonlyMap<string, string | undefined>;
-  /** Users whose object was replaced by one of the other authentication, as they are on record. */
+  /** The records of users whose object was replaced by one with the other authentication method. */
   readonly #former = new Map<string, RecordedUser>();
-  /** The notes of the users and roles that the volumes record as the operator's. */
+  /** The hashes of the users and roles that the PVCs record as managed by the operator. */
   readonly #recordedHashes: ReadonlySet<string>;
   readonly #changes: AuthChange[] = [];
   readonly #reports: AccountReport[] = [];
   #missing: PasswordRef | undefined;
   #problem: PasswordProblem | undefined;
-  /** As they are on record once the changes are made. */
+  /** The users as they will be recorded after the changes. */
   readonly #users = new Map<string, RecordedUser>();
   readonly #roles = new Set<string>();
 
@@ -115,13 +115,13 @@ class Planner {
       const { name, ...record } = one;
       const hadPassword = record.password !== undefined;
       if (hadPassword !== (passwordRefOf(object) !== undefined)) this.#former.set(name, record);
-      // Whoever declares a user anew gets a new password.
+      // A user that is declared by a new object gets a new password.
       return { name };
     });
     this.#hadPassword = new Map(
       recorded.flatMap((one) => ("password" in one ? [[one.name, one.secret] as const] : [])),
     );
-    // Of data that took the place of others only the names are known: their passwords are older.
+    // After a restore, only the recorded names are valid, because the restored data has older passwords.
     const isCurrentCluster = accounts?.clusterId === clusterId;
     const users = recorded.map((one) => (isCurrentCluster ? one : { name: one.name }));
     this.#before = { clusterId, users, roles: accounts?.roles ?? [] };
@@ -131,7 +131,7 @@ class Planner {
     const { auth: live, cluster } = this.#observation;
     if (live === undefined) return this.#planWithoutMembers();
     const { enabled } = cluster.spec.auth ?? {};
-    // First, so that a user that the operator signs in as gets its role together with its password.
+    // These come first, so that a user that the operator authenticates as gets its role together with its password.
     if (enabled === true) this.#planOwnUsers(live);
     const roles = this.#planRoles(live);
     const mayEnable = enabled === true && this.#problem === undefined;
@@ -145,7 +145,7 @@ class Planner {
       missing: this.#missing,
       changes,
       record: this.#currentRecord(live),
-      // The passwords that were left out are not known to be set.
+      // If the list was truncated, the passwords of the omitted changes must not be recorded as set.
       recordAfter: isTruncated
         ? this.#currentRecord(live, changes)
         : this.#recordOf(this.#users, this.#roles),
@@ -190,14 +190,14 @@ class Planner {
     return names.taken;
   }
 
-  /** Members replace only the first of the ranges that begin at one key, and add any other once more. */
+  /** etcd only replaces the first permission with a given start key. Granting any other one again adds a duplicate. */
   #planPermissions(role: string, found: readonly Permission[], wanted: readonly Permission[]): void {
     const isOn = (a: Permission) => (b: Permission) => a.key === b.key && a.rangeEnd === b.rangeEnd;
     for (const permission of wanted) {
       const [same, ...copies] = found.filter(isOn(permission));
       if (copies.length === 0 && same?.access === permission.access) continue;
       const first = found.find(({ key }) => key === permission.key);
-      // Where one is replaced, nobody loses access in between.
+      // Replacing a permission in place means that no client loses access in between.
       const isReplaced = copies.length === 0 && same === first;
       if (same !== undefined && !isReplaced)
         this.#changes.push({ kind: "RevokePermission", role, permission });
@@ -227,14 +227,14 @@ class Planner {
       const given = user.spec.roles.filter((role) => roles.has(role));
       const former = found === undefined ? undefined : this.#former.get(name);
       if (former !== undefined && problem === undefined) {
-        // Members give no password to a user without one, and take none away. The next pass adds it again.
+        // etcd cannot add a password to a user or remove it, so the user is deleted. The next reconcile adds it again.
         this.#changes.push({ kind: "DeleteUser", user: name });
         this.#users.set(name, {});
       } else if (problem === undefined || (found !== undefined && isRecorded)) {
         this.#planUser(live, { name, ref, object: user.metadata.uid, roles: given, isExact: true });
         if (former !== undefined) this.#users.set(name, former);
       } else if (recorded.includes(name)) {
-        // Without its password a user is neither made nor taken over.
+        // Without its password, a user is neither created nor adopted.
         this.#users.set(name, {});
       }
       const missing = user.spec.roles.find((role) => !roles.has(role));
@@ -248,7 +248,7 @@ class Planner {
     }
   }
 
-  /** Root and the operator's user; authentication is enabled only when both can sign in. */
+  /** Plans root and the operator's user. Authentication is only enabled once both can authenticate. */
   #planOwnUsers(live: AuthState): void {
     const { cluster } = this.#observation;
     const [own, root] = [operatorPasswordRefOf(cluster), rootPasswordRefOf(cluster)];
@@ -259,7 +259,7 @@ class Planner {
       const fact = this.#observation.passwords.get(passwordKeyOf(ref));
       if (fact === undefined || fact.problem !== undefined) continue;
       const count = this.#changes.length;
-      // Members may have taken another login because they refused this one.
+      // If the operator authenticated as another user, the members rejected its own password.
       const isRejected =
         ref === own && live.authenticatedAs !== undefined && live.authenticatedAs !== own.user;
       this.#planUser(live, {
@@ -268,7 +268,7 @@ class Planner {
       const isSet = this.#changes
         .slice(count)
         .some(({ kind }) => kind === "AddUser" || kind === "SetPassword");
-      // While everybody may do everything, somebody may have changed a password that is known as set.
+      // While authentication is disabled, anyone may have changed a password that is recorded as set.
       if (!isSet && (isRejected || (arePasswordsReady && !live.isEnabled))) {
         this.#changes.push({ kind: "SetPassword", user: ref.user, secret: ref.secret });
       }
@@ -290,7 +290,7 @@ class Planner {
       const secret = ref && { secret: ref.secret };
       this.#changes.push({ kind: "AddUser", user: name, ...secret }, ...granted);
     } else if (ref !== undefined && isUsable && before?.password !== fact.version) {
-      // Whoever has the new password never has the old rights, nor the other way round.
+      // This order ensures that the new password never has the old permissions, nor the old password the new ones.
       this.#changes.push(...revoked, { kind: "SetPassword", user: name, secret: ref.secret }, ...granted);
     } else this.#changes.push(...granted, ...revoked);
     const password = isUsable ? fact.version : before?.password;
@@ -302,7 +302,7 @@ class Planner {
     });
   }
 
-  /** Why a password cannot be taken from its Secret. One that is missing is made, unless it was there before. */
+  /** Returns why the Secret provides no password. A missing Secret is created, unless it existed before. */
   #problemOf(ref: PasswordRef): PasswordProblem | undefined {
     const { user, secret, isGenerated, owner } = ref;
     if (owner !== undefined && isGenerated && ownSecretNamesOf(this.#observation.cluster).includes(secret)) {
@@ -330,7 +330,7 @@ class Planner {
     return { reason: "SecretMissing", message: `Secret ${secret} ${rest}` };
   }
 
-  /** Plans to delete users and roles that the operator made and that are no longer declared. */
+  /** Plans to delete users and roles that the operator created and that are no longer declared. */
   #planDeletions(live: AuthState): void {
     const { users, roles } = this.#observation;
     const declaredUsers = new Set([rootUser, operatorUser, ...users.map(userNameOf)]);
@@ -347,13 +347,13 @@ class Planner {
     }
   }
 
-  /** The status of the cluster has no record after an older operator, or after a backup of the objects. */
+  /** Checks the PVCs and the object's status, because status.accounts is lost after an older operator ran or after a backup. */
   #isMarked(kind: "User" | "Role", { status }: User | Role, name: string): boolean {
     if (this.#recordedHashes.has(accountHashOf(kind, name))) return true;
     return status?.clusterId === this.#before.clusterId && status.name === name;
   }
 
-  /** Otherwise the object has the name from now on. */
+  /** Reports the object and returns true if it cannot have the name. Otherwise assigns the name to it. */
   #rejectsName(
     kind: "User" | "Role",
     object: User | Role,
@@ -380,7 +380,7 @@ class Planner {
     return true;
   }
 
-  /** `count`: how many changes there were before those of this object. */
+  /** `count` is the number of changes that were planned before those of this object. */
   #reportChanges(kind: "User" | "Role", object: User | Role, count: number): void {
     if (this.#changes.length > count) this.#report(kind, object, "Pending", "changes are being applied");
     else this.#report(kind, object, "Applied", "");
@@ -391,7 +391,7 @@ class Planner {
     this.#reports.push({ kind, object, reason, message, ...(reason === "Applied" ? { clusterId } : {}) });
   }
 
-  /** Names are on record before they are taken, and until they are free again. */
+  /** A name is recorded before its user or role is created, and stays recorded until that is deleted. */
   #currentRecord(live: AuthState, changes: readonly AuthChange[] = []): AccountsRecord | undefined {
     const users = new Map<string, RecordedUser>();
     for (const { name, ...record } of this.#before.users) {
@@ -422,7 +422,7 @@ class Planner {
   }
 }
 
-/** The name that is on record beside a password: of a Secret that spec names. */
+/** Returns the Secret name to record with a password. Only a Secret that the spec names is recorded. */
 function namedSecretOf(ref: PasswordRef | undefined): string | undefined {
   return ref?.isGenerated === false ? ref.secret : undefined;
 }

@@ -1,5 +1,4 @@
-// Declares the actions that a decision may demand. Every action is idempotent: doing it again after a crash changes
-// nothing more.
+// Declares the actions that a decision can request. Every action is idempotent, so it can be repeated after a crash.
 
 import type { AccountsRecord } from "../../api/cluster-status.ts";
 import type { DefragSpec, DefragStatus } from "../../api/defrag.ts";
@@ -15,9 +14,9 @@ import { objectKey } from "../../render/objects.ts";
 
 export type Action = { readonly why: string } & (
   | CertificateAction
-  /** Takes the name; never touches what has it already. */
+  /** Creates the object, and never changes an existing one with that name. */
   | { readonly kind: "CreateObject"; readonly object: k8s.AppliedObject }
-  /** `uid`: of the one that was seen, and no other. */
+  /** Applies only to the observed object, which `uid` identifies. */
   | { readonly kind: "ApplyObject"; readonly object: k8s.AppliedObject; readonly uid: string }
   /** Deletes a Service of spec.services.aliases, with its EndpointSlice. */
   | { readonly kind: "DeleteAlias"; readonly name: string; readonly uid: string }
@@ -32,9 +31,9 @@ export type Action = { readonly why: string } & (
   | { readonly kind: "CreateCheckPod" | "CreateSnapshot"; readonly name: string }
   /** Removes the operator's finalizers from the cluster with this name, although its migration is not aborted. */
   | { readonly kind: "ReleaseCluster"; readonly name: string }
-  /** Makes the cluster the owner of what one of its name left behind. */
+  /** Adopts an object that a previous cluster with this name orphaned. */
   | { readonly kind: "OwnObject"; readonly object: Orphan }
-  /** Puts back the labels by which it is found. */
+  /** Restores the labels that lists select the object by. */
   | {
       readonly kind: "LabelObject";
       readonly object: { readonly kind: string; readonly name: string };
@@ -48,13 +47,13 @@ export type Action = { readonly why: string } & (
       readonly clusterId?: string;
       readonly storageSize?: string | number;
     }
-  /** Lets the finalizer go, and deletes the object. */
+  /** Removes the finalizer and deletes the object. */
   | { readonly kind: "DeleteMember"; readonly name: string }
   | { readonly kind: "CreateVolume"; readonly member: string }
   | { readonly kind: "ResizeVolume"; readonly name: string; readonly size: string | number }
-  /** Takes the label away by which others would delete it. */
+  /** Removes the instance label, by which Argo CD would prune the PVC. */
   | { readonly kind: "UnlabelVolume"; readonly name: string }
-  /** Makes a volume this cluster's, which goes with it only if spec says so. */
+  /** Marks a PVC as this cluster's. The cluster only becomes its owner with reclaimPolicy Delete. */
   | { readonly kind: "ClaimVolume"; readonly name: string }
   | { readonly kind: "LatchVolume"; readonly name: string; readonly clusterId: string }
   | { readonly kind: "RecordOnVolume"; readonly name: string; readonly record: VolumeRecord }
@@ -69,14 +68,14 @@ export type Action = { readonly why: string } & (
       readonly initialCluster?: string;
       readonly initialClusterState?: "existing";
     }
-  /** `isReplaced`: only if Kubernetes would take the Pod that spec asks for in its place. */
+  /** With `isReplaced`, the Pod is only deleted if a dry run of its replacement succeeds. */
   | {
       readonly kind: "DeletePod";
       readonly name: string;
       readonly uid: string;
       readonly isReplaced?: true;
     }
-  /** All at once: one after the other, each pass would first ask those that do not answer any more. */
+  /** Deletes all Pods at once. Otherwise each reconcile would first wait for probes of the stopped members to time out. */
   | { readonly kind: "DeletePods"; readonly pods: readonly { readonly name: string; readonly uid: string }[] }
   | { readonly kind: "AddLearner"; readonly member: string; readonly peerUrl: string }
   | { readonly kind: "PromoteMember"; readonly member: string; readonly id: string }
@@ -88,31 +87,31 @@ export type Action = { readonly why: string } & (
       readonly kind: "WriteDefrag";
       readonly name: string;
       readonly status: DefragStatus;
-      /** Members whose NOSPACE alarm goes before. */
+      /** The IDs of the members whose NOSPACE alarm is disarmed first. */
       readonly disarm: readonly string[];
     }
   | { readonly kind: "DeleteDefrag"; readonly name: string }
   | { readonly kind: "DisarmCorrupt"; readonly id: string }
-  /** Makes the Secret with a random password; never touches one that is there. */
+  /** Creates the Secret with a random password, and never changes an existing one. */
   | { readonly kind: "MakePassword"; readonly ref: PasswordRef }
   /** Writes the copy with this name from the observation, so that no action holds a password. */
   | { readonly kind: "CopySecret"; readonly name: string }
-  /** Lets the Secret outlive the cluster, as it was seen at `resourceVersion`. */
+  /** Removes the Secret's owner so that it outlives the cluster. The write is conditional on `resourceVersion`. */
   | { readonly kind: "KeepPassword"; readonly name: string; readonly resourceVersion: string }
-  /** The entries are rendered when it is done, so that no action holds a password. */
+  /** The entries are rendered when the action runs, so that no action holds a password. */
   | { readonly kind: "WriteBinding"; readonly ref: BindingRef }
   | { readonly kind: "DeleteBinding"; readonly ref: BindingRef; readonly uid: string }
-  /** `record`: of the users and roles that are the operator's once all of them are made. */
+  /** `record` is the value of status.accounts once all changes are applied. */
   | {
       readonly kind: "ChangeAccounts";
       readonly changes: readonly AuthChange[];
       readonly record: AccountsRecord | undefined;
     }
-  /** Records in the run what came of it. */
+  /** Records the result in the EtcdLikeDefrag that `run` names. */
   | { readonly kind: "Defragment"; readonly run: string; readonly member: string }
 );
 
-/** Secrets that are there are changed only as they were seen: at `resourceVersion`. `request`: see SecretNotes. */
+/** Updates of existing Secrets are conditional on `resourceVersion`. For `request`, see SecretAnnotations. */
 export type CertificateAction =
   | { readonly kind: "CreateAuthority"; readonly plane: Plane; readonly request?: string }
   | {
@@ -128,7 +127,7 @@ export type CertificateAction =
       readonly name: string;
       readonly commonName: string;
       readonly hosts: readonly string[];
-      /** It goes with this member or this EtcdLikeUser; with the cluster without either. */
+      /** The member or EtcdLikeUser that owns the Secret. Without either, the cluster owns it. */
       readonly member?: string;
       readonly user?: string;
       readonly request?: string;
@@ -154,7 +153,7 @@ export function isAboutCertificates(action: Action): action is Action & Certific
   }
 }
 
-/** Says whether the action runs beside all others, without a visible effect. */
+/** Whether the action is background work that does not count as progress in the cluster's conditions. */
 export function isBackgroundAction(action: Action): boolean {
   const kinds: readonly Action["kind"][] = [
     "MakePassword",
@@ -167,7 +166,7 @@ export function isBackgroundAction(action: Action): boolean {
   return isAboutCertificates(action) || kinds.includes(action.kind);
 }
 
-/** The same for the same thing done to the same object. */
+/** Returns a key that is equal for the same kind of action on the same object. */
 export function actionKeyOf(action: Action): string {
   switch (action.kind) {
     case "CreateObject":
@@ -230,7 +229,7 @@ export function memberOf(action: Action): string | undefined {
   }
 }
 
-/** Actions that take something away, change who votes or replace a record: decided again from a fresh reading before they are done. */
+/** Whether the action deletes something, changes the membership or replaces a record. It is then decided again without the caches. */
 export function isDestructive(action: Action): boolean {
   switch (action.kind) {
     case "OwnObject":

@@ -1,5 +1,5 @@
-// Volumes that a former cluster of this name left behind become its members again, under their old identities: the
-// names, and with them the peer URLs, stand on the volumes. Only on request, and only those of the cluster named.
+// Adopts the PVCs of a deleted cluster with the same name. The members keep their names and peer URLs, which are recorded on the
+// PVCs. This happens only with spec.bootstrap.adoptFrom, and only for the PVCs of the cluster ID that it names.
 
 import type { Operation } from "../../api/cluster-status.ts";
 import { sourceEntriesOf } from "../../model/migration.ts";
@@ -16,7 +16,7 @@ interface Adoptable {
   readonly slot: number;
 }
 
-/** Decides about volumes that belong to no member, before the cluster is formed; undefined without any. */
+/** Handles PVCs that belong to no member before the cluster is formed. Returns undefined if there are none. */
 export function stepBeforeAdopting(view: View): Step | undefined {
   const { observation } = view;
   const own = observation.members.map((one) => one.spec.volumeName);
@@ -65,7 +65,7 @@ export function stepBeforeAdopting(view: View): Step | undefined {
   });
 }
 
-/** Members for all of the volumes first, the latch next: from then on the volumes are a cluster like any other. */
+/** Creates a member for each PVC and then records the cluster ID. From then on it is an ordinary cluster. */
 export function stepOfAdopt(view: View, operation: Operation): Step {
   const { clusterId = "", reason: why } = operation;
   const { observation } = view;
@@ -101,7 +101,7 @@ export function stepOfAdopt(view: View, operation: Operation): Step {
   return wait("waiting for the members to start on the adopted PVCs");
 }
 
-/** By member; of a volume that was put aside nobody knows whether it is behind. */
+/** Returns the PVCs sorted by member. Quarantined PVCs are excluded, because their data may be stale. */
 function adoptableOf({ volumes }: Observation, clusterId: string): readonly Adoptable[] {
   return volumes
     .filter((one) => one.clusterId === clusterId && !one.isQuarantined && !one.isTerminating && !one.isLost)

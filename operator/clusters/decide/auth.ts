@@ -1,4 +1,4 @@
-// The next change of users, roles and authentication, and what the cluster's status says of them.
+// Decides the next change to users, roles and authentication, and computes the AuthReady condition.
 import type { ClusterConditionOf } from "../../api/reasons.ts";
 import { credentialsRefOf, passwordKeyOf, rootPasswordRefOf, rootUser } from "../../model/accounts.ts";
 import type { Observation } from "../../model/observation.ts";
@@ -11,15 +11,15 @@ import type { View } from "./view.ts";
 
 export function* stepsToAccounts(view: View): Generator<Step> {
   const { operation, clusterToken } = view.observation.cluster.status ?? {};
-  // The members of before are about to stop.
+  // The old members are about to be stopped by the restore.
   if (operation?.type === "Restore" && clusterToken?.endsWith(`-${operation.runUid}`) !== true) return;
   yield* stepsToChange(view);
 }
 
-/** Neither a refused change nor a Secret that cannot be made holds up the other. */
+/** Yields both steps, so that a rejected change and a Secret that cannot be created do not block each other. */
 function* stepsToChange(view: View): Generator<Step> {
   const { observation, hasQuorum } = view;
-  // A member without authentication exits on the first such entry in its log.
+  // A member release without authentication support exits on the first auth entry in its Raft log.
   if (!hasQuorum || memberTooOldOf(view) !== undefined) return;
   const { missing, changes, recordAfter: record } = accountsPlanOf(observation);
   const [first] = changes;
@@ -32,13 +32,13 @@ function* stepsToChange(view: View): Generator<Step> {
   }
 }
 
-/** Members that begin with new or with other data serve nobody before clients have to sign in, if they are to. */
+/** If spec.auth.enabled is set, a new or restored cluster serves no clients until authentication is enabled. */
 export function stepBeforeServing(view: View): Step | undefined {
   const { cluster, auth } = view.observation;
   const isOpen = cluster.spec.auth?.enabled === true && auth?.isEnabled !== true;
   const steps = [...stepsToChange(view)];
   const next = steps.find((step) => rejectionOfStep(view, step) === undefined);
-  // A user or a role that is refused keeps nobody else out. It is tried again once the cluster serves.
+  // A rejected user or role does not delay serving clients. It is retried once the cluster serves.
   if (next !== undefined || !isOpen || !view.hasQuorum) return next;
   if (steps.length > 0) return steps[0];
   const why =
@@ -67,7 +67,7 @@ export function stepToRootPassword({ observation: { cluster, passwords } }: View
   );
 }
 
-/** Why members answer, and tell the operator nothing. */
+/** Returns why the operator cannot authenticate, if the members respond but reject its login. */
 export function lockOutOf({ probes, memberList, cluster, passwords }: Observation): string | undefined {
   if (memberList !== undefined) return undefined;
   const rejected = Object.values(probes).find(

@@ -1,4 +1,4 @@
-// What the status of a cluster says about its snapshots and its archive.
+// Computes the parts of a cluster's status that describe its snapshots and its archive.
 import type { ClusterStatus } from "../../api/cluster-status.ts";
 import { archiveConditionRevision } from "../../api/group.ts";
 import type { ClusterConditionOf } from "../../api/reasons.ts";

@@ -1,5 +1,4 @@
-// Keeps the binding Secrets current. One that cannot be written holds up nothing else, and the condition BindingsReady says
-// why.
+// Keeps the binding Secrets up to date. One that cannot be written blocks nothing else, and BindingsReady reports it.
 import type { ClusterStatus } from "../../api/cluster-status.ts";
 import type { ClusterConditionOf } from "../../api/reasons.ts";
 import { canonical } from "../../lib/canonical.ts";
@@ -28,7 +27,10 @@ function stepsOf(observation: Observation, wanted: readonly WantedBinding[]): re
   });
 }
 
-/** The originals go with their owners. An owner cannot be in another namespace, so the operator deletes the copies. */
+/**
+ * Originals are garbage-collected with their owners. Owner references cannot cross namespaces, so the operator deletes the
+ * copies.
+ */
 function stepsToDeleteCopies(observation: Observation): readonly Step[] {
   const { bindings, cluster, authError } = observation;
   const wanted = new Set(wantedBindingsOf(observation).map(keyOf));
@@ -50,14 +52,14 @@ function allStepsOf(observation: Observation): readonly Step[] {
   return [...stepsToDeleteCopies(observation), ...stepsOf(observation, wantedBindingsOf(observation))];
 }
 
-/** The cluster's own binding does not wait for a free moment, so that it exists when the cluster becomes Ready. */
+/** The cluster's own binding is written with priority, so that it exists when the cluster becomes Ready. */
 export function stepToOwnBinding(view: View): Step | undefined {
   const { observation } = view;
   const steps = stepsOf(observation, wantedBindingsOf(observation).slice(0, 1));
   return steps.find((step) => rejectionOfStep(view, step) === undefined);
 }
 
-/** Steps that were rejected before are tried again only while the cluster is at rest, the least recent first. */
+/** Steps that were rejected before are only retried while the cluster is idle, the least recently tried first. */
 export function stepToWriteBinding(
   view: View,
   { isClusterIdle }: { readonly isClusterIdle: boolean },

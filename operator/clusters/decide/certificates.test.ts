@@ -1,4 +1,4 @@
-// Decisions about certificates as tables: which Secrets are there, what they say, and the one next thing.
+// Table tests of the certificate decisions: the existing Secrets and their content, and the next step.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type CaPhase, type SecretFact, shortHashOf } from "../../model/certificates.ts";
@@ -9,7 +9,7 @@ import { nowMs, observationOf, type Situation, tlsOf } from "./testing/situation
 const dayMs = 86_400_000;
 const minuteMs = 60_000;
 
-/** A cluster of one member with TLS between members only, where the table does not say otherwise. */
+/** The default situation is one member with peer TLS only. */
 const base: Situation = { replicas: 1, spec: { replicas: 1, tls: tlsOf("Mutual", "None") } };
 const withClients = (more: object = {}): Situation => ({
   replicas: 1,
@@ -85,7 +85,7 @@ function conditionOf(type: string, situation: Situation, ...secrets: readonly Se
   return `${found?.status} ${found?.reason}: ${found?.message}`;
 }
 
-test("an authority comes first, then a certificate for everybody", () => {
+test("creates the CA first, and then every leaf certificate", () => {
   assert.equal(next(base), "CreateAuthority peer");
   assert.equal(next(base, caSecret("peer")), "IssueCertificate c-0-peer-tls");
   assert.equal(next(base, caSecret("peer"), leaf("peer")), "Idle");
@@ -101,19 +101,19 @@ test("an authority comes first, then a certificate for everybody", () => {
   assert.equal(next(withClients(), ...started, forOperator(), forClients(), leaf("client")), "Idle");
 });
 
-test("no Pod is made before its certificate, nor with one that would end it", () => {
+test("creates no Pod while its certificate is missing or unusable", () => {
   const missing = { ...base, withoutPod: ["c-0"], hasQuorum: false };
   assert.equal(next(missing, caSecret("peer"), leaf("peer")), "CreatePod");
   const broken = leaf("peer", { problem: "tls.key is missing" });
   assert.equal(next(missing, caSecret("peer"), broken), "Wait CertificateProblem");
 });
 
-test("a certificate is renewed before its end, and when what it was made from has changed", () => {
+test("renews a certificate before it expires, and when its hosts change", () => {
   const peerCa = caSecret("peer");
   assert.equal(next(base, peerCa, leaf("peer", { daysLeft: 31 })), "Idle");
   assert.equal(next(base, peerCa, leaf("peer", { daysLeft: 30 })), "IssueCertificate c-0-peer-tls again");
   assert.equal(next(base, peerCa, leaf("peer", { daysLeft: -1 })), "IssueCertificate c-0-peer-tls again");
-  // There is nothing to gain while the authority ends first.
+  // Renewal gains nothing while the CA expires first.
   assert.equal(
     next(
       base,
@@ -127,7 +127,7 @@ test("a certificate is renewed before its end, and when what it was made from ha
   assert.equal(next(hosts, ...all, leaf("client")), "IssueCertificate c-0-client-tls again");
 });
 
-test("a rotation that is asked for is done once", () => {
+test("performs a requested certificate rotation once", () => {
   const asked = { ...base, annotations: { "etcdlike.io/rotate-certificates": "1" } };
   assert.equal(next(asked, caSecret("peer"), leaf("peer")), "IssueCertificate c-0-peer-tls again");
   assert.equal(next(asked, caSecret("peer"), leaf("peer", { request: "1" })), "Idle");
@@ -138,7 +138,7 @@ test("a rotation that is asked for is done once", () => {
   );
 });
 
-test("a new authority is known to all before it signs, and the old one trusted until nobody needs it", () => {
+test("a new CA is distributed before it signs, and the old one stays trusted until it is unused", () => {
   const asked = { ...base, annotations: { "etcdlike.io/rotate-authorities": "1" } };
   const ca = (phase: CaPhase, given: Given = {}) =>
     caSecret("peer", { phase, request: "1", trusted: ["one", "two"], ...given });
@@ -162,7 +162,7 @@ test("a new authority is known to all before it signs, and the old one trusted u
   assert.equal(next(asked, steady, leaf("peer", { signer: "two", trusted: ["two"] })), "Idle");
 });
 
-test("clients have the overlap that spec gives them, before the new authority signs and after", () => {
+test("clients get caOverlapSeconds both before and after the new CA starts signing", () => {
   const trusted = ["one", "two"];
   const others = [caSecret("peer"), leaf("peer")];
   for (const [phase, signer, to] of [
@@ -183,13 +183,13 @@ test("clients have the overlap that spec gives them, before the new authority si
   }
 });
 
-test("an authority is replaced in time for its last certificate", () => {
+test("rotates a CA while it still outlives a full certificate validity", () => {
   const [early, late] = [caSecret("peer", { daysLeft: 91 }), caSecret("peer", { daysLeft: 90 })];
   assert.equal(next(base, early, leaf("peer")), "Idle");
   assert.equal(next(base, late, leaf("peer")), "RotateAuthority peer Introducing");
 });
 
-test("while a Secret is broken, nothing is done that relies on what it holds", () => {
+test("a broken Secret is reported, and pauses a CA rotation", () => {
   const broken = leaf("peer", { problem: "tls.crt is missing" });
   assert.equal(next(base, caSecret("peer"), broken), "Idle");
   const ca = caSecret("peer", { phase: "Introducing", trusted: ["one", "two"] });
@@ -201,7 +201,7 @@ test("while a Secret is broken, nothing is done that relies on what it holds", (
   assert.match(conditionOf("Degraded", base, ca, broken), /^True CertificateProblem/);
 });
 
-test("an authority that is lost or broken is reported, and never replaced by another", () => {
+test("a lost or broken CA is reported and never replaced", () => {
   assert.equal(next(base, leaf("peer")), "Idle");
   assert.match(
     conditionOf("CertificatesReady", base, leaf("peer")),
@@ -215,7 +215,7 @@ test("an authority that is lost or broken is reported, and never replaced by ano
   );
 });
 
-test("a Secret that somebody else writes is used as it is, and reported when it cannot be or ends", () => {
+test("uses a user-provided Secret unchanged, and reports it when it is missing or expiring", () => {
   const tls = {
     ...tlsOf("None", "None"),
     client: { mode: "Mutual", source: "Secret", secretName: "given" },
@@ -233,7 +233,7 @@ test("a Secret that somebody else writes is used as it is, and reported when it 
   assert.equal(next({ ...situation, outdated: ["c-0"] }), "Wait CertificateProblem");
 });
 
-test("status says when the first certificate ends, and how far an authority's replacement is", () => {
+test("the status shows the earliest expiry and the phase of a CA rotation", () => {
   const ca = caSecret("peer", { phase: "Introducing", trusted: ["one", "two"], writtenAgoMs: minuteMs });
   const { status } = decide(
     observationOf({ ...base, secrets: [ca, leaf("peer", { trusted: ["one", "two"], writtenAgoMs: 0 })] }),
@@ -256,7 +256,7 @@ test("status says when the first certificate ends, and how far an authority's re
   assert.ok(!withoutTls.conditions?.some((one) => one.type === "CertificatesReady"));
 });
 
-test("a cluster whose members are known by another scheme is left alone", () => {
+test("changes nothing if the members' peer URLs have another scheme than the spec", () => {
   const { step } = decide({
     ...observationOf({ ...base, secrets: [caSecret("peer"), leaf("peer")] }),
     memberList: {

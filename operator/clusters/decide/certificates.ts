@@ -1,6 +1,6 @@
-// Which certificates have to be made, renewed or replaced. Secrets come before the Pods that mount them; what is
-// there is never overwritten unless its time has come, and a Secret that cannot be used is reported and left alone.
-// Tested by tables (certificates.test.ts) and by lives in the small world (reconcile/certificates.test.ts).
+// Decides which certificates to issue or renew, and when to rotate a CA. Secrets are created before the Pods that mount them. A
+// certificate is only overwritten when it is due, and an unusable Secret is reported and left unchanged. Tested by tables
+// (certificates.test.ts) and in the simulated cluster (../certificates.test.ts).
 
 import { annotations } from "../../api/group.ts";
 import type { PlaneStatus } from "../../api/tls-status.ts";
@@ -27,18 +27,18 @@ import {
 import { act, type Step } from "./decision.ts";
 
 const dayMs = 24 * 3_600_000;
-/** Renewed long before, so that an operator that is away for weeks does no harm. */
+/** Certificates are renewed long before they expire, so the operator can be down for weeks without harm. */
 export const certificateValidityMs = 90 * dayMs;
 export const caValidityMs = 3_650 * dayMs;
-/** Kubelets bring a changed Secret into Pods within about two of their sync periods, a minute each by default. */
+/** Kubelets update a mounted Secret within about two sync periods, which are one minute each by default. */
 const settleMs = 5 * 60_000;
 const hourMs = 3_600_000;
 
-/** A certificate that the operator makes: whom it is for, and its Secret as far as it is there. */
+/** A leaf certificate that the operator issues. `fact` describes its Secret, if that exists. */
 interface Leaf {
   readonly plane: Plane;
   readonly name: string;
-  /** The member or the EtcdLikeUser that it belongs to and goes with; neither for the cluster's. */
+  /** The member or EtcdLikeUser that owns the Secret. Without either, the cluster owns it. */
   readonly member?: string;
   readonly user?: string;
   readonly commonName: string;
@@ -57,7 +57,7 @@ function leavesOf(observation: Observation, plane: Plane): readonly Leaf[] {
   const ofClients = [
     { name: operatorSecretNameOf(cluster), commonName: "etcdlike-operator", hosts: [] },
     { name: clientSecretNameOf(cluster), commonName: `${cluster.metadata.name}-client`, hosts: [] },
-    // Whoever declares a name that is somebody else's must not get a certificate for it.
+    // Only applied users get a certificate, so that declaring another user's name does not yield one.
     ...(issuesClientCertificates(cluster) ? appliedUsersOf(cluster, observation.users) : [])
       .filter(({ spec }) => spec.authentication === "Certificate")
       .map((user) => ({
@@ -78,7 +78,7 @@ function factOf({ secrets }: Observation, name: string): SecretFact | undefined 
   return secrets.find((one) => one.name === name);
 }
 
-/** The certificates that are to be made or renewed, as far as they can be. */
+/** Yields the steps that issue or renew certificates, wherever the CA allows it. */
 export function* stepsToCertificates(observation: Observation): Generator<Step> {
   const { cluster } = observation;
   for (const plane of planes) {
@@ -86,7 +86,7 @@ export function* stepsToCertificates(observation: Observation): Generator<Step> 
     const leaves = leavesOf(observation, plane);
     const ca = factOf(observation, caSecretNameOf(cluster, plane));
     if (ca === undefined) {
-      // Another one would not be trusted by those who hold certificates of the one that is gone.
+      // Holders of certificates from the lost CA would not trust a new one.
       if (leaves.some((one) => one.fact !== undefined)) continue;
       const why = `the ${plane} CA does not exist yet`;
       yield act({ kind: "CreateAuthority", plane, ...requestOf(cluster, "rotateAuthorities"), why });
@@ -138,14 +138,14 @@ function reasonToIssue({ cluster, nowMs }: Observation, ca: SecretFact, leaf: Le
   if (fact.signer !== ca.certificate.fingerprint) return "the CA has changed";
   const { notAfterMs } = fact.certificate;
   const isNear = notAfterMs - nowMs <= cluster.spec.tls.rotation.renewBeforeSeconds * 1_000;
-  // No certificate outlives its authority.
+  // No certificate outlives its CA.
   const renewedNotAfterMs = Math.min(nowMs + certificateValidityMs, ca.certificate.notAfterMs);
   return isNear && renewedNotAfterMs - notAfterMs > hourMs
     ? `the certificate expires at ${secondTime(notAfterMs)}`
     : undefined;
 }
 
-/** All certificates fit to the authority as it is: whether it goes on to its next phase. */
+/** Starts a CA rotation or advances it to its next phase. All leaf certificates must be up to date. */
 function stepToRotate(observation: Observation, plane: Plane, ca: SecretFact): Step | undefined {
   const { cluster, nowMs } = observation;
   const { resourceVersion } = ca;
@@ -157,7 +157,7 @@ function stepToRotate(observation: Observation, plane: Plane, ca: SecretFact): S
     const request = requestOf(cluster, "rotateAuthorities");
     return act({ kind: "RotateAuthority", plane, to: "Introducing", resourceVersion, ...request, why });
   }
-  // What a member holds whose Secret is broken is not known.
+  // If a member's Secret is broken, it is unknown which CAs that member trusts.
   if (leavesOf(observation, plane).some((one) => one.fact?.problem !== undefined)) return undefined;
   if (nowMs < phaseEndMsOf(observation, plane, ca)) return undefined;
   return phaseOf(ca) === "Introducing"
@@ -181,7 +181,7 @@ function phaseOf(ca: SecretFact) {
   return ca.annotationSet.phase ?? "Steady";
 }
 
-/** When everybody has had time for the phase: members read their files, clients are given what spec says. */
+/** Returns when the phase may end: members have reloaded their files, and clients have had caOverlapSeconds. */
 function phaseEndMsOf(observation: Observation, plane: Plane, ca: SecretFact): number {
   const written = leavesOf(observation, plane).map((one) => one.fact?.annotationSet.writtenAtMs ?? 0);
   const begunMs = ca.annotationSet.writtenAtMs ?? 0;
@@ -207,7 +207,7 @@ function isRotationRequested(cluster: Cluster, what: Request, { annotationSet }:
   return request !== undefined && request !== annotationSet.request;
 }
 
-/** Why a member cannot be started: what its Pod mounts is not there, or would end it at once. */
+/** Returns why a member cannot start: a Secret that its Pod mounts is missing or would make it exit. */
 export function problemToStart(observation: Observation, member: string): string | undefined {
   const { cluster } = observation;
   for (const plane of planes) {
@@ -220,7 +220,7 @@ export function problemToStart(observation: Observation, member: string): string
   return observation.jwtProblem ?? problemOfSourceCertificate(observation);
 }
 
-/** Why the certificate for the members of a migration's source cannot be used. */
+/** Returns why the peer certificate for the migration source cannot be used. */
 export function problemOfSourceCertificate(observation: Observation): string | undefined {
   const name = migrationOf(observation.cluster)?.peerTls?.secretName;
   if (name === undefined) return undefined;
@@ -230,11 +230,11 @@ export function problemOfSourceCertificate(observation: Observation): string | u
 }
 
 export interface CertificatesReport {
-  /** Undefined while no side has TLS. */
+  /** Undefined if neither peer nor client TLS is enabled. */
   readonly certificates: readonly PlaneStatus[] | undefined;
-  /** The problems that a person has to solve. */
+  /** The problems that need a user's attention. */
   readonly problems: readonly string[];
-  /** Whether all that are wanted are there. */
+  /** Whether all required certificates exist. */
   readonly isComplete: boolean;
 }
 
@@ -293,7 +293,7 @@ function reportOf(observation: Observation, plane: Plane) {
   return { status, problems, isComplete: leaves.every(({ fact }) => fact !== undefined) };
 }
 
-/** A renewal that comes so late fails, or is somebody else's to do. */
+/** A certificate this close to expiry is reported, because its renewal is failing or is the user's job. */
 function problemOf({ name, problem, certificate }: SecretFact, nowMs: number): readonly string[] {
   if (problem !== undefined) return [`Secret ${name}: ${problem}`];
   if (certificate === undefined) return [];

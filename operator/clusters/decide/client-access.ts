@@ -1,4 +1,4 @@
-// Reports in the status who may connect.
+// Reports in the status which clients may connect.
 import type { ClusterStatus } from "../../api/cluster-status.ts";
 import type { ClusterConditionOf } from "../../api/reasons.ts";
 import { clientAccessOf, wasOpenBeforeAdoption } from "../../model/client-access.ts";
@@ -7,8 +7,8 @@ import type { Step } from "./decision.ts";
 import type { View } from "./view.ts";
 
 /**
- * Recorded with the first operation of a cluster, or when it takes over members that one of its name left behind, unless
- * these were open to everybody: clusters without it are older than the limit.
+ * The default is recorded when a cluster is bootstrapped, or adopts members that were not open to all clients. A cluster without
+ * the record predates spec.access.
  */
 export function accessRecordOf({ observation }: View, step: Step): Pick<ClusterStatus, "accessFrom"> {
   const { cluster } = observation;

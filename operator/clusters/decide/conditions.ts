@@ -1,4 +1,4 @@
-// The conditions of a cluster. Ready sums them up: it holds only when the cluster is what its spec says.
+// Computes the conditions of a cluster. Ready summarizes them, and is only True when the cluster matches its spec.
 
 import type { ClusterStatus } from "../../api/cluster-status.ts";
 import type { Condition } from "../../api/conditions.ts";
@@ -24,7 +24,7 @@ import { storageConditionOf } from "./storage.ts";
 import { versionsConditionOf } from "./versions.ts";
 import { isHealthyVoter, lostQuorumText, type MemberView, type View } from "./view.ts";
 
-/** `step` is the one that the status tells about. */
+/** `step` is the step that the status reports. */
 export function conditionsOf(
   view: View,
   step: Step,
@@ -61,7 +61,7 @@ function conditionValuesOf(
     !cluster.spec.paused;
   const objects = objectsConditionOf(view);
   const auth = authConditionOf(view);
-  // Who waits for Ready relies on passwords being asked for.
+  // Users who wait for Ready rely on authentication being enforced.
   const isAuthMissing = cluster.spec.auth?.enabled !== undefined && auth.some(({ isTrue }) => !isTrue);
   const versions = versionsConditionOf(view);
   const isReady =
@@ -182,7 +182,7 @@ function progressingOf(view: View, step: Step, status: ClusterStatus): ClusterCo
   if (problem !== undefined) return { type, isTrue: false, ...problem };
   if (operation !== undefined) {
     const message = `${operation.type} ${operation.member}: ${operation.message ?? operation.reason}`;
-    // A run's members have a time limit of their own.
+    // A defragmentation has its own timeout per member.
     if (isOverdue(view.observation, operation) && operation.type !== "Defragment")
       return { type, isTrue: false, reason: "DeadlineExceeded", message };
     return { type, isTrue: true, reason: operationReasons[operation.type], message };
@@ -209,7 +209,7 @@ function progressingOf(view: View, step: Step, status: ClusterStatus): ClusterCo
   return { type, isTrue: false, reason: "Idle", message: "" };
 }
 
-/** Returns the problem that a person has to solve. */
+/** Returns the problem that needs a user's attention, if any. */
 function problemOf(
   view: View,
   step: Step,
@@ -226,13 +226,13 @@ function problemOf(
   return { reason: stuck.problem.reason, message: `${stuck.name}: ${stuck.problem.message}` };
 }
 
-/** While one of these is raised, members refuse writes. */
+/** Members reject writes while one of these alarms is active. */
 const writeBlockingAlarms = new Map([
   ["NOSPACE", "AlarmNoSpace"],
   ["CORRUPT", "AlarmCorrupt"],
 ] as const) as ReadonlyMap<string, "AlarmNoSpace" | "AlarmCorrupt">;
 
-/** Member 0 stands for nobody in particular. */
+/** Member ID 0 means that the alarm names no particular member. */
 function alarmSourceOf({ memberId }: { readonly memberId: string }): string {
   return memberId === "0" ? "members" : `member ${memberId}`;
 }
@@ -258,7 +258,7 @@ function degradedOf(view: View, { problems }: CertificatesReport): ClusterCondit
   return { type, isTrue: true, reason: "MemberUnhealthy", message: list };
 }
 
-/** A member that starts for the first time takes nothing away, unless something keeps it from it. */
+/** Whether the member is starting for the first time without a problem, which does not degrade the cluster. */
 function isStartingUp(view: View, { name, entry, problem, exitReason }: MemberView): boolean {
   if (problem !== undefined || exitReason !== undefined) return false;
   // The first of two learners starts during the operation of the second.
@@ -283,7 +283,7 @@ function certificatesReadyOf({
   return [{ type, isTrue: true, reason: "Valid", message: "all certificates exist and are valid" }];
 }
 
-/** The disruption budget of a single member lets it go: a node that could never be drained would be worse. */
+/** The PodDisruptionBudget allows evicting a single member, because a node that can never be drained would be worse. */
 function survivesDrainOf({ observation, voters }: View): ClusterConditionOf<"SurvivesDrain"> {
   const type = "SurvivesDrain";
   const count = Math.max(voters.length, observation.cluster.spec.replicas);

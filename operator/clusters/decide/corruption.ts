@@ -1,10 +1,10 @@
-// Members that raised the alarm CORRUPT: their data differ from the others'. One is replaced only where a quorum of the
-// others agrees on the same data, because the alarm alone may name members that are right.
+// Handles the CORRUPT alarm, which means that the members' data differs. A member is only replaced if a quorum of the others has
+// the same KV hash, because the alarm alone may name members whose data is correct.
 import { quorumOf } from "../../model/quorum.ts";
 import { act, type Step, wait } from "./decision.ts";
 import type { MemberView, View } from "./view.ts";
 
-/** The hash that a quorum of voters agrees on; undefined without one. */
+/** Returns the KV hash that a quorum of voters has, or undefined if there is none. */
 function majorityHashOf({ observation, members, voters }: View): string | undefined {
   const votes = new Map<string, number>();
   for (const { name, entry } of members) {
@@ -15,31 +15,31 @@ function majorityHashOf({ observation, members, voters }: View): string | undefi
   return [...votes].find(([, count]) => count >= quorumOf(voters.length))?.[0];
 }
 
-/** Whether its data are known to be wrong. */
+/** Whether the member has a CORRUPT alarm and its KV hash differs from the majority's. */
 export function differsFromMajority(view: View, { name, isCorrupt }: MemberView): boolean {
   const hash = view.observation.hashes?.get(name);
   const majorityHash = majorityHashOf(view);
   return isCorrupt && majorityHash !== undefined && hash !== undefined && hash !== majorityHash;
 }
 
-/** Whether a quorum of voters holds the same data. */
+/** Whether a quorum of voters has the same KV hash. */
 export function hasMajorityHash(view: View): boolean {
   return majorityHashOf(view) !== undefined;
 }
 
-/** Whether a new member may get its data from this one. */
+/** Whether a new member may get its data from this member. */
 export function mayBeCopied(view: View, { name, member, isCorrupt }: MemberView): boolean {
   const { memberList, hashes } = view.observation;
   if (memberList?.alarms.some(({ alarm }) => alarm === "CORRUPT") !== true) return true;
   const majorityHash = majorityHashOf(view);
   if (majorityHash !== undefined) return hashes?.get(name) === majorityHash;
-  // Nobody knows who is right, but whoever deletes a member gives its data up.
+  // Without a majority hash the correct data is unknown, but a user who deletes a member gives up its data.
   return !isCorrupt && member?.metadata.deletionTimestamp === undefined;
 }
 
 /**
- * An alarm outlives its member, and as long as it stands no write is taken. Writes to members that still differ would make
- * it harder to tell who is right.
+ * Disarms the alarm of a removed member, which would block writes forever. It waits until all KV hashes match, because new writes
+ * would make it harder to tell which member is correct.
  */
 export function stepToDisarm(view: View): Step | undefined {
   const { memberList, hashes } = view.observation;
@@ -55,12 +55,12 @@ export function stepToDisarm(view: View): Step | undefined {
   return act({ kind: "DisarmCorrupt", id: left.memberId, why });
 }
 
-/** One that does not answer is compared by the members when it is back. */
+/** An unreachable member is skipped. The cluster's own corruption check covers it when it returns. */
 function isCompared({ entry, probe }: MemberView): boolean {
   return probe !== undefined && entry?.isLearner === false;
 }
 
-/** Members raise the alarm in nobody's name when they cannot tell who is wrong. */
+/** Members raise the alarm with this member ID when they cannot tell which member is corrupt. */
 const noMemberId = "0";
 
 export function stepAtCorruption(view: View): Step | undefined {

@@ -1,5 +1,4 @@
-// Decisions as tables: what is there, and the one next thing. Runs over many passes are in
-// reconcile/crash-safety.test.ts.
+// Table tests of single decisions. Runs over many reconciles are in ../crash-safety.test.ts.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { exitReasonOf, exitReasons } from "../../model/exits.ts";
@@ -29,7 +28,7 @@ function next(situation: Situation, seen: Partial<Observation> = {}): string {
   }
 }
 
-test("quorum, and what a cluster stands", () => {
+test("computes the quorum, and whether a voter can be restarted or removed", () => {
   const table = [1, 2, 3, 4, 5, 7, 9].map((voters) => [voters, quorumOf(voters)]);
   assert.deepEqual(table, [
     [1, 1],
@@ -50,7 +49,7 @@ test("quorum, and what a cluster stands", () => {
   assert.equal(canRemove({ voters: 1, healthyOthers: 0 }), false);
 });
 
-test("a healthy cluster of the right size rests, and says it is Ready", () => {
+test("a healthy cluster of the desired size needs no action and is Ready", () => {
   assert.equal(next({}), "Idle");
   const { status } = decide(observationOf({}));
   assert.equal(status.conditions?.find((one) => one.type === "Ready")?.status, "True");
@@ -71,16 +70,16 @@ const byExit: Readonly<Record<(typeof exitReasons)[number], string>> = {
 };
 
 for (const reason of exitReasons) {
-  test(`a member that ended with ${reason}`, () => {
+  test(`decides whether to replace a member that exited with ${reason}`, () => {
     assert.equal(next({ exits: { "c-1": { reason, restarts: 1 } } }), byExit[reason]);
   });
 }
 
-test("an I/O error is worth one restart", () => {
+test("replaces a member whose I/O error persists after a restart", () => {
   assert.equal(next({ exits: { "c-1": { reason: "IO_ERROR", restarts: 2 } } }), "Begin Replace c-1");
 });
 
-test("what only a person can cure is never replaced, however long it lasts", () => {
+test("never replaces a member whose exit reason needs a user's attention", () => {
   for (const reason of [
     "DISK_FULL",
     "CLUSTER_MISMATCH",
@@ -92,12 +91,12 @@ test("what only a person can cure is never replaced, however long it lasts", () 
   }
 });
 
-test("a member that is away without a reason is given time, then replaced", () => {
+test("replaces an unreachable member after replaceAfterSeconds", () => {
   assert.equal(next({ unreachable: ["c-1"], unhealthySeconds: 899 }), "Idle");
   assert.equal(next({ unreachable: ["c-1"], unhealthySeconds: 900 }), "Begin Replace c-1");
 });
 
-test("a member without a node is waited for longer while one is cordoned", () => {
+test("waits maintenanceSeconds for an unschedulable member while a node is cordoned", () => {
   const full = "0/3 nodes are available: 3 Insufficient memory.";
   const cordoned =
     "0/3 nodes are available: 1 node(s) were unschedulable, 2 node(s) didn't match PersistentVolume's node affinity.";
@@ -106,14 +105,14 @@ test("a member without a node is waited for longer while one is cordoned", () =>
   assert.equal(away(full, 900), "Begin Replace c-1");
   assert.equal(away(cordoned, 14_399), "Idle");
   assert.equal(away(cordoned, 14_400), "Begin Replace c-1");
-  // Never sooner than without a cordon.
+  // A cordon never shortens the wait.
   const spec = { healing: { replaceAfterSeconds: 900, maintenanceSeconds: 10, maxReplacementsPerHour: 2 } };
   const impatient = { unreachable: ["c-1"], unschedulable: { "c-1": cordoned }, spec };
   assert.equal(next({ ...impatient, unhealthySeconds: 899 }), "Idle");
   assert.equal(next({ ...impatient, unhealthySeconds: 900 }), "Begin Replace c-1");
 });
 
-test("a learner without a node blocks, is given up in time, and says why", () => {
+test("an unschedulable learner is reported as blocking, and abandoned at the deadline", () => {
   const message = "0/3 nodes are available: 3 node(s) didn't match pod anti-affinity rules.";
   const adding = (startedAt: string): Situation => ({
     replicas: 4,
@@ -133,7 +132,7 @@ test("a learner without a node blocks, is given up in time, and says why", () =>
   assert.deepEqual(["2026-01-01T11:59:30Z", "2026-01-01T11:58:00Z"].map(waitMsSince), [400, 2_000]);
 });
 
-test("nothing is taken away while the rest would have no quorum", () => {
+test("replaces no member if the others would have no quorum", () => {
   const damaged = { reason: "WAL_DAMAGED", restarts: 1 } as const;
   assert.equal(next({ replicas: 5, exits: { "c-1": damaged, "c-2": damaged } }), "Begin Replace c-1");
   assert.equal(
@@ -143,7 +142,7 @@ test("nothing is taken away while the rest would have no quorum", () => {
   assert.equal(next({ replicas: 1, exits: { "c-0": damaged }, hasQuorum: false }), "Wait QuorumLost");
 });
 
-test("replacements are rate-limited, but not those the user asks for", () => {
+test("rate-limits automatic replacements, but not those that the user requests", () => {
   const replacedAt = ["2026-01-01T11:30:00Z", "2026-01-01T11:40:00Z"];
   const exits = { "c-1": { reason: "DATA_LOST", restarts: 1 } } as const;
   assert.equal(next({ exits, status: { replacedAt } }), "Wait RateLimited");
@@ -151,12 +150,12 @@ test("replacements are rate-limited, but not those the user asks for", () => {
   assert.equal(next({ deleted: ["c-1"], status: { replacedAt } }), "Begin Replace c-1");
 });
 
-test("a paused cluster is only reported", () => {
+test("takes no action on a paused cluster", () => {
   const exits = { "c-1": { reason: "DATA_LOST", restarts: 1 } } as const;
   assert.equal(next({ spec: { paused: true }, exits }), "Wait Paused");
 });
 
-test("no cluster is formed where volumes or members of one exist", () => {
+test("does not bootstrap while PVCs or members of a previous cluster exist", () => {
   const unformed: Situation = { members: [], status: { clusterId: undefined } };
   assert.match(next(unformed), /^Begin Bootstrap c-0-....$/);
   assert.equal(next({ ...unformed, volumes: ["data-c-7-left"] }), "Wait VolumesExist");
@@ -164,16 +163,16 @@ test("no cluster is formed where volumes or members of one exist", () => {
   assert.equal(next({ ...unformed, spec: adopting }), "Wait VolumesExist");
   assert.equal(next({ ...unformed, spec: adopting, volumes: ["data-c-7-left"] }), "Wait VolumesExist");
   assert.equal(next({ ...unformed, foreignMembers: ["c-0-gone"] }), "Wait Waiting");
-  // The status was lost, and the members remember.
+  // The status was lost, and the members still have the cluster ID.
   assert.equal(next({ status: { clusterId: undefined } }), "RecordClusterId");
 });
 
-test("a missing Pod comes first, and only on a volume that is there", () => {
+test("recreates a missing Pod if its PVC exists, and otherwise replaces the member", () => {
   assert.equal(next({ withoutPod: ["c-1"] }), "CreatePod c-1");
   assert.equal(next({ withoutPod: ["c-1"], withoutVolume: ["c-1"] }), "Begin Replace c-1");
 });
 
-test("changes of the Pods go to followers first and the leader last, one at a time", () => {
+test("a rolling update restarts one member at a time, followers first and the leader last", () => {
   assert.equal(next({ outdated: ["c-0", "c-1", "c-2"], leader: "c-0" }), "Begin Update c-1");
   assert.equal(next({ outdated: ["c-0", "c-2"], leader: "c-0" }), "Begin Update c-2");
   assert.equal(next({ outdated: ["c-0"], leader: "c-0" }), "Begin Update c-0");
@@ -186,7 +185,7 @@ test("changes of the Pods go to followers first and the leader last, one at a ti
   );
 });
 
-test("the leader hands over before its Pod goes", () => {
+test("transfers leadership before the leader's Pod is deleted", () => {
   const operation = (member: string) =>
     ({ type: "Update", member, reason: "r", startedAt: "2026-01-01T12:00:00Z", holder: "h" }) as const;
   assert.equal(
@@ -199,7 +198,7 @@ test("the leader hands over before its Pod goes", () => {
   );
 });
 
-test("an update whose Pod was refused is tried without an operation, once another member leads", () => {
+test("retries a rejected Pod update without an operation, once another member leads", () => {
   const rejections = [
     { action: "ReplacePod c-0", reason: "QuotaExceeded", message: "exceeded quota" },
   ] as const;
@@ -218,7 +217,7 @@ test("an update whose Pod was refused is tried without an operation, once anothe
   assert.equal(led("c-1"), "DeletePod c-0");
 });
 
-test("what would cost the quorum gives way to the healing of another member", () => {
+test("ends an operation that would cost the quorum, so that another member is healed first", () => {
   const exits = { "c-2": { reason: "DATA_LOST", restarts: 1 } } as const;
   for (const type of ["Update", "Remove"] as const) {
     const operation = { type, member: "c-0", reason: "r", startedAt: "2026-01-01T12:00:00Z", holder: "h" };
@@ -228,27 +227,27 @@ test("what would cost the quorum gives way to the healing of another member", ()
   }
 });
 
-test("what waits holds up nothing that can be done", () => {
+test("a waiting scale-out does not block a rolling update", () => {
   const retryAfter = "2026-01-01T12:00:30Z";
   const growing: Situation = { spec: { replicas: 5 }, outdated: ["c-1"], status: { retryAfter } };
   assert.equal(next(growing), "Begin Update c-1");
   assert.equal(next({ ...growing, outdated: [] }), "Wait Waiting");
 });
 
-test("who leaves first: the ill, then the highest slot, the leader last", () => {
+test("scaling in removes unhealthy members first, then the highest slot, and the leader last", () => {
   const target = { replicas: 5, spec: { replicas: 3 } };
   assert.equal(next({ ...target, leader: "c-0" }), "Begin Remove c-4");
   assert.equal(next({ ...target, leader: "c-4" }), "Begin Remove c-3");
   assert.equal(next({ ...target, unreachable: ["c-1"] }), "Begin Remove c-1");
 });
 
-test("hibernation stops the leader last and takes nothing else", () => {
+test("hibernation deletes only Pods, the leader's last", () => {
   assert.equal(next({ spec: { replicas: 0 }, leader: "c-0" }), "DeletePod c-1");
   assert.equal(next({ spec: { replicas: 0 }, leader: "c-0", withoutPod: ["c-1", "c-2"] }), "DeletePod c-0");
   assert.equal(next({ spec: { replicas: 0 }, withoutPod: ["c-0", "c-1", "c-2"], hasQuorum: false }), "Idle");
 });
 
-test("a lost quorum is told, and only Pods are brought back", () => {
+test("reports a lost quorum, and only recreates missing Pods", () => {
   const situation: Situation = { unreachable: ["c-1", "c-2"], hasQuorum: false, unhealthySeconds: 86_400 };
   assert.equal(next(situation), "Wait QuorumLost");
   const { status } = decide(observationOf(situation));
@@ -257,12 +256,12 @@ test("a lost quorum is told, and only Pods are brought back", () => {
   assert.equal(next({ ...situation, withoutPod: ["c-2"] }), "CreatePod c-2");
 });
 
-test("what somebody else put into the member list is taken out or replaced", () => {
+test("removes a learner that was added externally", () => {
   const learner = { id: "ff", name: "", peerUrl: "http://elsewhere:2380", isLearner: true };
   assert.equal(next({ unknownEntries: [learner] }), "Begin Remove id-ff");
 });
 
-test("a member that answers for another cluster is not believed", () => {
+test("marks a member that reports another cluster ID as Failed", () => {
   const { status } = decide(observationOf({ foreign: ["c-2"] }));
   const member = status.members?.find((one) => one.name === "c-2");
   assert.equal(member?.health, "Failed");
@@ -274,14 +273,14 @@ test("the same observation gives the same decision", () => {
   assert.deepEqual(decide(observation), decide(structuredClone(observation)));
 });
 
-test("a peer URL tells its member, and only of this cluster", () => {
+test("maps a peer URL to its member, but only for this cluster", () => {
   const { cluster } = observationOf({});
   assert.equal(peerUrlOf(cluster, "c-0"), "http://c-0.c-peer.default.svc:2380");
   assert.equal(memberOfPeerUrl(cluster, "http://c-0.c-peer.default.svc:2380"), "c-0");
   assert.equal(memberOfPeerUrl(cluster, "http://c-0.d-peer.default.svc:2380"), undefined);
 });
 
-test("the reason in a termination message is found among other lines", () => {
+test("finds the exit reason among the other lines of a termination message", () => {
   assert.equal(exitReasonOf('{"reason":"WAL_DAMAGED","file":"x"}\n'), "WAL_DAMAGED");
   assert.equal(exitReasonOf('Error: boom\n{"reason":"DATA_LOST"}\n    at x'), "DATA_LOST");
   assert.equal(exitReasonOf('{"reason":"SOMETHING"}'), undefined);

@@ -1,6 +1,5 @@
-// From an observation to the one next thing to do. Pure: the same observation gives the same decision, and every
-// decision says why. Tested by tables (decide.test.ts) and by a run that crashes at every step
-// (crash-safety.test.ts).
+// Decides the single next step from an observation. The function is pure, and every decision carries its reason. Tested by tables
+// (decide.test.ts) and by a simulation that crashes the operator at every step (crash-safety.test.ts).
 
 import type { Operation } from "../../api/cluster-status.ts";
 import { instanceLabel, labels } from "../../api/group.ts";
@@ -65,7 +64,7 @@ export function decide(observed: Observation): Decision {
   };
   const postponed = new Postponed(view);
   const step = withPodPreconditions(view, nextStep(view, { templateHash }, postponed));
-  // Members are healed first, even if users cannot be changed.
+  // Healing comes first, so a failing change to users never blocks it.
   const isFree = postponed.isFree(step) && !cluster.spec.paused && !holdsDeletion(cluster);
   const accounts = isFree ? postponed.firstOf(stepsToAccounts(view)) : undefined;
   const { tried, reported } = postponed.nextAttempt(accounts ?? step);
@@ -98,7 +97,7 @@ function nextStep(view: View, rendered: Rendered, postponed: Postponed): Step {
   return postponed.firstOf(stepsToDependencies(view)) ?? mainStep(view, rendered, postponed);
 }
 
-/** Yields the steps for the objects that members need, and for those that lead clients to them. */
+/** Yields the steps for the objects that members depend on, and for those that route clients to them. */
 function* stepsToDependencies(view: View): Generator<Step | undefined> {
   yield* stepsToOwnership(view);
   yield* stepsToCopy(view.observation);
@@ -118,7 +117,7 @@ function mainStep(view: View, rendered: Rendered, postponed: Postponed): Step {
   if (corrected !== undefined) return corrected;
 
   const operation = status.operation;
-  // It takes the place of whatever is in flight: that is about members which stop now.
+  // A restore supersedes any operation in progress, because that concerns members which are about to stop.
   if (operation?.type === "Restore") {
     const step = stepOf(view, operation, rendered);
     return postponed.firstOf([stepWhilePreparing(view, operation, step)]) ?? step;
@@ -134,7 +133,7 @@ function mainStep(view: View, rendered: Rendered, postponed: Postponed): Step {
   if (grown !== undefined) return grown;
   if (isHibernating(observation.cluster)) return stepToHibernate(view);
 
-  // A member without a Pod is not there whatever else is planned.
+  // Missing Pods come before any planned work, because their members are down.
   const missing = stepToRecreatePod(view, operation);
   if (missing !== undefined) return missing;
   const disarmed = stepToDisarm(view);
@@ -169,7 +168,7 @@ function* stepsOfHealthy(view: View, rendered: Rendered): Generator<Step | undef
   yield stepAtIgnoredFence(view);
 }
 
-/** Members are known by peer URLs: under another scheme than spec's nothing the operator made would find another. */
+/** Peer URLs identify members. If their scheme differs from the spec's, new Pods could not reach the existing members. */
 function schemeMismatch({ observation: { cluster, memberList } }: View): string | undefined {
   if (migrationOf(cluster) !== undefined) return undefined;
   const scheme = schemeOf(cluster, "peer");
@@ -180,7 +179,7 @@ function schemeMismatch({ observation: { cluster, memberList } }: View): string 
   return `spec.tls.peer requires ${scheme}, but the cluster has a member with the peer URL ${other.peerUrl}`;
 }
 
-/** The first member forms the cluster, unless anything says that there is one already. */
+/** Bootstraps the cluster with its first member, unless there is any sign of an existing cluster. */
 function stepBeforeBootstrap(view: View): Step {
   const { observation } = view;
   const { members, foreignMembers, cluster } = observation;
@@ -210,7 +209,7 @@ function stepBeforeBootstrap(view: View): Step {
   });
 }
 
-/** Pods that cannot run are not waited for once spec says something else: the mistake may be cured by it. */
+/** Replaces outdated Pods that are not running without waiting for them, because the new spec may fix them. */
 function* stepsToReplaceBrokenPods(
   { observation, members }: View,
   { templateHash }: Rendered,
@@ -243,12 +242,12 @@ function stepToHibernate(view: View): Step {
   return { kind: "Idle" };
 }
 
-/** Members whose Pod is missing or has ended for good get another on the same volume; that alone heals most. */
+/** Recreates missing or terminated Pods on the same volume. This alone heals most failures. */
 function stepToRecreatePod(view: View, operation: Operation | undefined): Step | undefined {
   for (const one of view.members) {
-    // Also one that is to go: until it has left the list, its vote counts.
+    // This includes a member that is being removed, because its vote counts until it has left the member list.
     if (one.member === undefined || one.isFenced) continue;
-    // Without a quorum nobody knows who still counts, so everybody gets the Pod that may bring it back.
+    // Without quorum the member list is unknown, so every member gets a Pod, which may restore the quorum.
     if (view.hasQuorum && operation !== undefined && isManagedByOperation(operation, one.name)) continue;
     const { pod, volume } = one;
     if (pod !== undefined && !pod.isTerminating && (pod.phase === "Failed" || pod.phase === "Succeeded")) {
@@ -264,7 +263,7 @@ function stepToRecreatePod(view: View, operation: Operation | undefined): Step |
   return undefined;
 }
 
-/** Until a restore stops the members of before, they serve: while it is held up, they get their Pods as ever. */
+/** The old members serve until a restore stops them, so their missing Pods are recreated while the restore is blocked. */
 function stepWhilePreparing(view: View, operation: Operation, step: Step): Step | undefined {
   // The dry run of the new Pod may still reject the stop, after the status has recorded it.
   const isStopping = step.kind === "Act" && step.action.kind === "DeletePods";
@@ -277,13 +276,13 @@ function stepWhilePreparing(view: View, operation: Operation, step: Step): Step 
   return stepToRecreatePod({ ...view, members }, undefined);
 }
 
-/** Whether the operation itself decides about this member's Pod. One that is being replaced may still come back. */
+/** Whether the operation itself manages this member's Pod. It does not for a member that is being replaced, which may recover. */
 function isManagedByOperation(operation: Operation, name: string): boolean {
   if (operation.type === "Defragment" || operation.type === "Adopt") return false;
   return name === (operation.type === "Replace" ? operation.replacement : operation.member);
 }
 
-/** Services know the cluster's Pods by its uid; operators before did not put it there. Volumes had a label too many. */
+/** Fixes the labels from older operators: Pods need the cluster's UID for the Services, and PVCs must lose the instance label. */
 function stepToLabel(view: View): Step | undefined {
   const { observation, members } = view;
   const marked = observation.volumes.find(
@@ -298,13 +297,13 @@ function stepToLabel(view: View): Step | undefined {
     ({ member, pod }) =>
       member !== undefined && pod !== undefined && !pod.isTerminating && pod.clusterUid !== uid,
   );
-  // Services that look for the uid of a cluster before would find no Pod.
+  // Services that still select a previous cluster's UID would lose their endpoints.
   if (other === undefined || selectsPreviousCluster(view)) return undefined;
   const why = `its label ${labels.clusterUid} was ${other.pod?.clusterUid ?? "missing"}`;
   return act({ kind: "UpdatePod", name: other.name, clusterUid: uid, why });
 }
 
-/** Voters, and only they, stand behind the client Service; and every Pod knows the members of now. */
+/** Updates the Pods' role labels, so that the client Service selects only voters, and their copy of the member list. */
 function stepToSyncPodMetadata(view: View): Step | undefined {
   const { cluster, memberList } = view.observation;
   if (memberList === undefined) return undefined;
@@ -359,7 +358,7 @@ function stepToHeal(view: View): Step | undefined {
     begin(observation, {
       type: "Replace",
       member: one.name,
-      // A learner may have been about to take this very place when the record of it was lost.
+      // An existing learner may be the replacement from an operation whose record was lost.
       replacement: learnersOf(view)[0]?.name ?? newName(view, one.member?.spec.slot ?? 0),
       order: "LearnerFirst",
       reason,
@@ -396,7 +395,7 @@ function stepToUpdate(view: View, { templateHash }: Rendered): Step | undefined 
   const { name, pod } = outdated;
   const reason = "its Pod does not match the spec";
   const replaced = act({ kind: "DeletePod", name, uid: pod.uid, isReplaced: true, why: reason });
-  // An operation would be begun and given up again each time. Only one that leads needs it, to hand over before.
+  // Retrying a rejected Pod as an operation would start and abandon one each time. Only a leader needs one, to transfer leadership.
   const skipsOperation =
     rejectionOfStep(view, replaced) !== undefined && !mustTransferLeadership(view, outdated);
   return skipsOperation ? replaced : begin(view.observation, { type: "Update", member: name, reason });

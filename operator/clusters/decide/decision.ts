@@ -1,4 +1,4 @@
-// Declares a decision, and small helpers to write one down.
+// Declares decisions and steps, with helpers to construct them.
 
 import { type ClusterStatus, type Operation, operationReasonMax } from "../../api/cluster-status.ts";
 import type { Migration } from "../../api/migration-status.ts";
@@ -10,36 +10,36 @@ import type { Action } from "./action.ts";
 
 /** The new status of the cluster, and the one step that is taken next. */
 export interface Decision {
-  /** Written first, if it differs from what is there. */
+  /** Written before the action runs, if it differs from the stored status. */
   readonly status: ClusterStatus;
   readonly action: Action | undefined;
   readonly step: Step;
   /** The statuses for the objects of users and roles. */
   readonly accounts: readonly AccountReport[];
-  /** When to look again if nothing changes; 0 at once. */
+  /** The delay until the next reconcile if nothing changes; 0 requeues at once. */
   readonly requeueAfterMs: number;
 }
 
-/** The next step towards what spec says. At most one thing is ever done at a time. `warning` becomes an Event. */
+/** The next step towards the desired state. Only one step is taken at a time. `warning` becomes an Event. */
 export type Step = { readonly warning?: { readonly reason: string; readonly message: string } } & StepKind;
 
 type StepKind =
-  /** Do this. */
+  /** Performs the action. */
   | { readonly kind: "Act"; readonly action: Action; readonly operation?: Operation }
-  /** Record this before its first step is decided. */
+  /** Records the operation in the status, before its first step is decided. */
   | { readonly kind: "Begin"; readonly operation: Operation }
   /**
-   * The recorded operation is over. `retryAfterMs`: it failed, and nothing is added before. `isUndone`: it gives way to
-   * others, and has changed nothing.
+   * Ends the recorded operation. With `retryAfterMs` it failed, and no member is added for that long. With `isUndone` it yields
+   * to other work without having changed anything.
    */
   | { readonly kind: "Finish"; readonly retryAfterMs?: number; readonly isUndone?: true }
-  /** The recorded operation goes on under this record. */
+  /** Updates the record of the operation in progress. */
   | { readonly kind: "UpdateOperation"; readonly operation: Operation }
-  /** Latch the id of the formed cluster. */
+  /** Records the ID of the formed cluster, after which no member is ever started as a new cluster. */
   | { readonly kind: "RecordClusterId"; readonly clusterId: string; readonly clusterToken?: string }
-  /** The migration goes on under this record. Its phase says whether the source's cluster ID is latched. */
+  /** Updates status.migration. Its phase determines whether status.clusterId is set to the source's. */
   | { readonly kind: "Migrate"; readonly migration: Migration }
-  /** This restore is never begun. */
+  /** Rejects the restore, which then never starts. */
   | { readonly kind: "RejectRestore"; readonly name: string; readonly uid: string; readonly message: string }
   /** Nothing can be done now. `needsComparison`: decide again with the KV hashes of all members. */
   | {
@@ -51,7 +51,7 @@ type StepKind =
   /** Nothing has to be done. */
   | { readonly kind: "Idle" };
 
-/** `Waiting` passes by itself; the others need somebody. */
+/** `Waiting` resolves by itself. The other reasons need a user's attention. */
 export type WaitReason =
   | "Waiting"
   | "Paused"
@@ -99,7 +99,7 @@ export function begin(
       >
     >,
 ): Step {
-  // The status is refused as a whole when one text in it is too long.
+  // The API server rejects the whole status if one string in it is too long.
   const reason = plainLine(operation.reason).slice(0, operationReasonMax);
   return { kind: "Begin", operation: { ...operation, reason, startedAt: secondTime(nowMs), holder } };
 }

@@ -1,4 +1,4 @@
-// Whether a member is worth defragmenting.
+// Decides whether a member is worth defragmenting.
 import type { DefragRule } from "../../api/defrag.ts";
 import { amountOf } from "../../lib/quantity.ts";
 
@@ -9,7 +9,7 @@ export interface StoreSizes {
   readonly dbQuotaBytes: number;
 }
 
-/** Why the rule leaves a member of these sizes alone; undefined when it asks for it. */
+/** Returns why the rule skips a member with these sizes, or undefined if the rule selects it. */
 export function reasonToSkip(rule: DefragRule, sizes: StoreSizes): string | undefined {
   if (rule.all) return undefined;
   const freeBytes = Math.max(0, sizes.dbSizeBytes - sizes.dbInUseBytes);

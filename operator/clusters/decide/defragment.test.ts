@@ -1,4 +1,4 @@
-// Runs of EtcdLikeDefrag as tables: which member is next, what stops a run, when the policy makes one.
+// Table tests of EtcdLikeDefrag: which member is next, what stops a run, and when the policy creates one.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { DefragOutcome, DefragSpec, DefragStatus } from "../../api/defrag.ts";
@@ -61,7 +61,7 @@ const inFlight = {
   holder: "h",
 } as const;
 
-test("a rule chooses members by free space, by use of the quota, or all of them", () => {
+test("a rule selects members by free space, by quota usage, or all of them", () => {
   const of = (rule: object, size: number, inUse: number, quota = 1_000) =>
     reasonToSkip(
       { all: false, minReclaim: "32Mi", ...rule },
@@ -73,7 +73,7 @@ test("a rule chooses members by free space, by use of the quota, or all of them"
     [of({ freeSpaceAbove: "200Mi" }, 300, 101), false],
     [of({ quotaUsageAbove: "80%" }, 800, 700), true],
     [of({ quotaUsageAbove: "80%" }, 799, 700), false],
-    // Nothing would come of it.
+    // Too little space would be reclaimed.
     [of({ quotaUsageAbove: "80%" }, 800, 769), false],
     [of({ quotaUsageAbove: "80%", minReclaim: 0 }, 800, 800), true],
     [of({ quotaUsageAbove: "80%" }, 800, 100, 0), false],
@@ -85,7 +85,7 @@ test("a rule chooses members by free space, by use of the quota, or all of them"
   );
 });
 
-test("a run begins with a list of all members and their sizes", () => {
+test("a run starts by recording all members and their sizes", () => {
   const { status } = written({ defrags: [runOf()], sizes: [100, 60, 0], leader: "c-1" });
   assert.equal(status.phase, "Running");
   assert.deepEqual(
@@ -103,14 +103,14 @@ test("a run begins with a list of all members and their sizes", () => {
   );
 });
 
-test("members that the rule leaves alone are skipped, and the run says why", () => {
+test("skips members that the rule does not select, and records why", () => {
   const spec = { rule: { all: false, freeSpaceAbove: "1Gi", minReclaim: "32Mi" } };
   const { status } = written({ defrags: [runOf(undefined, spec)], sizes: [100, 60, 0] });
   assert.ok(status.members?.every(({ outcome }) => outcome === "Skipped"));
   assert.match(status.members?.[0]?.reason ?? "", /40 of 100 bytes are free/);
 });
 
-test("one member after the other, the leader last", () => {
+test("defragments one member at a time, the leader last", () => {
   const next = (leader: string, ...given: readonly DefragOutcome["outcome"][]) =>
     begun({ defrags: [runOf(outcomes(...given))], leader });
   assert.equal(next("c-0", "Pending", "Pending", "Pending"), "Defragment c-1");
@@ -119,7 +119,7 @@ test("one member after the other, the leader last", () => {
   assert.equal(next("c-2", "Running", "Pending", "Pending"), "Defragment c-0");
 });
 
-test("nothing is defragmented while a member is ill or something else is to be done", () => {
+test("defragments nothing while a member is unhealthy or other work is pending", () => {
   const run = runOf(outcomes("Pending", "Pending", "Pending"));
   const reported = written({ defrags: [run], unreachable: ["c-2"] });
   assert.match(reported.status.message ?? "", /while c-2 is not healthy: connection refused/);
@@ -130,7 +130,7 @@ test("nothing is defragmented while a member is ill or something else is to be d
   assert.equal(stepOf({ defrags: [run], spec: { paused: true } }).kind, "Wait");
 });
 
-test("the member in turn is marked, then defragmented; its turn ends early when a member fails", () => {
+test("marks a member as Running before defragmenting it, and stops early when a member fails", () => {
   const with_ = (status: DefragStatus, more: Situation = {}) =>
     stepOf({ defrags: [runOf(status)], status: { operation: inFlight }, ...more });
   const marked = with_(outcomes("Pending", "Pending", "Pending"));
@@ -145,7 +145,7 @@ test("the member in turn is marked, then defragmented; its turn ends early when 
   assert.equal(stepOf({ defrags: [], status: { operation: inFlight } }).kind, "Finish");
 });
 
-test("a member that takes too long has failed, and the others go on", () => {
+test("marks a member as Failed when its defragmentation times out", () => {
   const startedAt = "2026-01-01T10:59:59Z";
   const run = runOf(outcomes("Pending", "Running", "Pending"));
   const { status } = written({ defrags: [run], status: { operation: { ...inFlight, startedAt } } });
@@ -155,7 +155,7 @@ test("a member that takes too long has failed, and the others go on", () => {
   );
 });
 
-test("a run ends with what was reclaimed, and disarms NOSPACE where every store has room again", () => {
+test("a finished run reports the reclaimed space, and disarms NOSPACE if every database is well below its quota", () => {
   const end = (given: Situation, ...states: readonly DefragOutcome["outcome"][]) =>
     written({ defrags: [runOf(outcomes(...states))], ...given });
   const alarms = [{ memberId: "a1", alarm: "NOSPACE" }];
@@ -172,7 +172,7 @@ test("a run ends with what was reclaimed, and disarms NOSPACE where every store 
   assert.deepEqual([failed.status.phase, failed.status.message], ["Failed", "c-0: no space"]);
 });
 
-test("a run that is over is deleted after its time, and not without one", () => {
+test("deletes a finished run after its TTL, and keeps it without one", () => {
   const completedAt = "2026-01-01T11:59:00Z";
   const over = (ttl?: number) =>
     runOf(
@@ -185,7 +185,7 @@ test("a run that is over is deleted after its time, and not without one", () => 
   assert.ok(step.kind === "Act" && step.action.kind === "DeleteDefrag");
 });
 
-test("a run whose cluster is not there says so, once", () => {
+test("a run reports once that its cluster does not exist", () => {
   const status = statusWithoutCluster(runOf());
   assert.equal(status?.phase, "Pending");
   assert.match(status?.message ?? "", /EtcdLikeCluster c does not exist in this namespace/);
@@ -196,7 +196,7 @@ test("a run whose cluster is not there says so, once", () => {
   );
 });
 
-test("the policy makes a run where a member is above it, not more often than its interval", () => {
+test("the policy creates a run when a member exceeds a threshold, at most once per interval", () => {
   const spec = {
     maintenance: { defrag: { quotaUsageAbove: "80%", minReclaim: 10, minIntervalSeconds: 3_600 } },
   };

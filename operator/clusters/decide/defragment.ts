@@ -1,5 +1,5 @@
-// Runs of EtcdLikeDefrag: one member after the other, the leader last, only while every member is well and the
-// rest would have a quorum without it. What came of each stands in the run, so a run goes on where it was left.
+// Runs an EtcdLikeDefrag one member at a time, the leader last. It only proceeds while every member is healthy and the others
+// have quorum on their own. Each result is recorded in the run's status, so an interrupted run resumes.
 
 import type { Operation } from "../../api/cluster-status.ts";
 import type { DefragOutcome, DefragRule, DefragSpec, DefragStatus } from "../../api/defrag.ts";
@@ -12,12 +12,12 @@ import { act, begin, type Step, wait } from "./decision.ts";
 import { reasonToSkip } from "./defrag-rule.ts";
 import { compare, type MemberView, mayRestart, type View } from "./view.ts";
 
-/** Runs that the policy made are kept this long. */
+/** Runs that spec.maintenance.defrag created are kept this long. */
 const policyTtlSeconds = 86_400;
-// Closer to the quota than this, the alarm would be back at once.
+// Above this share of the quota, a disarmed NOSPACE alarm would be raised again at once.
 const disarmBelow = 0.9;
 
-/** The next step of the runs there are, and of the policy; undefined when there is nothing to do. */
+/** Returns the next step of the existing runs or of spec.maintenance.defrag; undefined if there is nothing to do. */
 export function stepToDefragment(view: View): Step | undefined {
   const runs = view.observation.defrags.toSorted(
     (a, b) =>
@@ -33,7 +33,7 @@ export function stepToDefragment(view: View): Step | undefined {
   return run === undefined ? stepOfPolicy(view) : stepOfRun(view, run);
 }
 
-/** The one member that the recorded operation is about. It ends early when anything else needs attention. */
+/** Defragments the member of the recorded operation. The operation ends early if anything else needs attention. */
 export function stepOfDefragment(view: View, operation: Operation): Step {
   const { member: name, reason: why } = operation;
   const run = view.observation.defrags.find((one) => one.metadata.name === operation.run);
@@ -54,7 +54,7 @@ export function stepOfDefragment(view: View, operation: Operation): Step {
   return act({ kind: "Defragment", run: run.metadata.name, member: name, why });
 }
 
-/** The status of a run with another outcome for one of its members. */
+/** Returns the run's status with an updated outcome for one member. */
 export function withOutcome(
   status: DefragStatus,
   member: string,
@@ -64,7 +64,7 @@ export function withOutcome(
   return { ...status, members };
 }
 
-/** Returns the status of a run whose cluster does not exist; undefined when it says so already, or is over. */
+/** Returns the status of a run whose cluster does not exist; undefined if it already says so, or the run has finished. */
 export function statusWithoutCluster(run: Defrag): DefragStatus | undefined {
   const message = `EtcdLikeCluster ${run.spec.clusterRef.name} does not exist in this namespace`;
   if (isOver(run) || run.status?.message === message) return undefined;
@@ -104,7 +104,7 @@ function stepOfRun(view: View, run: Defrag): Step {
 function obstacleOf(view: View, member: MemberView): string | undefined {
   const unhealthy = view.members.find((one) => one.health !== "Healthy");
   if (unhealthy !== undefined) return `${unhealthy.name} is not healthy: ${unhealthy.reason}`;
-  // While a store is rewritten its disk is busy, and should it fail, the rest has to go on.
+  // Defragmentation keeps the member's disk busy and may fail, so the others must have quorum without it.
   return mayRestart(view, member) ? undefined : `the cluster would have no quorum without ${member.name}`;
 }
 
@@ -160,7 +160,7 @@ function stepToFinish(view: View, run: Defrag, { message: _, ...status }: Defrag
   return write(run, finished, "all members have been processed", disarm);
 }
 
-/** Makes a run when a member is above what the cluster's spec allows, no sooner than the interval after the last. */
+/** Creates a run when a member exceeds a threshold and minIntervalSeconds have passed since the last one. */
 function stepOfPolicy(view: View): Step | undefined {
   const { cluster, nowMs } = view.observation;
   const policy = cluster.spec.maintenance.defrag;
@@ -189,7 +189,7 @@ function stepOfPolicy(view: View): Step | undefined {
   });
 }
 
-/** Says in the run what it waits for, once. Its status has no room for every word of a scheduler. */
+/** Writes the reason for waiting into the run's status, once. It is truncated, because scheduler messages can be long. */
 function reportWaiting(run: Defrag, why: string): Step {
   const message = plainLine(why).slice(0, 1_024);
   if (run.status?.message === message) return wait(message);

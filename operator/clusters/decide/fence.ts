@@ -1,4 +1,4 @@
-// Fencing stops a member and keeps its volume, so that somebody can look at the data. It stays a voter, so every decision
+// Fencing stops a member and keeps its volume, so that a user can inspect the data. The member stays a voter, so every decision
 // counts its vote as missing.
 import { begin, type Step, wait } from "./decision.ts";
 import { type MemberView, mayRestart, type View } from "./view.ts";

@@ -1,11 +1,11 @@
-// The steps by which a first member becomes a cluster of its own: volume, Pod, the latch, users and the
-// place behind the client Service.
+// The steps by which a first member forms a new cluster: create the PVC and the Pod, record the cluster ID, create the users, and
+// add the Pod to the client Service.
 import { must } from "../../lib/assert.ts";
 import { stepBeforeServing } from "./auth.ts";
 import { act, type Step, wait } from "./decision.ts";
 import { lostQuorumText, type MemberView, nameWithNode, type View } from "./view.ts";
 
-/** `isFormed`: the cluster's id is on record. Undefined when all is done. */
+/** `isFormed` means that the cluster ID is recorded. Returns undefined when all steps are done. */
 export function stepToForm(
   view: View,
   seed: MemberView,
@@ -40,7 +40,7 @@ function stepToWaitFor(seed: MemberView): Step {
   return wait(`${nameWithNode(seed)} has not formed the cluster yet: ${seed.reason}`);
 }
 
-/** The cluster's id goes onto the member, its volume and its Pod, so that none of them can form another. */
+/** Records the cluster ID on the member and its PVC, and marks its Pod as existing, so that none can bootstrap another cluster. */
 function stepToRecordClusterId(view: View, seed: MemberView, clusterId: string): Step | undefined {
   const why = "recording the cluster ID so that the member cannot bootstrap a second cluster";
   const member = must(seed.member, "the seed has an object");

@@ -1,4 +1,4 @@
-// What a decision to heal says, and that a clock which was wrong for a while holds up nothing.
+// Tests the messages of healing decisions, and that timestamps from a skewed clock block nothing.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { ClusterStatus } from "../../api/cluster-status.ts";
@@ -14,7 +14,7 @@ function withStatus(observation: Observation, status: Partial<ClusterStatus>): O
   return { ...observation, cluster: { ...cluster, status: { ...cluster.status, ...status } } };
 }
 
-test("a member is replaced however much the scheduler has to say, as the status keeps 256 characters of it", () => {
+test("truncates a long scheduler message to 256 characters, so that the replacement can be recorded", () => {
   const schedulerMessage = "0/9 nodes are available: 9 node(s) had volume node affinity conflict. ".repeat(
     20,
   );
@@ -32,7 +32,7 @@ test("a member is replaced however much the scheduler has to say, as the status 
   assert.ok((status.operation?.reason.length ?? 0) <= 256);
 });
 
-test("why a member cannot be replaced is the same text from pass to pass, so it is one event", () => {
+test("the reason why a member cannot be replaced is stable across reconciles, so it causes one Event", () => {
   const observation = observationOf({
     replicas: 1,
     unreachable: ["c-0"],
@@ -48,12 +48,12 @@ test("why a member cannot be replaced is the same text from pass to pass, so it 
   );
 });
 
-test("times that a clock ahead of ours wrote hold up nothing", () => {
+test("timestamps in the future do not block healing", () => {
   const tomorrow = "2026-01-02T12:00:00Z";
   const observation = observationOf({ unreachable: ["c-1"], unhealthySeconds: -86_400 });
   const ahead = { lastProbeTime: tomorrow, retryAfter: tomorrow, replacedAt: [tomorrow, tomorrow] };
   const { status } = decide(withStatus(observation, ahead));
-  // Another operator would take the cluster over if this time did not move on.
+  // Another operator would take over the cluster if this time stopped advancing.
   assert.equal(status.lastProbeTime, "2026-01-01T12:00:00Z");
   assert.equal(status.members?.find(({ name }) => name === "c-1")?.since, "2026-01-01T12:00:00Z");
   const later = decide({ ...withStatus(observation, status), nowMs: observation.nowMs + 901_000 });

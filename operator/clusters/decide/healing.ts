@@ -1,10 +1,10 @@
-// When a member is past waiting for.
+// Decides when a failed member is replaced rather than waited for.
 import { secondTime } from "../../lib/time.ts";
 import { remedies } from "../../model/exits.ts";
 import { differsFromMajority, hasMajorityHash } from "./corruption.ts";
 import { hasLostVolume, isInMaintenance, type MemberView, needsReplacement, type View } from "./view.ts";
 
-/** Why a member has to be replaced by another; undefined while it has not. */
+/** Returns why the member must be replaced, or undefined if it need not be. */
 export function reasonToReplace(view: View, one: MemberView): string | undefined {
   const { nowMs, cluster } = view.observation;
   if (one.member?.metadata.deletionTimestamp !== undefined) return "its EtcdLikeMember was deleted";
@@ -14,7 +14,7 @@ export function reasonToReplace(view: View, one: MemberView): string | undefined
   if (hasLostVolume(one)) return "its volume is lost";
   if (differsFromMajority(view, one)) return "its KV hash differs from the one that a quorum agrees on";
   if (one.health === "Healthy") return undefined;
-  // The alarm alone does not say who is wrong. One that is lost can go where the others agree.
+  // The alarm alone does not identify the corrupt member. An unreachable one may be replaced if the others' KV hashes agree.
   if (one.isCorrupt && (one.probe !== undefined || !hasMajorityHash(view))) return undefined;
   if (one.exitReason !== undefined && remedies[one.exitReason] === "Report") return undefined;
   const unhealthySeconds = (nowMs - one.sinceMs) / 1000;

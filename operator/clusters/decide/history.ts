@@ -1,12 +1,12 @@
-// Warns when nobody compacts the history of a cluster. It then grows until the quota stops all writes.
+// Warns if a cluster's history is never compacted, because it then grows until the quota stops all writes.
 import type { ClusterStatus } from "../../api/cluster-status.ts";
 import { type ClusterConditionOf, clusterReasons } from "../../api/reasons.ts";
 import { secondTime } from "../../lib/time.ts";
 import type { View } from "./view.ts";
 
-/** Clients that compact by themselves do so more often: kube-apiserver every five minutes. */
+/** Clients that compact the history do so more often than this. kube-apiserver does it every five minutes. */
 const compactionOverdueMs = 3_600_000;
-/** So many revisions beyond one for each key are worth a warning; fewer are when the store is half full. */
+/** This many uncompacted revisions beyond one per key cause a warning. The lower limit applies above half the quota. */
 const manyRevisions = 10_000;
 const someRevisions = 100;
 

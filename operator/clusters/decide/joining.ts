@@ -1,4 +1,4 @@
-// The steps by which a new member comes to be: object, entry in the live list, volume, Pod, vote.
+// The steps by which a new member joins: create its object, add it as a learner, create its PVC and Pod, and promote it.
 
 import type { MemberSpec } from "../../api/member.ts";
 import { amountOf } from "../../lib/quantity.ts";
@@ -17,7 +17,7 @@ import { act, type Step, wait } from "./decision.ts";
 import { releaseOf } from "./versions.ts";
 import type { MemberView, View } from "./view.ts";
 
-/** Steps until the learner answers; undefined once it does. */
+/** Returns the next step until the learner responds, and undefined afterwards. */
 export function stepToAddLearner(view: View, name: string, slot: number, why: string): Step | undefined {
   const { observation } = view;
   const { cluster, memberList } = observation;
@@ -32,7 +32,7 @@ export function stepToAddLearner(view: View, name: string, slot: number, why: st
     if (other !== undefined) return wait(`another learner is in the member list: ${other.peerUrl}`);
     return act({ kind: "AddLearner", member: name, peerUrl, why });
   }
-  // As long as it has not started, it has to know the members of now.
+  // A member needs the current member list for its first start.
   const initialCluster = initialClusterOf(cluster, memberList.members);
   const hasStarted = joiner.entry.name !== "";
   if (!hasStarted && joiner.member.spec.initialCluster !== initialCluster) {
@@ -73,8 +73,8 @@ export function stepToAddLearner(view: View, name: string, slot: number, why: st
 }
 
 /**
- * Whether the only voter is to get two learners before either votes. Two voters lose their quorum with either of them, and
- * nothing can repair that, so the cluster must not stay at two while a third member copies the data.
+ * Whether a single voter needs two learners before either is promoted. A two-voter cluster loses quorum irreparably if either
+ * fails, so it must not stay at two while a third member copies the data.
  */
 export function needsTwoLearners(view: View): boolean {
   const { replicas, version } = view.observation.cluster.spec;
@@ -84,8 +84,8 @@ export function needsTwoLearners(view: View): boolean {
 }
 
 /**
- * Whether a migration keeps a further member from voting. Until the user confirms it, the source's members must be a
- * quorum on their own, so that they outlive the loss of all new members, such as by the deletion of the EtcdLikeCluster.
+ * Whether a migration blocks the next promotion. Until the user confirms, the source's members must be a quorum on their own, so
+ * that they survive the loss of all new members, as when the EtcdLikeCluster is deleted.
  */
 export function holdsPromotion({ observation: { cluster }, voters, sources }: View): boolean {
   if (!isInPhase(cluster, "Joining", "Paused") || migrationOf(cluster)?.goal === "Complete") return false;
@@ -96,13 +96,13 @@ export function learnersOf({ members }: View): readonly MemberView[] {
   return members.filter(({ entry }) => entry?.isLearner === true);
 }
 
-/** Somebody may have corrected spec.storage.size since the claim was made, which is refused until it is bound. */
+/** The user may have corrected spec.storage.size since the PVC was created, and an unbound PVC cannot be resized. */
 function hasOtherSize({ member, volume }: MemberView): boolean {
   if (member === undefined || volume === undefined || volume.bound !== undefined) return false;
   return volume.requestedBytes !== amountOf(member.spec.storage.size);
 }
 
-/** Takes Pod and volume of a member away that never started; undefined when both are gone. */
+/** Deletes the Pod and PVC of a member that never started. Returns undefined when both are gone. */
 export function stepToDeletePodAndVolume({ name, pod, volume }: MemberView, why: string): Step | undefined {
   if (pod !== undefined && !pod.isTerminating) return act({ kind: "DeletePod", name, uid: pod.uid, why });
   if (pod !== undefined) return wait(`the Pod of ${name} is being deleted`);
@@ -112,7 +112,7 @@ export function stepToDeletePodAndVolume({ name, pod, volume }: MemberView, why:
   return undefined;
 }
 
-/** The last steps: the vote, and a place behind the client Service; undefined when all is done. */
+/** Promotes the learner and adds it to the client Service. Returns undefined when both are done. */
 export function stepToPromote(joiner: MemberView, why: string): Step | undefined {
   if (joiner.entry === undefined) return wait(`${joiner.name} is not in the member list`);
   if (joiner.entry.isLearner) {
@@ -121,11 +121,11 @@ export function stepToPromote(joiner: MemberView, why: string): Step | undefined
   if (joiner.pod !== undefined && joiner.pod.role !== "voter") {
     return act({ kind: "UpdatePod", name: joiner.name, role: "voter", why: "it is a voter now" });
   }
-  // Should it fail from here on, it is healed like any other voter.
+  // If the member fails from now on, it is healed like any other voter.
   return undefined;
 }
 
-/** Steps that take a member that was joining back; undefined when nothing of it is left. */
+/** Removes a joining member with its Pod, PVC and object. Returns undefined when nothing is left. */
 export function stepToRollBackJoin(view: View, name: string, why: string): Step | undefined {
   const joiner = view.members.find((one) => one.name === name);
   if (!view.hasQuorum) return wait("removing a member requires quorum", "QuorumLost");
@@ -137,7 +137,7 @@ export function stepToRollBackJoin(view: View, name: string, why: string): Step 
     return act({ kind: "DeletePod", name, uid: joiner.pod.uid, why });
   }
   if (joiner.pod !== undefined && !isStuck(view, joiner)) return wait(`the Pod of ${name} is being deleted`);
-  // A learner's volume holds nothing that others do not hold.
+  // A learner's volume holds no data that the voters lack.
   if (joiner.volume !== undefined && !joiner.volume.isTerminating) {
     return act({ kind: "DeleteVolume", name: joiner.volume.name, why });
   }
@@ -147,7 +147,7 @@ export function stepToRollBackJoin(view: View, name: string, why: string): Step 
 
 const stuckAfterMs = 60_000;
 
-/** Its node does not answer, so nobody confirms that the Pod is gone. It matters no more once it was removed. */
+/** Whether the Pod is stuck terminating, as on an unreachable node. Once the member is removed, that no longer matters. */
 export function isStuck(view: View, of: MemberView): boolean {
   const since = of.pod?.terminatingSinceMs;
   return since !== undefined && view.observation.nowMs - since > stuckAfterMs;
@@ -181,7 +181,7 @@ export function freeSlot(view: View): number {
   return slot;
 }
 
-/** A name never given out before, nor in use by anything that is left of one. */
+/** Returns a member name that was never assigned, and that no leftover object uses. */
 export function newName(view: View, slot: number): string {
   const { cluster, members, finalizedMemberNames, volumes, pods } = view.observation;
   const used = new Set([

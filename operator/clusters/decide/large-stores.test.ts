@@ -1,4 +1,4 @@
-// Time limits follow the size of the store, and a growing store restarts no member.
+// Timeouts scale with the database size, and a growing database restarts no member.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Observation } from "../../model/observation.ts";
@@ -15,7 +15,7 @@ function withStore(gibibytes: number, situation: Situation = {}): Observation {
   return observationOf({ ...situation, sizes, status: { members, ...situation.status } });
 }
 
-test("a new member gets 10 minutes for every 8 GiB, and at least 10", () => {
+test("a new member gets 10 minutes per 8 GiB to join, and at least 10 minutes", () => {
   const outcome = (gibibytes: number, minutes: number) => {
     const startedAt = new Date(nowMs - minutes * 60_000).toISOString();
     const operation = {
@@ -36,7 +36,7 @@ test("a new member gets 10 minutes for every 8 GiB, and at least 10", () => {
   assert.deepEqual([outcome(1, 11), outcome(8, 11), outcome(24, 31)], Array(3).fill(["abandoned", "False"]));
 });
 
-test("the startup probe waits as long, and the Pod's template stays the same", () => {
+test("the startup probe scales with the database size without changing the template hash", () => {
   const thresholdOf = (gibibytes: number) =>
     /"startupProbe":.*?"failureThreshold":(\d+)/.exec(
       JSON.stringify(podOf(withStore(gibibytes), "c-0", "existing")),

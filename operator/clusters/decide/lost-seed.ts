@@ -1,5 +1,5 @@
-// The node of a first member is lost before the cluster is formed. No client has reached that member, so it holds nothing
-// that its source does not, and another first member takes its place. It has another name, and so another cluster id.
+// Handles the loss of the first member's node before the cluster is formed. No client has reached that member, so it holds no new
+// data and can be replaced by another first member. That one has another name, and therefore another cluster ID.
 import type { Operation } from "../../api/cluster-status.ts";
 import type { PodFact } from "../../model/observation.ts";
 import { act, begin, type Step } from "./decision.ts";
@@ -13,7 +13,7 @@ const unschedulableMaxMs = 120_000;
 export function stepAtLostSeed(view: View, operation: Operation): Step | undefined {
   const unformed = view.members.filter((one) => isUnformedSeed(view, one, operation));
   const replaced = unformed.find(({ name }) => name !== operation.member);
-  // Its Pod and its volume go with it.
+  // Its Pod and PVC are garbage-collected with it.
   if (replaced !== undefined)
     return act({ kind: "DeleteMember", name: replaced.name, why: operation.reason });
   const [seed] = unformed;
@@ -40,7 +40,7 @@ function isUnformedSeed({ observation }: View, { member }: MemberView, { type, r
 function isUnrecoverable(view: View, seed: MemberView): boolean {
   if (isStuck(view, seed)) return true;
   const { member, pod, volume } = seed;
-  // With a second volume, that one may be the obstacle, and it would be for every first member.
+  // If the Pod also mounts a source PVC, that one may be the obstacle, and it would block every replacement too.
   const origin = member?.spec.restoreFrom;
   if (origin?.survivor !== undefined || origin?.source?.pvc !== undefined) return false;
   const isPinned = /volume node affinity conflict|PersistentVolume's node affinity/.test(
@@ -50,7 +50,7 @@ function isUnrecoverable(view: View, seed: MemberView): boolean {
   return isPinned && volume?.bound !== undefined && ageMs > unschedulableMaxMs;
 }
 
-/** Whether this is the Pod of a first member that is being deleted and has never served. Nobody has to wait for its end. */
+/** Whether this is the terminating Pod of a first member that never served clients. Nothing has to wait for its deletion. */
 export function isDiscarded({ isTerminating, initialClusterState, role }: PodFact): boolean {
   return isTerminating && initialClusterState === "new" && role === undefined;
 }

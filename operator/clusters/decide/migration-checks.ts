@@ -1,5 +1,4 @@
-// The checks that precede the first change of a migration's source. Their messages stay the same while nothing changes, because
-// they are part of the status.
+// The checks that precede the first change to the migration source. Their messages are part of the status, so they must be stable.
 import { annotations } from "../../api/group.ts";
 import type { MigrationSpec } from "../../api/migration-spec.ts";
 import { type MigrationCheck, sourceMembersMax } from "../../api/migration-status.ts";
@@ -22,11 +21,14 @@ type Result = Pick<MigrationCheck, "passed" | "message">;
 const passed = (message: string): Result => ({ passed: true, message });
 const failed = (message: string): Result => ({ passed: false, message });
 
-/** The store also indexes the keys, so it can be larger than etcd's. A member over its quota would stop the source's writes. */
+/**
+ * The store also indexes the keys, so it can be larger than etcd's database. A member over its quota would stop the source's
+ * writes.
+ */
 const sizeFactor = 2;
 const mebibyte = 2 ** 20;
 
-/** Returns all checks but that of the peer connections. Without a connection there is only that one. */
+/** Returns all checks except the peer check. Without a connection, it returns only the failed connection check. */
 export function sourceChecksOf(observation: Observation, spec: MigrationSpec): readonly MigrationCheck[] {
   const { cluster, source, probes } = observation;
   if (source?.memberList === undefined) {
@@ -67,7 +69,7 @@ export function checkOf(name: MigrationCheck["name"], result: Result): Migration
   return { name, passed: result.passed, message: plainLine(result.message).slice(0, 1_024) };
 }
 
-/** Returns how many of so many healthy voters may fail. */
+/** Returns how many of `voters` healthy voters may fail. */
 export function toleranceOf(voters: number): number {
   return Math.max(0, voters - quorumOf(voters));
 }
@@ -212,7 +214,7 @@ function hookCheckOf(hook: HookFact | undefined): Result {
   }
 }
 
-/** Returns the ordinal of the Pod of a StatefulSet that has this name; undefined for another name. */
+/** Returns the ordinal if `name` is the name of a Pod of the StatefulSet, and undefined otherwise. */
 export function ordinalOf(statefulSet: string, name: string): number | undefined {
   const rest = name.startsWith(`${statefulSet}-`) ? name.slice(statefulSet.length + 1) : "";
   return /^\d{1,4}$/.test(rest) ? Number(rest) : undefined;
@@ -270,7 +272,7 @@ function servicesProblemOf(
   return undefined;
 }
 
-/** Why the Pod that checks the peer connections cannot be created. */
+/** Returns why the Pod that checks the peer connections cannot be created. */
 export function obstacleToPeerCheck(observation: Observation): string | undefined {
   const { cluster, source, settings } = observation;
   const scheme = migrationSchemeOf(cluster);
@@ -286,7 +288,7 @@ export function obstacleToPeerCheck(observation: Observation): string | undefine
   return problemOfImage(cluster, settings) ?? problemOfSourceCertificate(observation);
 }
 
-/** `undefined` while the Pod has no result yet, and nothing keeps it from running. */
+/** Returns undefined while the Pod has no result yet and nothing prevents it from running. */
 export function peerCheckOf(observation: Observation): MigrationCheck | undefined {
   const obstacle = obstacleToPeerCheck(observation);
   if (obstacle !== undefined) return checkOf("Peers", failed(obstacle));

@@ -3,7 +3,7 @@ import type { MigrationCheck } from "../../api/migration-status.ts";
 import { checkOf } from "./migration-checks.ts";
 import { knownNameOf, type View } from "./view.ts";
 
-/** Returns undefined while the hashes are not known. A member of the source that is down is named, and holds nothing back. */
+/** Returns undefined while the hashes are unknown. A source member that is down is named in the message, but blocks nothing. */
 export function hashCheckOf({
   observation: { comparison },
   members,

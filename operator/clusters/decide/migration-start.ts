@@ -22,10 +22,10 @@ import { obstacleToPeerCheck, peerCheckOf, sourceChecksOf, toleranceOf } from ".
 import { hashCheckOf } from "./migration-hashes.ts";
 import type { View } from "./view.ts";
 
-/** A check of the peer connections that has failed is repeated when its Pod is this old. */
+/** A failed peer check is repeated once its Pod is this old. */
 const peerRetryMs = 90_000;
 
-/** Records a phase. The other fields stay unless `fields` has them. */
+/** Records a new phase. The other fields are kept unless `fields` overrides them. */
 export function enter(
   { cluster, nowMs }: Observation,
   phase: MigrationPhase,

@@ -1,8 +1,8 @@
-// Takes over a running etcd cluster, the source. status.migration records the phase before its first step, and each step
-// follows from what is observed, so another operator continues after a crash. New members join and leave by the usual
-// operations. migration-start.ts has what precedes the first change. Tested by migration.test.ts and crash-safety.test.ts.
+// Migrates from a running etcd cluster, the source. status.migration records each phase before its first step, and each step
+// follows from the observation, so another operator can continue after a crash. New members join and leave by the usual
+// operations. migration-start.ts has the steps before the first change. Tested by migration.test.ts and crash-safety.test.ts.
 //
-// Until the phase Removing, nothing of the source is changed but its member list and its leader, and an abort undoes both.
+// Until the phase Removing, only the source's member list and leader are changed, and an abort undoes both.
 import { annotations, resources } from "../../api/group.ts";
 import type { MigrationSpec } from "../../api/migration-spec.ts";
 import type { Migration, SourceMember } from "../../api/migration-status.ts";
@@ -26,11 +26,11 @@ import { hasLeft, isHealthyVoter, knownNameOf, type MemberView, mayRemove, type 
 const serviceSettleMs = 5_000;
 /** Clients may cache the address of a member's host name this long. They can use the other names meanwhile. */
 const nameSettleMs = 30_000;
-/** A deletion waits this long for a quorum when no new member has a Pod any more, as in a namespace that is being deleted. */
+/** A deletion waits this long for quorum once no new member has a Pod, as in a namespace that is being deleted. */
 const deletionTimeoutMs = 120_000;
 const hourMs = 3_600_000;
 
-/** Returns a change of the record that precedes everything else, also an operation in progress. */
+/** Returns a phase change that takes precedence over everything else, including an operation in progress. */
 export function stepToChangePhase(view: View): Step | undefined {
   const { observation, sources, members, hasQuorum } = view;
   const { cluster, memberList } = observation;
@@ -38,7 +38,7 @@ export function stepToChangePhase(view: View): Step | undefined {
   const { clusterId, migration, operation } = cluster.status ?? {};
   if (spec === undefined || clusterId === undefined) return undefined;
   if (!isInPhase(cluster, ...joinedPhases)) {
-    // The status was lost, and the members told the cluster ID again.
+    // The status was lost, and the cluster ID was recovered from the members.
     if (!hasQuorum) return undefined;
     const isOver = sources.length === 0 && members.every((one) => !hasMigrationUrl(view, one));
     return enter(observation, isOver ? "Completed" : "Joining", {
@@ -49,7 +49,7 @@ export function stepToChangePhase(view: View): Step | undefined {
   // A restore has formed another cluster.
   if (migration?.clusterId !== clusterId) return enter(observation, "Completed");
   if (spec.goal !== "Abort" || !isInPhase(cluster, "Joining", "Paused")) return undefined;
-  // The user has removed them by hand, and an abort would leave nothing.
+  // If the user has removed the source's members manually, an abort would leave no cluster.
   if (!hasQuorum || sources.length === 0) return undefined;
   return operation === undefined ? enter(observation, "Aborting") : { kind: "Finish", isUndone: true };
 }
@@ -80,7 +80,7 @@ export function stepOfDeletion(view: View): Step {
     : enter(observation, "Aborting");
 }
 
-/** Whether a restore has to wait: it would stop members that the source counts on. */
+/** Whether a restore must wait, because it would stop members that the source's quorum depends on. */
 export function holdsRestores({ observation: { cluster } }: View): boolean {
   return isJoined(cluster) && isInPhase(cluster, "Joining", "Paused", "Aborting");
 }
@@ -137,7 +137,7 @@ function stepOfJoining(view: View, spec: MigrationSpec, { phase }: Migration): S
   });
 }
 
-/** Steps until there are spec.replicas healthy new members, of which as many vote as may. */
+/** Returns the next step until there are spec.replicas healthy new members, with as many promoted as is allowed. */
 function stepToJoin(view: View): Step | undefined {
   const { observation, members, sources } = view;
   const { cluster, nowMs, memberList } = observation;
@@ -171,7 +171,7 @@ function stepToJoin(view: View): Step | undefined {
   return stepToAdd(view);
 }
 
-/** A new member that is past healing leaves at once, because it lowers the fault tolerance. Another joins afterwards. */
+/** A new member that needs replacing is removed at once, because it lowers the fault tolerance. Another joins afterwards. */
 function stepToRemoveFailedMember(view: View): Step | undefined {
   for (const one of view.members) {
     const reason = one.entry === undefined ? undefined : reasonToReplace(view, one);
@@ -187,7 +187,7 @@ function stepToTakeLeadership(view: View): Step | undefined {
 }
 
 function stepOfAborting(view: View, why: string): Step {
-  // Those that cannot vote go first.
+  // Learners and unhealthy members are removed first.
   const [next] = view.members.toSorted((a, b) => Number(isHealthyVoter(a)) - Number(isHealthyVoter(b)));
   if (next === undefined) return enter(view.observation, "Aborted");
   const leader = view.members.find(({ isLeader }) => isLeader);
@@ -205,7 +205,7 @@ function stepOfRemoving(view: View, spec: MigrationSpec, migration: Migration): 
     stepToRecordLeft(view, migration) ??
     stepToScaleDown(view, spec, migration);
   if (handOver !== undefined) return handOver;
-  // The last Pod of a StatefulSet leaves first. One that is down, or that has added itself again, only lowers the fault tolerance.
+  // The highest ordinal leaves first, after members that are down or have re-added themselves, which only lower the fault tolerance.
   const rankOf = ({ entry }: MemberView) =>
     ordinalOf(spec.takeOver?.statefulSet ?? "", entry?.name ?? "") ?? 0;
   const [next] = sources.toSorted(

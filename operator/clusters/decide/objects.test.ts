@@ -8,7 +8,7 @@ import { nowMs, observationOf } from "./testing/situation.ts";
 
 const client = "Service/c-client";
 
-/** A healthy cluster in which one of the objects is different, or not there. */
+/** Returns a healthy cluster in which one object differs or is missing. */
 function withObject(key: string, change: Partial<ObjectFact> | undefined): Observation {
   const observation = observationOf({});
   const { [key]: fact, ...others } = observation.objects;
@@ -23,7 +23,7 @@ function conditionOf(observation: Observation, type: string) {
   return decide(observation).status.conditions?.find((one) => one.type === type);
 }
 
-test("an object of somebody else's stays as it is, and a condition names it", () => {
+test("leaves another owner's object unchanged, and names it in a condition", () => {
   for (const key of Object.keys(observationOf({}).objects)) {
     const observation = withObject(key, { owner: "Other", hash: undefined, content: { spec: {} } });
     assert.equal(decide(observation).action, undefined);
@@ -34,7 +34,7 @@ test("an object of somebody else's stays as it is, and a condition names it", ()
   }
 });
 
-test("no member starts under the name of somebody else's peer Service", () => {
+test("starts no member while another owner has the peer Service", () => {
   const fresh = observationOf({ members: [], status: { clusterId: undefined }, hasQuorum: false });
   const key = "Service/c-peer";
   const fact = fresh.objects[key];
@@ -45,7 +45,7 @@ test("no member starts under the name of somebody else's peer Service", () => {
   assert.match(taken.status.conditions?.find(({ type }) => type === "Available")?.message ?? "", /c-peer/);
 });
 
-test("an object that is missing is made, and one that was changed is put right", () => {
+test("creates a missing object, and reverts external changes", () => {
   const missing = decide(withObject(client, undefined)).action;
   assert.deepEqual([missing?.kind, missing?.why], ["CreateObject", `${client} is missing`]);
 
@@ -55,7 +55,7 @@ test("an object that is missing is made, and one that was changed is put right",
   assert.equal(changed?.kind === "ApplyObject" && changed.uid, `uid-of-${client}`);
 });
 
-test("whoever changes an object again at once is told about, and not fought", () => {
+test("reports an object that drifts again within a minute, instead of reverting it again", () => {
   const content = { ...observationOf({}).objects[client]?.content, spec: { type: "ClusterIP" } };
   const observation = withObject(client, { content, writtenAtMs: nowMs - 5_000 });
   assert.equal(decide(observation).action, undefined);
@@ -67,7 +67,7 @@ test("whoever changes an object again at once is told about, and not fought", ()
   assert.equal(conditionOf(observation, "Ready")?.status, "True");
 });
 
-test("budget and policy of a cluster that has them under its own name keep it", () => {
+test("keeps the PodDisruptionBudget and NetworkPolicy that have the cluster's plain name", () => {
   const observation = observationOf({});
   const kinds = ["PodDisruptionBudget", "NetworkPolicy"];
   const renamed = Object.entries(observation.objects).map(([key, fact]) => {
@@ -82,7 +82,7 @@ test("budget and policy of a cluster that has them under its own name keep it", 
   assert.equal(action?.kind === "ApplyObject" && (action.object["metadata"] as { name: string }).name, "c");
 });
 
-test("Services select by the cluster's uid once every Pod carries it", () => {
+test("Services select by the cluster's UID once every Pod has that label", () => {
   const selects = (observation: Observation) =>
     JSON.stringify(
       Object.entries(observation.objects).map(([key]) => {
@@ -105,7 +105,7 @@ test("Services select by the cluster's uid once every Pod carries it", () => {
   });
 });
 
-test("a Service that is no longer an alias is deleted, if it is the cluster's own", () => {
+test("deletes a Service that is no longer an alias, if the cluster owns it", () => {
   const observation = observationOf({});
   const fact = observation.objects[client];
   assert.ok(fact);
@@ -121,7 +121,7 @@ test("a Service that is no longer an alias is deleted, if it is the cluster's ow
   assert.equal(actionFor("Ours", {}), undefined);
 });
 
-test("fields that others added are no difference", () => {
+test("ignores fields that others have added", () => {
   const wanted = { a: 1, list: [{ port: 1 }], none: {} };
   assert.equal(differenceOf(wanted, { a: 1, b: 2, list: [{ port: 1, nodePort: 3 }] }), undefined);
   assert.equal(differenceOf(wanted, { a: 1, list: [{ port: 2 }] }), "list[0].port");

@@ -1,5 +1,5 @@
-// The Services, the disruption budget and the network policy: made where they are missing, put right where somebody
-// changed them, and never touched where the name is another's.
+// Reconciles the Services, the PodDisruptionBudget and the NetworkPolicy. Missing objects are created and drift is corrected, but
+// an object that the cluster does not own is never changed.
 
 import type { ClusterStatus } from "../../api/cluster-status.ts";
 import { annotations, labels, takeoverRevision } from "../../api/group.ts";
@@ -14,7 +14,7 @@ import { act, type Step, wait } from "./decision.ts";
 import { rejectionOfStep } from "./rejected-steps.ts";
 import type { View } from "./view.ts";
 
-/** An object that is changed back within this time is reported instead of corrected again. */
+/** An object that drifts again within this time is reported instead of corrected, so as not to fight another controller. */
 const correctionMs = 60_000;
 const aliasCorrectionMs = 1_000;
 
@@ -22,15 +22,15 @@ interface Compared {
   readonly key: string;
   readonly object: k8s.AppliedObject;
   readonly fact: ObjectFact | undefined;
-  /** Which field differs from what spec asks for. */
+  /** The path of the first field that differs from the desired object. */
   readonly difference: string | undefined;
-  /** It differs although what is applied has not changed since the operator wrote it. */
+  /** Whether the desired object is unchanged since the last write, so that a difference was made by someone else. */
   readonly isChanged: boolean;
 }
 
 const known = new WeakMap<View, readonly Compared[]>();
 
-/** Once for the step and the condition. */
+/** Cached per view, because both the next step and the condition need the result. */
 function compared(view: View): readonly Compared[] {
   const all = known.get(view) ?? compare(view);
   known.set(view, all);
@@ -56,7 +56,7 @@ export function* stepsToObjects(view: View): Generator<Step> {
     if (fact?.owner !== "Ours" || difference === undefined) continue;
     const ageMs = Math.abs(nowMs - (fact.writtenAtMs ?? 0));
     const alias = cluster.spec.services.aliases?.find(({ name }) => key === `Service/${name}`);
-    // An upgrade of the source's release puts its selector and its ports back, and clients are cut off until that is undone.
+    // An upgrade of the source's Helm release resets the selector and ports, which cuts clients off until it is undone.
     if (alias !== undefined && isChanged && ageMs >= aliasCorrectionMs && hasOtherSelector(object, fact)) {
       yield act({
         kind: "TakeOverService",
@@ -71,7 +71,7 @@ export function* stepsToObjects(view: View): Generator<Step> {
   yield* stepsToDeleteAliases(view);
 }
 
-/** Records the addresses of the aliases, so that one that somebody deletes, as `helm uninstall` does, gets them again. */
+/** Records the aliases' addresses, so that a Service that is deleted, as by `helm uninstall`, gets them back. */
 export function aliasRecordOf({ observation }: View): Pick<ClusterStatus, "aliases"> {
   const { cluster, crdRevision = takeoverRevision } = observation;
   const aliases = (cluster.spec.services.aliases ?? []).flatMap(
@@ -90,7 +90,7 @@ function* stepsToDeleteAliases({ observation: { cluster, objects } }: View): Gen
   }
 }
 
-/** With a further label, such as one that an upgrade of the source's chart puts back, a Service selects no member. */
+/** An extra selector label, such as one that an upgrade of the source's chart restores, makes a Service select no member. */
 function hasOtherSelector(object: k8s.AppliedObject, { content }: ObjectFact): boolean {
   return (
     object.kind === "Service" &&
@@ -98,7 +98,7 @@ function hasOtherSelector(object: k8s.AppliedObject, { content }: ObjectFact): b
   );
 }
 
-/** Whether a Service of the cluster still selects Pods by the uid of one before. */
+/** Whether a Service of the cluster still selects Pods by the UID of a previous cluster. */
 export function selectsPreviousCluster({ observation: { cluster, objects } }: View): boolean {
   return Object.entries(objects).some(([key, { owner, content }]) => {
     if (owner !== "Ours" || !key.startsWith("Service/")) return false;
@@ -107,7 +107,7 @@ export function selectsPreviousCluster({ observation: { cluster, objects } }: Vi
   });
 }
 
-/** Why no member may be started: under the name of the peer Service another would be found. */
+/** Waits while the peer Service belongs to someone else, because the members' DNS names would resolve to other Pods. */
 export function stepBeforePeerService({ observation: { cluster, objects } }: View): Step | undefined {
   const key = peerServiceKey(cluster);
   const fact = objects[key];
@@ -147,14 +147,14 @@ export function objectsConditionOf(view: View): ClusterConditionOf<"ObjectsReady
   };
 }
 
-/** Lists leave out what kind their items are, and whose an object is decides whether it is compared at all. */
+/** Omits apiVersion and kind, which list items lack, and the owner, which is checked before any comparison. */
 function comparedPartOf(object: k8s.AppliedObject): Json {
   const { labels = {}, annotations = {} } = object.metadata;
   const { apiVersion: _version, kind: _kind, ...fields } = object;
   return { ...fields, metadata: { labels, annotations } };
 }
 
-/** The path of the first field that is not as wanted. What the API server or others add beside is theirs. */
+/** Returns the path of the first field that differs from `wanted`. Fields that the API server or others add are ignored. */
 export function differenceOf(wanted: Json, found: Json | undefined, path = ""): string | undefined {
   if (Array.isArray(wanted)) {
     // The API server returns an empty list as null.

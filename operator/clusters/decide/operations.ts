@@ -1,5 +1,5 @@
-// The next step of the operation that is recorded in status. Each is found from what is there now, so an operator
-// that comes back after a crash, or another one, goes on where the last one stopped.
+// Decides the next step of the operation in status.operation. Each step follows from the current state alone, so a restarted
+// operator or another replica continues where the last one stopped.
 
 import type { Operation } from "../../api/cluster-status.ts";
 import { must, never } from "../../lib/assert.ts";
@@ -45,7 +45,7 @@ import {
 } from "./view.ts";
 
 export interface Rendered {
-  /** Hash of the Pod that spec asks for, by member. */
+  /** Returns the template hash of a member's desired Pod. */
   readonly templateHash: (member: string) => string;
 }
 
@@ -75,7 +75,7 @@ export function stepOf(view: View, operation: Operation, rendered: Rendered): St
   }
 }
 
-/** Whether somebody else has removed the joining member. Its data belongs to the removed ID, so it cannot be added again. */
+/** Whether the joining member was removed externally. Its data belongs to the removed ID, so it cannot be added again. */
 function hasLostJoiner(view: View, { type, member, replacement, isAbandoned }: Operation): boolean {
   const name = type === "Add" ? member : replacement;
   const joiner = name === undefined ? undefined : find(view, name);
@@ -90,10 +90,10 @@ function stepOfBootstrap(view: View, operation: Operation): Step {
   const seed = find(view, name);
   const found = originOf(observation);
   if (seed?.member === undefined) {
-    // It was taken back, and somebody else holds its object: another one gets another name.
+    // The member was deleted, but another finalizer holds its object. A new operation picks another name.
     if (observation.finalizedMemberNames.includes(name)) return { kind: "Finish" };
     if (!found.ok) return wait(found.message, "RestoreRefused");
-    // It is decided anew: there are volumes to be taken over instead.
+    // The spec now asks to adopt PVCs instead, so the bootstrap is decided again.
     if (observation.cluster.spec.bootstrap?.adoptFrom !== undefined) return { kind: "Finish" };
     const spec = memberSpecOf(observation, name, 0, "Seed");
     const origin = found.origin === undefined ? {} : { restoreFrom: found.origin };
@@ -111,7 +111,7 @@ function stepOfBootstrap(view: View, operation: Operation): Step {
   return password ?? stepToForm(view, seed, { isFormed, why }) ?? { kind: "Finish" };
 }
 
-/** It has begun with something else than spec says now: it goes with its volume, and is made again. */
+/** Deletes a first member that was created from an outdated spec, with its PVC, so that it is created again. */
 function stepToRollBackBootstrap(seed: MemberView): Step {
   const why = "the spec was changed before the cluster was formed";
   return stepToDeletePodAndVolume(seed, why) ?? act({ kind: "DeleteMember", name: seed.name, why });
@@ -130,7 +130,7 @@ function stepOfAdd(view: View, operation: Operation): Step {
     if (joiner !== undefined && needsReplacement(joiner)) {
       return { kind: "UpdateOperation", operation: { ...operation, isAbandoned: true } };
     }
-    // It was to be the second learner, and the first now goes on alone.
+    // It was to be the second learner, but the first one now continues alone.
     if (joiner?.entry === undefined && view.learners.length > 0 && !needsTwoLearners(view)) {
       return { kind: "Finish", isUndone: true };
     }
@@ -148,8 +148,8 @@ function stepOfAdd(view: View, operation: Operation): Step {
 }
 
 /**
- * Steps until the learner answers. Two learners are both listed before either gets a Pod, because a member that starts must
- * know the whole list. Then they start together.
+ * Returns the next step until the learner responds. With two learners, both are added before either gets a Pod, because a
+ * starting member must know the complete member list. They then start together.
  */
 function stepToStart(view: View, name: string, why: string): Step | undefined {
   const joiner = find(view, name);
@@ -162,7 +162,7 @@ function stepToStart(view: View, name: string, why: string): Step | undefined {
   return step?.kind === "Act" ? step : own;
 }
 
-/** Holds a promotion back until two learners have caught up. A missing one gets an operation of its own. */
+/** Delays a promotion until two learners have caught up. A missing learner gets its own operation. */
 function stepToAwaitBothLearners(view: View): Step | undefined {
   if (!needsTwoLearners(view)) return undefined;
   const learners = learnersOf(view).filter(({ probe }) => probe !== undefined);
@@ -212,7 +212,7 @@ function stepOfReplace(view: View, operation: Operation): Step {
   return stepToPromote(learner, why) ?? { kind: "Finish" };
 }
 
-/** The new member votes: the old one leaves the list if it had not, and its Pod, volume and object are put away. */
+/** Once the new member is a voter, removes the old one from the member list, deletes its Pod and object, and quarantines its PVC. */
 function stepAfterReplacing(view: View, joiner: MemberView, old: MemberView | undefined, why: string): Step {
   if (!view.hasQuorum) return wait("the member list cannot be read without quorum", "QuorumLost");
   if (old?.entry !== undefined) return stepToRemove(view, old, why);
@@ -234,7 +234,7 @@ function stepOfRemove(view: View, { member: name, reason: why }: Operation): Ste
   );
 }
 
-/** Out of the live list, the leadership moved away before. */
+/** Removes a member from the member list, after transferring its leadership. */
 function stepToRemove(view: View, leaving: MemberView, why: string): Step {
   const entry = must(leaving.entry, "a member that leaves is in the list");
   if (!mayRemove(view, leaving)) {
@@ -246,13 +246,13 @@ function stepToRemove(view: View, leaving: MemberView, why: string): Step {
   );
 }
 
-/** A learner gets its data from the leader. */
+/** Transfers leadership away from a leader that may be corrupt, because a learner gets its data from the leader. */
 function stepToReplaceCorruptLeader(view: View, why: string): Step | undefined {
   const { leader } = view;
   return leader === undefined || mayBeCopied(view, leader) ? undefined : stepToMoveLeader(view, leader, why);
 }
 
-/** Moves the leadership to the most advanced of `candidates` if `from` has it. */
+/** If `from` is the leader, transfers leadership to the most up-to-date of `candidates`. */
 export function stepToMoveLeader(
   view: View,
   from: MemberView,
@@ -268,7 +268,7 @@ export function stepToMoveLeader(
   return act({ kind: "MoveLeader", from: from.name, to: best.name, toId: best.entry.id, why });
 }
 
-/** Pod, volume and object of a member that is out of the live list. */
+/** Cleans up the Pod, PVC and object of a member that has left the member list. */
 function stepToCleanUpMember(
   view: View,
   leaving: MemberView | undefined,
@@ -294,7 +294,7 @@ function stepOfUpdate(view: View, { member: name, reason: why }: Operation, rend
   if (updated?.member === undefined) return { kind: "Finish" };
   const { pod } = updated;
   if (updated.isFenced && updated.health !== "Healthy") return { kind: "Finish" };
-  // Healing has to be free to act on what a restart does not cure, a Pod that cannot go among it.
+  // The update ends so that healing can handle what a restart does not fix, including a Pod that is stuck terminating.
   if (updated.health !== "Healthy" && reasonToReplace(view, updated) !== undefined) return { kind: "Finish" };
   if (pod === undefined) {
     if (updated.volume === undefined) return { kind: "Finish" };
@@ -323,7 +323,7 @@ function find(view: View, name: string): MemberView | undefined {
   return view.members.find((one) => one.name === name);
 }
 
-/** Whether this member goes even if it is well. */
+/** Whether the member must leave even if it is healthy now. */
 function mustLeave(of: MemberView): boolean {
   if (of.member?.metadata.deletionTimestamp !== undefined) return true;
   if (needsReplacement(of) || hasLostVolume(of)) return true;
@@ -334,7 +334,7 @@ function slotFor(view: View, old: MemberView | undefined): number {
   return old?.member?.spec.slot ?? freeSlot(view);
 }
 
-/** The server only promotes a learner that has nine tenths of the leader's log; before, nothing is removed. */
+/** A learner can only be promoted at 90 % of the leader's index. No member is removed before that. */
 function hasCaughtUp(view: View, learner: MemberView): boolean {
   const leaderIndex = view.leader?.probe?.raftIndex;
   return leaderIndex !== undefined && (learner.probe?.raftIndex ?? 0) >= leaderIndex * 0.9;

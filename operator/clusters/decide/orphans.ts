@@ -1,6 +1,6 @@
-// Decides what belongs to the cluster, and what goes with it when it is deleted: its objects, its volumes if spec says
-// so, and root's password only after them. Objects that lost their labels get them back. After a deletion with
-// `--cascade=orphan`, the objects of a cluster of this name go on serving under their new owner.
+// Maintains ownership, which decides what is deleted with the cluster: its objects, its PVCs if the spec says so, and root's
+// password only if no data remains. It also restores lost labels. After a deletion with `--cascade=orphan`, a new cluster with
+// the same name adopts the objects while they keep serving.
 
 import { labels, resources } from "../../api/group.ts";
 import { passwordKeyOf, rootPasswordRefOf, rootSecretNameOf } from "../../model/accounts.ts";
@@ -17,7 +17,7 @@ import type { View } from "./view.ts";
 export function* stepsToOwnership(view: View): Generator<Step> {
   const { observation, members } = view;
   const { orphans = [], cluster } = observation;
-  // Before the volumes: somebody may delete the cluster at any moment.
+  // This precedes the PVCs, because the cluster may be deleted at any moment.
   yield* stepsToKeepPassword(observation);
   for (const object of orphans) {
     const why = `${object.kind} ${object.name} was orphaned by a previous cluster with this name`;
@@ -28,7 +28,7 @@ export function* stepsToOwnership(view: View): Generator<Step> {
   const ownerUid = reclaimPolicy === "Delete" ? uid : undefined;
   for (const { member, volume } of members) {
     if (member === undefined || volume?.clusterUid === undefined) continue;
-    // What was put aside has no owner, whatever spec says.
+    // A quarantined PVC never has an owner, whatever the spec says.
     if (volume.isTerminating || volume.isQuarantined) continue;
     const { name, clusterId } = volume;
     if (volume.clusterUid !== uid) {
@@ -40,7 +40,7 @@ export function* stepsToOwnership(view: View): Generator<Step> {
   yield* stepsToLabel(view);
 }
 
-/** Services, policies and certificates get theirs back when they are written. */
+/** Restores lost labels. Services, policies and certificates get theirs back when they are next written. */
 function* stepsToLabel({ observation, members }: View): Generator<Step> {
   const { cluster, unlabelledSecrets = [] } = observation;
   const label = (kind: string, name: string, labelSet: Readonly<Record<string, string>>) =>
@@ -58,13 +58,13 @@ function* stepsToLabel({ observation, members }: View): Generator<Step> {
   for (const name of unlabelledSecrets) yield label("Secret", name, secretLabelsOf(cluster));
 }
 
-/** The Secret was made while all volumes were to go with the cluster, and some are to stay now. */
+/** Lets root's Secret outlive the cluster, if it was created with reclaimPolicy Delete but some PVCs will now be retained. */
 function* stepsToKeepPassword({ cluster, passwords, volumes }: Observation): Generator<Step> {
   const ref = rootPasswordRefOf(cluster);
   const { secret: name } = ref;
   const resourceVersion = passwords.get(passwordKeyOf(ref))?.ownedAt;
   if (resourceVersion === undefined || !retainsData(cluster, volumes)) return;
-  // Spec may name the very Secret that the operator made.
+  // The spec may name the Secret that the operator created.
   const isCopyOfOwnData = usesCopy(cluster, "root") && migrationOf(cluster) === undefined;
   if (name !== rootSecretNameOf(cluster) && !isCopyOfOwnData) return;
   const why = "the root password is needed to access the data on PVCs that outlive the cluster";

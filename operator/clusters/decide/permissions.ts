@@ -1,10 +1,10 @@
-// Declared permissions in etcd's form: keys as bytes, ranges by their ends.
+// Converts declared permissions to etcd's form, with a key and a range end in bytes.
 import type { DeclaredPermission } from "../../api/accounts.ts";
 import type { Permission } from "../../model/accounts.ts";
 
 const noEnd = "00";
 
-/** One for every range: where a range is declared twice, both accesses count. */
+/** Returns one permission per range. If a range is declared twice, the access types are combined. */
 export function permissionsOf(declared: readonly DeclaredPermission[]): readonly Permission[] {
   const found = new Map<string, Permission>();
   for (const { access, ...keys } of declared) {
@@ -28,12 +28,12 @@ function rangeOf({
   return { key: firstKeyOf(range?.from ?? ""), rangeEnd: to === undefined ? noEnd : hexOf(to) };
 }
 
-/** No key is empty: the first one there can be is a single zero byte. */
+/** Keys cannot be empty, so the lowest key is a single zero byte. */
 function firstKeyOf(text: string): string {
   return text === "" ? "00" : hexOf(text);
 }
 
-/** The first key after all that begin with it. UTF-8 has no byte that cannot be raised. */
+/** Returns the first key after all keys with this prefix. UTF-8 has no 0xff byte, so the last byte can always be incremented. */
 function endOfPrefix(prefix: string): string {
   const bytes = new TextEncoder().encode(prefix);
   const last = bytes.length - 1;

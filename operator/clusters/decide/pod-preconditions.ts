@@ -1,4 +1,4 @@
-// Checks what has to exist before a member's Pod is made, and before a running Pod is stopped for it.
+// Checks the preconditions for creating a member's Pod, and for stopping a running Pod to replace it.
 import type { Observation } from "../../model/observation.ts";
 import { problemOfIdentity } from "../../render/artifact.ts";
 import { problemOfImage } from "../../render/image.ts";
@@ -8,7 +8,7 @@ import { problemToStart } from "./certificates.ts";
 import { type Step, type WaitReason, wait } from "./decision.ts";
 import type { View } from "./view.ts";
 
-/** No Pod is made before what it mounts, and no member stops for one that cannot be made. */
+/** No Pod is created before the Secrets that it mounts, and no member is stopped for a Pod that cannot be created. */
 export function withPodPreconditions({ observation }: View, step: Step): Step {
   const started = step.kind === "Act" ? startedBy(step.action, observation) : undefined;
   if (started === undefined) return step;
@@ -23,7 +23,7 @@ export function withPodPreconditions({ observation }: View, step: Step): Step {
   return problem === undefined ? step : wait(`not starting ${member}: ${problem}`, "RestoreRefused");
 }
 
-/** The member that the action starts, or makes room for. `isFirst`: it is to form a cluster. */
+/** Returns the member that the action starts, or stops Pods for. `isFirst` means that it will form a new cluster. */
 function startedBy(
   action: Action,
   { cluster }: Observation,
@@ -42,7 +42,7 @@ function startedBy(
   }
 }
 
-/** Why a member's Pod is not made as spec says now. */
+/** Returns why the member's desired Pod cannot be created. */
 export function obstacleToPod(
   observation: Observation,
   member: string,

@@ -1,4 +1,4 @@
-// Disk sizes and quotas: what is made from the size, what is refused, and what clusters of before keep.
+// Tests quotas and volume sizes: the derived quota, quotas that do not fit, and what older clusters keep.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { amountOf } from "../../lib/quantity.ts";
@@ -14,7 +14,7 @@ const sized = (size: string, more: object = {}): object => ({
   ...more,
 });
 
-test("the quota made from a size leaves room for a copy and the log, at every size", () => {
+test("the derived quota leaves space for a copy of the database and the WAL at every volume size", () => {
   for (const size of ["100Mi", "512Mi", "1Gi", "2Gi", "8Gi", "20Gi", "1Ti"]) {
     assert.equal(fitOf(quotaBytesFor(amountOf(size)), amountOf(size)), "Fits", size);
   }
@@ -24,7 +24,7 @@ test("the quota made from a size leaves room for a copy and the log, at every si
 
 const unformed: Situation = { members: [], hasQuorum: false, status: { clusterId: undefined } };
 
-test("a new cluster whose quota does not fit its volumes is refused, and one without gets one that does", () => {
+test("blocks a new cluster whose quota does not fit its volumes, and derives one if none is set", () => {
   const options = { quotaBackendBytes: 8 * gibibyte };
   const { step } = decide(observationOf({ ...unformed, spec: sized("1Gi", { options }) }));
   assert.ok(step.kind === "Wait" && step.reason === "QuotaTooLarge", JSON.stringify(step));
@@ -38,7 +38,7 @@ function quotaFlag(situation: Situation): string | undefined {
   return containers[0]?.args?.find((arg) => arg.startsWith("--quota-backend-bytes="));
 }
 
-test("clusters of before get no other quota, and are told when theirs does not fit", () => {
+test("older clusters keep their quota, and report if it does not fit", () => {
   assert.equal(quotaFlag({}), undefined);
   assert.equal(quotaFlag({ status: { quotaBackendBytes: 7 } }), "--quota-backend-bytes=7");
   const { status, step } = decide(observationOf({}));
@@ -47,7 +47,7 @@ test("clusters of before get no other quota, and are told when theirs does not f
   assert.deepEqual([reported?.status, reported?.reason], ["False", "QuotaTooLarge"]);
 });
 
-test("a quota that cannot fit is not brought in, and one that runs already is no obstacle to updates", () => {
+test("does not roll out a quota that cannot fit, but still updates members that already run with it", () => {
   const options = { quotaBackendBytes: 8 * gibibyte };
   const stepWith = (running: number) =>
     decide(observationOf({ spec: sized("1Gi", { options }), outdated: ["c-1"], sizes: [1, 1, running] }))
@@ -69,7 +69,7 @@ test("the quota grows once all volumes have grown", () => {
   assert.equal(decide({ ...grown, volumes }).status.quotaBackendBytes, quotaBytesFor(4 * gibibyte));
 });
 
-test("a store on volumes that are taken over keeps room for writes, as it may have grown under etcd's own quota", () => {
+test("an adopted database keeps space for writes, because it may have grown under etcd's default quota", () => {
   const startedAt = new Date(nowMs).toISOString();
   const adopt = { type: "Adopt", member: "c-0", clusterId: "c1", reason: "", holder: "", startedAt } as const;
   const found: Situation = { spec: sized("1Gi"), hasQuorum: false, unreachable: ["c-0", "c-1", "c-2"] };

@@ -1,4 +1,4 @@
-// The quota of the members' stores against the size of their volumes.
+// Checks the members' storage quota against the size of their volumes.
 import type { ClusterStatus } from "../../api/cluster-status.ts";
 import type { ClusterConditionOf } from "../../api/reasons.ts";
 import { amountOf } from "../../lib/quantity.ts";
@@ -9,12 +9,12 @@ import { isUsable } from "../../model/volumes.ts";
 import { type Step, wait } from "./decision.ts";
 import type { MemberView, View } from "./view.ts";
 
-/** Operators before 0.2.0 derived no larger quota. A cluster that has it on record keeps it, so that no member restarts. */
+/** The largest quota that operators before 0.2.0 derived. A cluster that has recorded it keeps it, so that no member restarts. */
 const formerQuotaBytesMax = 8 * 2 ** 30;
-/** A store that takes this much of a quota would soon refuse writes. */
+/** A database that uses this share of its quota would soon reject writes. */
 const fullShare = 0.9;
 
-/** No cluster is made that would fill its disks before it says NOSPACE. */
+/** Blocks the creation of a cluster whose disks would fill up before it raises NOSPACE. */
 export function stepBeforeQuota({ cluster }: Pick<Observation, "cluster">): Step | undefined {
   const { size } = cluster.spec.storage;
   const quotaBytes = cluster.spec.options.quotaBackendBytes;
@@ -22,15 +22,15 @@ export function stepBeforeQuota({ cluster }: Pick<Observation, "cluster">): Step
   return wait(tooLargeText(quotaBytes, size), "QuotaTooLarge");
 }
 
-/** Nor is a larger one brought in; what runs already stays as it is. */
+/** Blocks a rolling update to a larger quota that does not fit. Running members are left unchanged. */
 export function stepBeforeLargerQuota({ cluster }: Observation, { probe }: MemberView): Step | undefined {
   const quotaBytes = cluster.spec.options.quotaBackendBytes ?? 0;
   return probe !== undefined && quotaBytes > probe.dbQuotaBytes ? stepBeforeQuota({ cluster }) : undefined;
 }
 
 /**
- * Recorded when a cluster is formed from nothing, and made larger when all volumes have grown. Members that are taken over
- * keep the quota that they have, or that their volumes record.
+ * The quota is recorded when a new cluster is bootstrapped, and raised once all volumes have grown. Adopted members keep the
+ * quota that they run with, or that their PVCs record.
  */
 export function quotaRecordOf(view: View, step: Step): Pick<ClusterStatus, "quotaBackendBytes"> {
   const { cluster } = view.observation;
@@ -45,7 +45,7 @@ export function quotaRecordOf(view: View, step: Step): Pick<ClusterStatus, "quot
     return quotaBackendBytes === undefined ? {} : { quotaBackendBytes };
   }
   if (record === undefined && operation?.type === "Adopt" && view.hasQuorum) {
-    // The members have said by now how large the store is that they found.
+    // The members have reported the size of the adopted database by now.
     const quotaBackendBytes = quotaBytesFor(smallestVolumeOf(view));
     if (largestStoreOf(view) < quotaBackendBytes * fullShare) return { quotaBackendBytes };
   }
@@ -64,12 +64,12 @@ export function quotaRecordOf(view: View, step: Step): Pick<ClusterStatus, "quot
   return { quotaBackendBytes: hasGrown ? Math.max(before, quotaBytesFor(wantedBytes)) : before };
 }
 
-/** Its members may have had etcd's own quota: with less they could refuse writes from their start on. */
+/** Adopted members may have had etcd's default quota. With a lower one, they could reject writes from the start. */
 function quotaBytesForUnknownStore(volumeBytes: number): number {
   return Math.max(quotaBytesFor(volumeBytes), Math.min(etcdDefaultQuotaBytes, quotaBytesMaxOf(volumeBytes)));
 }
 
-/** In bytes. Those that are not bound yet will have what spec asks for. */
+/** Returns the size in bytes. If no PVC is bound yet, the size in the spec applies. */
 function smallestVolumeOf({ members, observation }: View): number {
   const bound = members.flatMap(({ volume }) => volume?.bound?.capacityBytes ?? []);
   return bound.length > 0 ? Math.min(...bound) : amountOf(observation.cluster.spec.storage.size);

@@ -1,4 +1,4 @@
-// Keeps the record on the members' volumes (model/volume-record.ts) in step with the status, and fills the status from it.
+// Keeps the record on the members' PVCs (model/volume-record.ts) in sync with the status, and recovers the status from it.
 import { accountsMax, type ClusterStatus, restoredMax } from "../../api/cluster-status.ts";
 import { canonical } from "../../lib/canonical.ts";
 import type { Cluster } from "../../model/objects.ts";
@@ -9,7 +9,7 @@ import { isUsable } from "../../model/volumes.ts";
 import { act, type Step } from "./decision.ts";
 import type { View } from "./view.ts";
 
-/** Returns the cluster with every restore in status.restored that it, its volumes or the restores themselves know of. */
+/** Returns the cluster with a status.restored that merges what the status, the PVCs and the EtcdLikeRestores record. */
 export function withRestored(cluster: Cluster, { restores, volumes }: Observation): Cluster {
   const { restored = [], clusterToken = "" } = cluster.status ?? {};
   const done = restores.filter(
@@ -24,7 +24,7 @@ export function withRestored(cluster: Cluster, { restores, volumes }: Observatio
   return { ...cluster, status: { ...cluster.status, restored: all.slice(0, restoredMax) } };
 }
 
-/** A cluster gets the protection with its first member. One that has lost its status finds it on its PVCs. */
+/** Membership protection is recorded with a cluster's first member. If the status is lost, it is recovered from the PVCs. */
 export function protectionRecordOf(
   { cluster, volumes }: Observation,
   step: Step,
@@ -72,7 +72,7 @@ export function volumeRecordOf(observation: Observation): VolumeRecord {
   };
 }
 
-/** A user whose object has not come back yet stays on record for as long as the members have it. */
+/** A user or role stays recorded while it exists in the cluster, even if its object has not been recreated yet. */
 function accountHashesOf({ cluster, volumes, auth }: Observation): readonly string[] {
   const { users = [], roles = [] } = cluster.status?.accounts ?? {};
   const before = recordsOf(volumes).flatMap(({ accounts }) => accounts);

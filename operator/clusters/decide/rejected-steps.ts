@@ -1,10 +1,10 @@
-// Handles actions that the API server or the members refused before, and that are still to be done.
+// Handles actions that the API server or the members rejected before, and that are still pending.
 import type { RejectedAction } from "../../model/observation.ts";
 import { actionKeyOf } from "./action.ts";
 import type { Step } from "./decision.ts";
 import type { View } from "./view.ts";
 
-/** Why the step was refused the last time; undefined if it was not. */
+/** Returns the rejection of the step's last attempt, or undefined if there was none. */
 export function rejectionOfStep(
   { observation: { rejections = [] } }: View,
   step: Step | undefined,
@@ -15,8 +15,8 @@ export function rejectionOfStep(
 }
 
 /**
- * Puts off steps that were refused, so that they hold up nothing else of a cluster that runs. They are tried again when
- * there is nothing better to do, one after the other.
+ * Postpones rejected steps, so that they block no other work on a running cluster. They are retried in turn when there is nothing
+ * else to do.
  */
 export class Postponed {
   readonly #view: View;
@@ -26,7 +26,7 @@ export class Postponed {
     this.#view = view;
   }
 
-  /** The first of the steps that is not put off. */
+  /** Returns the first step that is not postponed. */
   firstOf(steps: Iterable<Step | undefined>): Step | undefined {
     for (const step of steps) {
       if (step === undefined) continue;
@@ -36,7 +36,7 @@ export class Postponed {
     return undefined;
   }
 
-  /** The first that can be done; what only waits gives way to what comes after it. */
+  /** Returns the first step that can be performed. A Wait step yields to the steps after it. */
   firstToDo(steps: Iterable<Step | undefined>): Step | undefined {
     const waiting: Step[] = [];
     const pendingSteps = function* () {
@@ -48,14 +48,14 @@ export class Postponed {
     return this.firstOf(pendingSteps()) ?? waiting[0];
   }
 
-  /** Whether `step` leaves time for others. */
+  /** Whether `step` is idle or was rejected, so that other work can run instead. */
   isFree(step: Step): boolean {
     return isIdle(step) || this.#isRejected(step);
   }
 
   /**
-   * `tried` is `main`, unless that only waits or was refused itself: then what was refused the longest time ago. `told` is what
-   * the status says. It stays the same from turn to turn, as a status that changes brings the next pass at once.
+   * `tried` is `main`, unless that only waits or was rejected; then it is the least recently rejected step. `reported` is the
+   * step that the status describes. It stays stable between retries, because a status change triggers another reconcile at once.
    */
   nextAttempt(main: Step): { readonly tried: Step; readonly reported: Step } {
     if (!this.isFree(main)) return { tried: main, reported: main };

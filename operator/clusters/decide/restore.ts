@@ -1,9 +1,8 @@
-// A restore in place. What it begins with was proven before (snapshots/decide/decide-restore.ts). From the record on:
-// another first member is declared, and with it where its data comes from; once it has a volume and what its Pod
-// mounts, all members of before stop, and nothing goes on until the last Pod of them is confirmed gone; the new one
-// forms a cluster with another token, so with other ids that the old ones cannot join; only then are the old volumes
-// put aside and the old objects deleted. Until the new cluster is formed the old volumes are as they were: deleting the
-// EtcdLikeRestore brings the old members back.
+// Performs an in-place restore, whose source a trial restore has verified (snapshots/decide/decide-restore.ts). A new first
+// member is declared with that source. Once it has its PVC and Secrets, all old members are stopped, and the restore waits until
+// their last Pod is confirmed gone. The new member forms a cluster with another token, and so with IDs that the old members
+// cannot join. Only then are the old PVCs quarantined and the old objects deleted. Until the new cluster is formed, the old PVCs
+// are untouched, so deleting the EtcdLikeRestore brings the old members back.
 import type { Operation } from "../../api/cluster-status.ts";
 import { isWithin } from "../../lib/time.ts";
 import { clusterTokenOf } from "../../model/names.ts";
@@ -23,8 +22,8 @@ import { isDiscarded, stepAtLostSeed } from "./lost-seed.ts";
 import { compare, type MemberView, type View } from "./view.ts";
 
 /**
- * The id of the members that were left when their cluster was deleted alone, now that it is declared again. In the middle of a
- * restore there are those of before beside the first one of after.
+ * Recovers the cluster ID from orphaned members after their cluster is recreated. During a restore, both the old members and the
+ * new first member exist, and the new one wins if it has formed its cluster.
  */
 export function stepToRecoverClusterId(view: View): Step | undefined {
   const seed = seedOfInterruptedRestore(view);
@@ -39,7 +38,7 @@ function clusterIdOf({ member, probe }: MemberView): string | undefined {
   return member?.spec.clusterId ?? (probe?.isParticipating === true ? probe.clusterId : undefined);
 }
 
-/** The first member of a restore whose record was lost before its end. */
+/** Returns the first member of a restore whose operation record was lost. */
 function seedOfInterruptedRestore({ members }: View): MemberView | undefined {
   const ids = new Set(members.flatMap(({ member }) => member?.spec.clusterId ?? []));
   const createdAt = ({ member }: MemberView) => member?.metadata.creationTimestamp ?? "";
@@ -52,7 +51,7 @@ function seedOfInterruptedRestore({ members }: View): MemberView | undefined {
     .at(-1);
 }
 
-/** Ends an abandoned restore. A cluster that it has formed goes on without the old members; otherwise these go on. */
+/** Ends an interrupted restore. If it has formed a cluster, that one continues; otherwise the old members do. */
 function stepToEndInterruptedRestore(view: View): Step | undefined {
   const seed = seedOfInterruptedRestore(view);
   if (seed === undefined) return undefined;
@@ -62,7 +61,7 @@ function stepToEndInterruptedRestore(view: View): Step | undefined {
   return begin(view.observation, isFormed ? record : { ...record, isAbandoned: true });
 }
 
-/** Begins the restore that is due, or refuses it. One that cannot begin yet is in nobody's way. */
+/** Starts or rejects the restore that is due. A restore that cannot start yet blocks nothing. */
 export function stepToRestore(view: View, newName: string): Step | undefined {
   const left = stepToEndInterruptedRestore(view);
   if (left !== undefined) return left;
@@ -71,7 +70,7 @@ export function stepToRestore(view: View, newName: string): Step | undefined {
   const { name, uid, creationTimestamp } = restore.metadata;
   const record = {
     ...({ type: "Restore", member: newName, run: name, runUid: uid, isPreparing: true } as const),
-    // Its object may be deleted before the end.
+    // The time is recorded because the EtcdLikeRestore may be deleted before the restore ends.
     ...(creationTimestamp === undefined ? {} : { runCreatedAt: creationTimestamp }),
   };
   if (restore.spec.survivor === undefined) {
@@ -88,10 +87,10 @@ export function stepToRestore(view: View, newName: string): Step | undefined {
   return { kind: "RejectRestore", name, uid, message: chosen.message };
 }
 
-/** How long members may take to say how far they are. */
+/** How long a restore waits for the members to report their Raft log positions. */
 const survivorTimeoutMs = 60_000;
 
-/** A member that does not answer counts with the end of its log, as its volume or its last answer told it. */
+/** For an unreachable member, the last log position comes from its volume or from its last response. */
 function candidatesOf({ members }: View, { status }: Restore): readonly Candidate[] {
   return members
     .filter(({ member, volume }) => member !== undefined && isUsable(volume))
@@ -109,10 +108,7 @@ function candidatesOf({ members }: View, { status }: Restore): readonly Candidat
     });
 }
 
-/**
- * The restore that is to begin now: the oldest that has not ended, once its snapshot is proven. One that names what is not
- * there may wait for ever, so it is passed over.
- */
+/** Returns the oldest unfinished restore, once its source is verified. A blocked restore may wait forever, so it is skipped. */
 function dueRestore({ observation }: View): Restore | undefined {
   const { cluster, restores } = observation;
   const createdMs = Date.parse(cluster.metadata.creationTimestamp ?? "1970-01-01T00:00:00Z");
@@ -120,7 +116,7 @@ function dueRestore({ observation }: View): Restore | undefined {
     .filter((restore) => {
       const { metadata, status } = restore;
       const hasEnded = status?.phase === "Succeeded" || status?.phase === "Failed";
-      // One that was made for an earlier cluster of the name has nobody's consent.
+      // A restore that predates the cluster was confirmed for a previous cluster with this name.
       const isOlder = Date.parse(metadata.creationTimestamp ?? "") < createdMs;
       const isOver = hasEnded || isOlder || isSuperseded(restore, cluster) || isRecreated(restore, cluster);
       return !isOver && metadata.deletionTimestamp === undefined && !isBlocked(status);
@@ -134,13 +130,13 @@ function dueRestore({ observation }: View): Restore | undefined {
   return isAccepted(first) ? first : undefined;
 }
 
-/** What a member is left with is only read when all have stopped. */
+/** A survivor's data cannot be verified in advance, because it is only read after all members have stopped. */
 function isAccepted({ spec, status }: Pick<Restore, "spec" | "status">): boolean {
   const verified = status?.conditions?.find(({ type }) => type === "Verified");
   return verified?.status === "True" || (spec.survivor !== undefined && verified !== undefined);
 }
 
-/** Somebody has to do something before its snapshot can be proven. */
+/** Whether the restore's source cannot be verified until a user fixes something. */
 function isBlocked(status: Restore["status"]): boolean {
   const conditionOf = (type: string) => status?.conditions?.find((one) => one.type === type);
   const reason = conditionOf("Complete")?.reason;
@@ -172,7 +168,7 @@ export function stepOfRestore(view: View, operation: Operation): Step {
     });
   }
   if (!isFormed && restore !== undefined) {
-    // The old members serve until there is a place for the data.
+    // The old members keep serving until the new member has a PVC.
     if (seed.volume === undefined) return act({ kind: "CreateVolume", member: name, why });
     const old = pods.filter((pod) => pod.name !== name && !isDiscarded(pod));
     const running = old.filter((pod) => !pod.isTerminating).map((pod) => ({ name: pod.name, uid: pod.uid }));
@@ -180,12 +176,12 @@ export function stepOfRestore(view: View, operation: Operation): Step {
     if (password !== undefined) return password;
     if (running.length > 0)
       return stepBeforeStopping(view, restore, seed) ?? act({ kind: "DeletePods", pods: running, why });
-    // Whoever still runs somewhere still acknowledges writes: it is waited for, however long it takes.
+    // An old member that still runs could acknowledge writes, so the restore waits for its Pod indefinitely.
     const [last] = old;
     if (last !== undefined) return wait(awaitedPodText(last, observation.nowMs));
   }
   const forming = stepToForm(view, seed, { isFormed, why });
-  // A first member that is lost after it has formed the cluster must not keep the next restore waiting.
+  // A first member that is lost after it has formed the cluster must not block the next restore.
   const isLost = isFormed && seed.probe === undefined && observation.nowMs - seed.sinceMs > seedTimeoutMs;
   const yields = forming?.kind === "Wait" && isLost && dueRestore(view) !== undefined;
   if (forming !== undefined && !yields) return forming;
@@ -231,13 +227,13 @@ function awaitedPodText({ name, nodeName, terminatingSinceMs }: PodFact, nowMs: 
   return `${text}. If ${node} is lost, make sure that it is powered off, and run: kubectl delete pod ${name} --force`;
 }
 
-/** The id in status is the new cluster's: it was latched by this operation. */
+/** Whether the cluster ID in the status is already that of the new cluster. */
 function isClusterIdRecorded({ observation }: View, seed: MemberView | undefined): boolean {
   const { status } = observation.cluster;
   return seed?.member !== undefined && status?.clusterToken === seed.member.spec.clusterToken;
 }
 
-/** The volumes of before, and then the objects that own their Pods. */
+/** Quarantines each old member's PVC, and then deletes the EtcdLikeMember, which owns its Pod. */
 function stepToQuarantineOldMembers(view: View, seed: string, why: string): Step | undefined {
   for (const { name, member, volume } of view.members) {
     if (member === undefined || name === seed) continue;
@@ -249,7 +245,7 @@ function stepToQuarantineOldMembers(view: View, seed: string, why: string): Step
   return undefined;
 }
 
-/** Nothing of before was touched but Pods: the new member goes, and the old ones get theirs again. */
+/** Rolls back an abandoned restore. Only the old Pods were deleted, so removing the new member lets them be recreated. */
 function stepToRollBackRestore(view: View, operation: Operation, seed: MemberView | undefined): Step {
   const why = "the EtcdLikeRestore was deleted before anything was restored";
   if (operation.isAbandoned !== true)

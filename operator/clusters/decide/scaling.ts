@@ -5,7 +5,7 @@ import { retryAfterMs } from "./operations.ts";
 import { hasOtherClass } from "./storage.ts";
 import { compare, hasLeft, isHealthyVoter, type MemberView, mayRemove, type View } from "./view.ts";
 
-/** A learner that nobody wants any more is in the way of every other. */
+/** Removes a learner that is no longer wanted, because it would prevent adding any other. */
 export function stepToRemoveUnwantedLearner(view: View): Step | undefined {
   const learner = learnersOf(view).find(
     ({ member }) => member === undefined || member.metadata.deletionTimestamp !== undefined,
@@ -15,7 +15,7 @@ export function stepToRemoveUnwantedLearner(view: View): Step | undefined {
   return begin(view.observation, { type: "Remove", member: learner.name, reason });
 }
 
-/** Cleans up after an operation whose record was lost, or after somebody else, and adds the second of two learners. */
+/** Cleans up after a lost operation record or an external membership change, and adds the second of two learners. */
 export function stepToCleanUp(view: View): Step | undefined {
   const learners = learnersOf(view);
   const unlisted = view.members.find(({ entry }) => entry === undefined);
@@ -26,7 +26,7 @@ export function stepToCleanUp(view: View): Step | undefined {
   const left = isWaitingForSecond ? unlisted : (unreachable ?? learners[0] ?? unlisted);
   if (left === undefined) return undefined;
   const { name: member, entry } = left;
-  // A joiner that was never added waits for its turn; one that was in the cluster has been removed.
+  // A member that was never added still has to join. One that was in the member list has been removed.
   const isRemoved =
     hasLeft(left) || (entry === undefined && left.member?.metadata.deletionTimestamp !== undefined);
   if (!isRemoved) return begin(view.observation, { type: "Add", member, reason: "it was about to join" });
@@ -77,7 +77,7 @@ export function stepToAdd(view: View): Step {
   );
 }
 
-/** Replaces one member whose volume has another storage class than spec names, the leader last. */
+/** Replaces one member whose PVC has another StorageClass than the spec, the leader last. */
 export function stepToChangeClass(view: View): Step | undefined {
   const { storage, updateStrategy } = view.observation.cluster.spec;
   const [next] = view.members
@@ -101,7 +101,7 @@ export function stepToChangeClass(view: View): Step | undefined {
   );
 }
 
-/** Orders members for removal: unhealthy ones, those that share a node, the highest slot; the leader last of the healthy. */
+/** Orders members for removal: unhealthy ones first, then followers, then those that share a node, then the highest slot. */
 function removalOrder(view: View): (a: MemberView, b: MemberView) => number {
   const onNode = (one: MemberView) =>
     view.members.filter(

@@ -1,4 +1,4 @@
-// Decides when the copy of a Secret follows its original, and reports Secrets that the cluster needs and that are missing.
+// Decides when the copy of a Secret is updated from its original, and reports required Secrets that are missing.
 import { operatorUser } from "../../api/group.ts";
 import { credentialsRefOf, passwordKeyOf, rootPasswordRefOf } from "../../model/accounts.ts";
 import type { Observation } from "../../model/observation.ts";
@@ -19,7 +19,7 @@ function mayReplacePassword(observation: Observation): boolean {
   const { cluster, memberList } = observation;
   const { clusterId, accounts } = cluster.status ?? {};
   if (clusterId === undefined) return true;
-  // The spec names another Secret now. It replaces the copy once the operator gets in without the copy.
+  // The spec names another Secret now. It replaces the copy once the operator can authenticate without the copy.
   if (!usesCopy(cluster, "root")) return memberList !== undefined;
   const hasOwnUser = accounts?.users.some(
     ({ name, password }) => name === operatorUser && password !== undefined,
@@ -27,7 +27,7 @@ function mayReplacePassword(observation: Observation): boolean {
   return (cluster.spec.auth?.enabled === true && hasOwnUser === true) || lockOutOf(observation) !== undefined;
 }
 
-/** Says which Secret will be missed at the next start of a member or the next login. AuthReady covers managed passwords. */
+/** Reports a missing Secret that the next member start or login will need. AuthReady covers managed passwords. */
 export function missingSecretOf({ cluster, jwtProblem, passwords, auth }: Observation): string | undefined {
   if (cluster.status?.clusterId === undefined) return undefined;
   if (jwtProblem !== undefined)

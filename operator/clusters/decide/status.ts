@@ -1,5 +1,5 @@
-// The status that goes with a decision. It is written before anything is done, so what is in flight is on record,
-// and it tells the truth while members are down.
+// Computes the status for a decision. It is written before the action runs, so the operation in progress is always recorded. It
+// also stays accurate while members are down.
 
 import type { ClusterStatus, MemberStatus } from "../../api/cluster-status.ts";
 import { labels } from "../../api/group.ts";
@@ -27,11 +27,11 @@ import { lowestVersionsOf, releaseOf } from "./versions.ts";
 import { isHealthyVoter, knownNameOf, type MemberView, quorumText, type View } from "./view.ts";
 
 const waitMs = 2_000;
-/** No Kubernetes event tells that a new member serves, so it is asked more often while its operation is young. */
+/** No Kubernetes event signals that a new member serves, so it is polled more often early in its operation. */
 const joining = { waitMs: 400, youngMs: 60_000, types: ["Bootstrap", "Add", "Replace"] };
 const idleRequeueMs = 10_000;
 const hourMs = 3_600_000;
-// A status that only says when it was probed is written this often at most.
+// If only lastProbeTime would change, the status is written at most this often.
 const probeTimeStepMs = 60_000;
 
 export function statusOf(
@@ -94,7 +94,7 @@ export function statusOf(
   };
 }
 
-/** Returns the part of the status that must not be lost: the latch, the operation in flight, the count of names, the attempts. */
+/** Returns the part of the status that must not be lost, such as the cluster ID, the operation and the replacement history. */
 function recordOf(view: View, step: Step): Partial<ClusterStatus> {
   const { cluster, nowMs } = view.observation;
   const before = cluster.status ?? {};
@@ -131,18 +131,18 @@ function recordOf(view: View, step: Step): Partial<ClusterStatus> {
   };
 }
 
-/** A migration latches the source's ID with its first change, and gives it up when it is aborted. */
+/** A migration records the source's cluster ID with its first change, and drops it when it is aborted. */
 function clusterIdOf({ clusterId }: ClusterStatus, step: Step): string | undefined {
   if (step.kind === "RecordClusterId") return step.clusterId;
   if (step.kind !== "Migrate" || step.migration.phase === "Completed") return clusterId;
   return joinedPhases.includes(step.migration.phase) ? step.migration.clusterId : undefined;
 }
 
-/** A move to another storage class does not use up the replacements that healing may make. */
+/** Whether the step counts against healing.maxReplacementsPerHour. A move to another StorageClass does not. */
 function isHealing(view: View, step: Step): boolean {
   if (step.kind !== "Begin") return false;
   const old = view.members.find(({ name }) => name === step.operation.member);
-  // During a migration, a member that has failed is removed before another one joins. One that others removed has not failed.
+  // In a migration, a failed member is removed before another joins. A member that was removed externally has not failed.
   if (step.operation.type === "Remove") return isJoined(view.observation.cluster) && old?.entry !== undefined;
   if (step.operation.type !== "Replace") return false;
   return old === undefined || old.health !== "Healthy" || !hasOtherClass(view, old);
@@ -165,7 +165,7 @@ function lastRestoreOf({ observation }: View, step: Step): ClusterStatus["lastRe
   }
   if (step.kind === "Finish" && operation?.runUid !== undefined && operation.isAbandoned !== true) {
     const { run: name = "", runUid: uid, runCreatedAt, startedAt } = operation;
-    // An operator that did not record it may have begun. Whatever was made before that counts as older then.
+    // An older operator may have started the restore without recording the time. Restores created before its start count as older.
     const createdAt = runCreatedAt ?? creationOf(restores, uid) ?? startedAt;
     return { name, uid, completedAt, createdAt };
   }
@@ -181,7 +181,7 @@ function withMessage(operation: NonNullable<ClusterStatus["operation"]>, step: S
   };
 }
 
-/** From here on the members of before stay down: they are stopped, or the new one starts without them. */
+/** Whether the old members stay down from this step on, because it stops them or starts the new member. */
 function endsPreparation({ member }: NonNullable<ClusterStatus["operation"]>, step: Step): boolean {
   if (step.kind !== "Act") return false;
   const { action } = step;
@@ -199,7 +199,7 @@ function memberStatusOf(view: View, one: MemberView): MemberStatus {
     .map((each) => each.alarm)
     .toSorted();
   const release = releaseOf(view, one);
-  // It stays while the member is down, for a restore from its volume.
+  // The revision is kept while the member is down, for a restore from its volume.
   const revision = probe?.revision === undefined ? before?.revision : near(before?.revision, probe.revision);
   return {
     name: one.name,
@@ -215,7 +215,7 @@ function memberStatusOf(view: View, one: MemberView): MemberStatus {
       ? {}
       : {
           version: probe.version,
-          // Sizes and indexes move all the time; they are shown as of the last time they were written.
+          // Sizes and indexes change constantly, so the status shows approximate values.
           ...seenOf(view, before, probe),
         }),
     ...(alarms.length === 0 ? {} : { alarms }),
@@ -223,8 +223,8 @@ function memberStatusOf(view: View, one: MemberView): MemberStatus {
 }
 
 /**
- * Keeps what was written before unless it is far off, so that a busy cluster is not a stream of writes. Without a quorum
- * nothing moves, and somebody may have to choose the member that the cluster goes on with: the index is exact then.
+ * Keeps the previous values unless they are far off, so that a busy cluster does not cause constant status writes. Without quorum
+ * the index is exact, because nothing changes and a user may have to choose a survivor by it.
  */
 function seenOf(
   { hasQuorum, observation }: View,

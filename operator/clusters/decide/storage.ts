@@ -1,5 +1,5 @@
-// Volumes follow spec.storage.size upwards. Whether a volume can grow is the storage class's business: the API
-// server refuses at once where it cannot, and that refusal is kept on the claim, so it is not asked for all the time.
+// Expands PVCs when spec.storage.size grows. If the StorageClass does not allow it, the API server rejects the request, and the
+// rejection is recorded on the PVC so that it is not retried constantly.
 import type { ClusterStatus } from "../../api/cluster-status.ts";
 import type { ClusterConditionOf } from "../../api/reasons.ts";
 import { amountOf } from "../../lib/quantity.ts";
@@ -8,22 +8,22 @@ import { isUsable } from "../../model/volumes.ts";
 import { act, type Step } from "./decision.ts";
 import type { MemberView, View } from "./view.ts";
 
-/** How long a refusal counts: somebody may have changed the class since. */
+/** A rejected expansion is retried after this time, because the StorageClass may have changed. */
 const rejectionRetryMs = 600_000;
 
-/** Nothing is stopped for it, so it goes on beside operations and without a quorum. */
+/** Expansion stops no member, so it also runs during operations and without quorum. */
 export function stepToExpandVolume(view: View): Step | undefined {
   const { size } = view.observation.cluster.spec.storage;
   const wantedBytes = amountOf(size);
   for (const { name, member, volume } of view.members) {
     if (member === undefined) continue;
-    // Also downwards: an enlargement that was refused may have been taken back.
+    // The size may also decrease, if the user has reverted a rejected expansion.
     if (amountOf(member.spec.storage.size) !== wantedBytes) {
       return act({ kind: "UpdateMember", name, storageSize: size, why: `spec.storage.size is ${size}` });
     }
     if (!isUsable(volume) || volume.bound === undefined) continue;
     const { requestedBytes, capacityBytes } = volume.bound;
-    // Kubernetes lets a claim ask for less as long as that is more than it has.
+    // Kubernetes lets a PVC lower its request as long as the request exceeds its capacity.
     const isTooLarge = requestedBytes > wantedBytes && wantedBytes > capacityBytes;
     if (!(requestedBytes < wantedBytes || isTooLarge) || isRejected(view, volume)) continue;
     const why = `the PVC requests ${requestedBytes} bytes, but spec.storage.size is ${size}`;
@@ -33,8 +33,8 @@ export function stepToExpandVolume(view: View): Step | undefined {
 }
 
 /**
- * Whether the member has to be replaced for spec.storage.storageClassName. One that was created for this class never is,
- * even if a webhook gave its PVC another.
+ * Whether the member must be replaced to change its StorageClass. One created for this class never is, even if a webhook changed
+ * it.
  */
 export function hasOtherClass({ observation }: View, { member, volume }: MemberView): boolean {
   const wanted = observation.cluster.spec.storage.storageClassName;
@@ -42,7 +42,7 @@ export function hasOtherClass({ observation }: View, { member, volume }: MemberV
   return member.spec.storage.storageClassName !== wanted && volume.storageClassName !== wanted;
 }
 
-/** Keeps the size that volumes were given on record, as they cannot shrink. One may have more than it was asked for. */
+/** Records the size of the largest provisioned volume, as volumes cannot shrink. Capacity beyond the request does not count. */
 export function storageRecordOf(view: View): Pick<ClusterStatus, "storageSize"> {
   const given = view.members.flatMap(({ volume }) =>
     volume?.bound === undefined ? [] : Math.min(volume.bound.requestedBytes, volume.bound.capacityBytes),
@@ -52,7 +52,7 @@ export function storageRecordOf(view: View): Pick<ClusterStatus, "storageSize"> 
   return storageSize === undefined ? {} : { storageSize };
 }
 
-/** Whether every member has the storage that spec asks for, and what is in the way. */
+/** Reports whether every member has the storage that the spec requests, and why not. */
 export function storageConditionOf(view: View): ClusterConditionOf<"StorageReady"> {
   const type = "StorageReady";
   const { size } = view.observation.cluster.spec.storage;

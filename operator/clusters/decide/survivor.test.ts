@@ -1,4 +1,4 @@
-// Which member a cluster without a quorum goes on with: the furthest, unless somebody accepts the loss by name.
+// Tests the choice of the survivor after quorum loss: the most up-to-date member, unless the user accepts data loss by name.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { RestoreSpec } from "../../api/restore.ts";
@@ -7,7 +7,7 @@ import { decideRestore } from "../../snapshots/decide/decide-restore.ts";
 import { decide } from "./decide.ts";
 import { nowMs, observationOf, type Situation } from "./testing/situation.ts";
 
-/** `volumes`: last term and index of the logs of members that do not answer. */
+/** `volumes` has the last log term and index of unreachable members. */
 function restoreOf(
   survivor: RestoreSpec["survivor"],
   ageSeconds = 5,
@@ -34,7 +34,7 @@ function restoreOf(
   };
 }
 
-// What c-0 knows as committed is more, but its log ends before that of c-1.
+// c-0 has the higher commit index, but c-1 has the longer log.
 const left: Situation = {
   ...{ hasQuorum: false, unreachable: ["c-2"] },
   raftIndexes: { "c-0": 24, "c-1": 20 },
@@ -51,7 +51,7 @@ function chosen(...given: Parameters<typeof stepFor>): string | undefined {
   return step.kind === "Begin" ? step.operation.survivor : step.kind;
 }
 
-test("the furthest member is taken, and one that is behind it only with consent", () => {
+test("chooses the most up-to-date member, and one that is behind only with acceptBehind", () => {
   assert.equal(chosen({}, { ...left, withoutVolume: ["c-2"] }), "c-1");
   assert.equal(chosen({ member: "c-1" }), "c-1");
   assert.equal(chosen({ member: "c-0" }), "RejectRestore");
@@ -60,7 +60,7 @@ test("the furthest member is taken, and one that is behind it only with consent"
   assert.equal(chosen({}, { ...left, withoutVolume: ["c-1", "c-2"] }), "c-0");
 });
 
-test("a member that does not answer has a minute for it, and is not taken before another that does", () => {
+test("waits a minute for an unreachable member, and never prefers it to one that responds", () => {
   assert.notEqual(chosen({ member: "c-2" }), "c-2");
   assert.notEqual(chosen({ member: "c-2" }), "RejectRestore");
   assert.equal(chosen({ member: "c-2" }, left, 61), "RejectRestore");
@@ -69,7 +69,7 @@ test("a member that does not answer has a minute for it, and is not taken before
   assert.equal(chosen({}, unreachable, 61), "RejectRestore");
 });
 
-test("a volume whose member does not answer counts as that member, and one that nobody could ask is not passed over", () => {
+test("uses the log position on an unreachable member's volume, and does not skip an unreadable volume", () => {
   const given = (survivor: RestoreSpec["survivor"], c2?: readonly [number, number], ageSeconds?: number) => {
     const restores = [restoreOf(survivor, ageSeconds, c2 === undefined ? {} : { "c-2": c2 })];
     return chosen(survivor, { ...left, restores });
@@ -83,18 +83,18 @@ test("a volume whose member does not answer counts as that member, and one that 
   assert.equal(given({ member: "c-1" }), "c-1");
 });
 
-test("a member whose log could not be asked for is not taken for one that is behind", () => {
+test("does not assume that a member is behind when its log position cannot be read", () => {
   const busy = { ...left, withoutVolume: ["c-2"], withoutLastLog: ["c-1"] };
   assert.notEqual(chosen({}, busy), "c-0");
   assert.equal(chosen({}, busy, 61), "RejectRestore");
   assert.equal(chosen({ member: "c-0" }, busy), "c-0");
 });
 
-test("with a quorum every member that takes part in it has everything", () => {
+test("accepts any member that is part of a quorum", () => {
   assert.equal(chosen({ member: "c-0" }, { raftIndexes: { "c-0": 24, "c-1": 25 } }), "c-0");
 });
 
-test("the status says exactly how far members are once the quorum is lost, and the restore why it is refused", () => {
+test("after quorum loss the status has exact log positions, and a rejected restore says why", () => {
   const before = ["c-0", "c-1", "c-2"].map((name) => ({
     ...{ name, health: "Healthy" as const, since: "2026-01-01T11:00:00Z", raftIndex: 20 },
   }));

@@ -1,5 +1,5 @@
-// Whether the operator and the members are new enough for the CRDs and the spec. A feature that one of them does not
-// know would otherwise be ignored silently.
+// Checks that the operator and the members are new enough for the CRDs and the spec. An unsupported feature would otherwise be
+// ignored silently.
 import type { ClusterStatus, MemberStatus } from "../../api/cluster-status.ts";
 import { schemaRevision } from "../../api/group.ts";
 import type { ClusterConditionOf } from "../../api/reasons.ts";
@@ -8,7 +8,7 @@ import { compareVersions } from "../../model/releases.ts";
 import type { MemberView, View } from "./view.ts";
 
 interface Feature {
-  /** What the user declared. */
+  /** The name of the feature in messages. */
   readonly name: string;
   /** The first member release that supports it. */
   readonly since: string;
@@ -27,7 +27,7 @@ const features: readonly Feature[] = [
   },
 ];
 
-/** A member that is down counts with the release that it had, since it may come back with it. */
+/** A member that is down counts with its last known release, because it may come back with that release. */
 export function releaseOf({ observation }: View, { name, probe }: MemberView): string | undefined {
   return probe?.release ?? observation.cluster.status?.members?.find((one) => one.name === name)?.release;
 }

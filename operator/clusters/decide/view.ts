@@ -1,4 +1,4 @@
-// An observation, joined: every member with its Pod, volume, entry in the live list and health.
+// Joins an observation by member: each member with its Pod, PVC, member list entry and health.
 
 import type { MemberStatus } from "../../api/cluster-status.ts";
 import { loginHealthRevision } from "../../api/group.ts";
@@ -19,31 +19,31 @@ import { canRemove, canRestart, quorumOf, type Votes } from "../../model/quorum.
 
 export interface MemberView {
   readonly name: string;
-  /** Undefined for an entry of the live list without an EtcdLikeMember. */
+  /** Undefined for a member list entry without an EtcdLikeMember. */
   readonly member: Member | undefined;
   readonly pod: PodFact | undefined;
   readonly volume: VolumeFact | undefined;
   readonly probe: (Probe & { hasResponded: true }) | undefined;
   readonly entry: MemberListEntry | undefined;
   readonly isLeader: boolean;
-  /** It raised the alarm CORRUPT, or others did in its name. */
+  /** Whether a CORRUPT alarm names this member. */
   readonly isCorrupt: boolean;
   /** spec.fencedMembers names it, and the others are enough for a quorum. */
   readonly isFenced: boolean;
   readonly health: MemberStatus["health"];
   readonly reason: string;
   readonly exitReason: ExitReason | undefined;
-  /** The reason why the Pod does not run, in Kubernetes' words. */
+  /** Why the Pod does not run, as Kubernetes reports it. */
   readonly problem: Problem | undefined;
-  /** Since when it is healthy, or is not; wall clock. */
+  /** The wall-clock time of the last change between healthy and unhealthy. */
   readonly sinceMs: number;
 }
 
 export interface View {
   readonly observation: Observation;
-  /** By slot; entries of the live list without a member come last. */
+  /** Sorted by slot. Member list entries without an EtcdLikeMember come last. */
   readonly members: readonly MemberView[];
-  /** The members of a migration's source. They count for the quorum, and are not among `members`. */
+  /** The members of the migration source. They count for the quorum, and are not among `members`. */
   readonly sources: readonly MemberView[];
   readonly hasQuorum: boolean;
   readonly voters: readonly MemberListEntry[];
@@ -116,7 +116,7 @@ function memberView(observation: Observation, name: string): MemberView {
       ? (["Fenced", "it is listed in spec.fencedMembers"] as const)
       : found;
   const before = cluster.status?.members?.find((one) => one.name === name);
-  // The time behind a fence does not count towards a replacement.
+  // Time spent fenced does not count towards a replacement.
   const isUnchanged =
     before !== undefined &&
     ["Healthy", "Fenced"].every((one) => (before.health === one) === (health === one));
@@ -141,7 +141,7 @@ function memberView(observation: Observation, name: string): MemberView {
   };
 }
 
-/** Returns the first of spec.fencedMembers, as many as the cluster can do without. */
+/** Returns the first entries of spec.fencedMembers, as many as the quorum can tolerate. */
 function fencedNamesOf({ cluster: { spec }, members }: Observation): readonly string[] {
   if (spec.fencedMembers === undefined) return [];
   const count = Math.min(spec.replicas, members.length);
@@ -204,24 +204,24 @@ export function isHealthyVoter(view: MemberView): boolean {
   return view.health === "Healthy" && view.entry !== undefined && !view.entry.isLearner;
 }
 
-/** Whether it was in the member list and no longer is. It is only meaningful with a quorum. */
+/** Whether the member was in the member list and no longer is. The result is only meaningful with quorum. */
 export function hasLeft({ entry, pod, member }: MemberView): boolean {
   return entry === undefined && (pod !== undefined || member?.spec.initialCluster !== undefined);
 }
 
-/** Whether a restart does not cure how it ended. */
+/** Whether the member exited for a reason that a restart does not fix. */
 export function needsReplacement(view: MemberView): boolean {
   if (view.exitReason === undefined) return false;
   const remedy = remedies[view.exitReason];
   return remedy === "Replace" || (remedy === "ReplaceAfterRestart" && (view.pod?.restarts ?? 0) >= 2);
 }
 
-/** Whether a node that its Pod could go to is cordoned, in the words of the scheduler. */
+/** Whether the scheduler reports that a candidate node for the member's Pod is cordoned. */
 export function isInMaintenance({ pod }: MemberView): boolean {
   return pod?.unschedulable?.includes("node(s) were unschedulable") === true;
 }
 
-/** Whether its disk, and with it what it acknowledged, is gone. */
+/** Whether the member's volume is gone, and with it the entries that the member acknowledged. */
 export function hasLostVolume(view: MemberView): boolean {
   const hasStarted = view.entry !== undefined && view.entry.name !== "";
   if (!hasStarted || view.member === undefined) return false;
@@ -253,12 +253,12 @@ export function mayRemove(view: View, of: MemberView): boolean {
   return !isVoter || canRemove(votesWithout(view, of));
 }
 
-/** Whether another has to lead before this member stops. */
+/** Whether leadership must be transferred before this member stops. */
 export function mustTransferLeadership(view: View, { isLeader }: MemberView): boolean {
   return isLeader && view.voters.length > 1;
 }
 
-/** Returns the name under which people know a member. That of a source's member is the one in the member list. */
+/** Returns the member's name for messages. For a member of the migration source, that is its name in the member list. */
 export function knownNameOf({ name, member, entry }: MemberView): string {
   return member === undefined ? entry?.name || entry?.peerUrl || name : name;
 }
@@ -268,14 +268,14 @@ export function nameWithNode({ name, pod }: MemberView): string {
   return pod?.nodeName === undefined ? name : `${name} on node ${pod.nodeName}`;
 }
 
-/** Says which members a cluster without a quorum misses, and what brings it back. */
+/** Returns a message that names the unreachable members and says how to restore quorum. */
 export function lostQuorumText({ members }: View): string {
   const unreachable = members.filter(({ probe }) => probe === undefined).map(nameWithNode);
   const who = unreachable.length === 0 ? "" : `no response from ${unreachable.join(", ")}. `;
   return `${who}Bring the nodes and volumes back; if they are lost for good, create an EtcdLikeRestore`;
 }
 
-/** Healthy voters, how many are needed, and how many more may fail. */
+/** Formats the healthy voters, the quorum size and the number of further failures tolerated, as in "3/2 (+1)". */
 export function quorumText(view: View): string {
   const needed = quorumOf(view.voters.length);
   const tolerance = Math.max(0, view.healthyVoters - needed);

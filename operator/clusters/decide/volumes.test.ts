@@ -1,4 +1,4 @@
-// Volumes as tables: when they grow, and when those of a former cluster are taken over.
+// Table tests of PVCs: when they are expanded, and when those of a previous cluster are adopted.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Observation, VolumeFact } from "../../model/observation.ts";
@@ -29,7 +29,7 @@ function actionOf(observation: Observation): string {
 }
 
 const storage = { storage: { size: "2Gi", reclaimPolicy: "Retain" } } as const;
-/** The members' objects know the size already. */
+/** Gives the EtcdLikeMembers the new size already. */
 const grown = (observation: Observation): Observation => ({
   ...observation,
   members: observation.members.map((one) => ({
@@ -38,17 +38,17 @@ const grown = (observation: Observation): Observation => ({
   })),
 });
 
-test("volumes that have what spec asks for are left alone", () => {
+test("leaves PVCs alone that have the desired size", () => {
   assert.equal(actionOf(observationOf({})), "Idle");
   assert.deepEqual(storageOf(observationOf({})).slice(0, 2), ["True", "Sized"]);
   assert.equal(actionOf(withVolumes({}, bound(5, 5))), "Idle", "one that is larger stays");
 });
 
-test("a volume loses the label by which Argo CD would delete it once it has no owner", () => {
+test("removes the label by which Argo CD would prune a PVC without an owner", () => {
   assert.equal(actionOf(withVolumes({}, {}, { hasInstanceLabel: true })), "UnlabelVolume data-c-1");
 });
 
-test("a larger size goes to the members' objects and to their claims", () => {
+test("applies a larger size to the EtcdLikeMembers and then to their PVCs", () => {
   const wanted = observationOf({ spec: storage });
   assert.equal(actionOf(wanted), "UpdateMember c-0");
   assert.equal(actionOf(grown(wanted)), "ResizeVolume data-c-0");
@@ -58,14 +58,14 @@ test("a larger size goes to the members' objects and to their claims", () => {
   assert.deepEqual(storageOf(asked).slice(0, 2), ["False", "Resizing"]);
 });
 
-test("volumes grow while members are down, even all of them", () => {
+test("expands PVCs even while all members are down", () => {
   const full = { reason: "DISK_FULL", restarts: 3 } as const;
   const situation: Situation = { spec: storage, exits: { "c-0": full, "c-1": full, "c-2": full } };
   assert.equal(actionOf(grown(observationOf({ ...situation, hasQuorum: false }))), "ResizeVolume data-c-0");
   assert.equal(actionOf(grown(observationOf({ spec: { ...storage, paused: true } }))), "Wait");
 });
 
-test("a volume that cannot grow is told about, and asked again only after a while or for another size", () => {
+test("reports a rejected expansion, and retries it only after a delay or for another size", () => {
   const { nowMs } = observationOf({});
   const rejection = (size: string, ageSeconds: number): Partial<VolumeFact> => ({
     ...bound(1, 1),
@@ -82,7 +82,7 @@ test("a volume that cannot grow is told about, and asked again only after a whil
   }
 });
 
-test("a claim without a volume is waited for, not resized", () => {
+test("does not resize an unbound PVC", () => {
   const { bound: _, ...unbound } = observationOf({}).volumes[0] ?? assert.fail();
   const observation = grown(observationOf({ spec: storage }));
   const [, ...others] = withVolumes({}, {}, bound(2, 2), bound(2, 2)).volumes;
@@ -91,7 +91,7 @@ test("a claim without a volume is waited for, not resized", () => {
   assert.deepEqual(storageOf(waiting).slice(0, 2), ["False", "NotBound"]);
 });
 
-/** A new object of the cluster's name, and volumes of the cluster c9 that was before. */
+/** Returns a new cluster object with the PVCs of its predecessor, whose cluster ID is c9. */
 function after(spec: object, ...volumes: readonly Partial<VolumeFact>[]): Observation {
   const observation = observationOf({ members: [], status: { clusterId: undefined }, spec });
   return {
@@ -113,7 +113,7 @@ function after(spec: object, ...volumes: readonly Partial<VolumeFact>[]): Observ
 
 const adopting = { bootstrap: { adoptFrom: { clusterId: "c9" } } };
 
-test("volumes of a former cluster block a new one, and the message says how they are taken over", () => {
+test("PVCs of a previous cluster block a new one, and the message says how to adopt them", () => {
   const { step, status } = decide(after({}, {}, { isQuarantined: true }));
   assert.ok(step.kind === "Wait" && step.reason === "VolumesExist");
   assert.match(step.message, /data-c-0-old \(of cluster c9\), data-c-1-old \(of cluster c9, quarantined\)/);
@@ -121,7 +121,7 @@ test("volumes of a former cluster block a new one, and the message says how they
   assert.equal(status.conditions?.find(({ type }) => type === "Progressing")?.reason, "Blocked");
 });
 
-test("on request they become members of their old names, and what is put aside or foreign does not", () => {
+test("adopts PVCs under their old member names, except quarantined ones and those of other clusters", () => {
   const observation = after(adopting, {}, {}, { isQuarantined: true }, { clusterId: "c8" });
   const begin = decide(observation).step;
   assert.ok(begin.kind === "Begin");
@@ -145,7 +145,7 @@ test("on request they become members of their old names, and what is put aside o
   );
 });
 
-test("where nothing of the cluster named is there, none is formed in its place", () => {
+test("does not bootstrap a new cluster if the cluster to adopt has no PVCs", () => {
   for (const observation of [after(adopting), after(adopting, { clusterId: "c8" })]) {
     const { step } = decide(observation);
     assert.ok(step.kind === "Wait" && step.reason === "VolumesExist");

@@ -1,4 +1,4 @@
-// Observations from a few words: a healthy cluster named c with members c-0, c-1, ..., and what is different.
+// Builds observations for tests: a healthy cluster named c with members c-0, c-1, ..., changed as a Situation describes.
 import type { ClusterStatus } from "../../../api/cluster-status.ts";
 import type { AuthState, PasswordFact } from "../../../model/accounts.ts";
 import type { SecretFact } from "../../../model/certificates.ts";
@@ -12,54 +12,53 @@ import { templateHashOf } from "../../../render/pod.ts";
 import { volumeRecordOf } from "../record.ts";
 
 export interface Situation {
-  /** Number of members there are, and are wanted. */
+  /** The current and the desired number of members. */
   readonly replicas?: number;
   readonly members?: readonly string[];
   readonly spec?: object;
   readonly status?: { readonly [K in keyof ClusterStatus]?: ClusterStatus[K] | undefined };
   readonly leader?: string;
   readonly hasQuorum?: boolean;
-  /** Members that do not answer, and since when none of the ill ones was well. */
+  /** Members that do not respond. `unhealthySeconds` is how long the unhealthy members have been unhealthy. */
   readonly unreachable?: readonly string[];
   readonly unhealthySeconds?: number;
   readonly exits?: Readonly<Record<string, { readonly reason: ExitReason; readonly restarts: number }>>;
-  /** Members whose Pods find no node, with the scheduler's words; they are to be named in `silent` too. */
+  /** Members whose Pods are unschedulable, with the scheduler's message. List them in `unreachable` too. */
   readonly unschedulable?: Readonly<Record<string, string>>;
   readonly withoutPod?: readonly string[];
-  /** Members of the live list that do not vote. */
   readonly learners?: readonly string[];
   readonly withoutVolume?: readonly string[];
   readonly outdated?: readonly string[];
   /** Members whose EtcdLikeMember the user deleted. */
   readonly deleted?: readonly string[];
-  /** Members that answer for another cluster. */
+  /** Members that report another cluster ID. */
   readonly foreign?: readonly string[];
   readonly foreignMembers?: readonly string[];
   readonly defrags?: readonly Defrag[];
   readonly snapshots?: readonly Snapshot[];
   readonly restores?: readonly Restore[];
   readonly alarms?: readonly { readonly memberId: string; readonly alarm: string }[];
-  /** Size, used part and quota of every store; 1, 1 and 0 without it. */
+  /** The size, size in use and quota of every database; defaults to 1, 1 and 0. */
   readonly sizes?: readonly [number, number, number];
-  /** Up to where members know entries as committed; 100 without it. */
+  /** The commit index of each member; defaults to 100. */
   readonly raftIndexes?: Readonly<Record<string, number>>;
-  /** Term and index of the last entry of members' logs; a member that is not named does not tell it. */
+  /** The term and index of each member's last Raft log entry. Members that are not listed do not report it. */
   readonly lastLogs?: Readonly<Record<string, readonly [number, number]>>;
-  /** Members that answer, but not where their logs end. */
+  /** Members that respond, but whose request for the last log position fails. */
   readonly withoutLastLog?: readonly string[];
   /** The etcdlike release of each member that reports one. */
   readonly releases?: Readonly<Record<string, string>>;
-  /** Further volumes. */
+  /** The names of additional PVCs. */
   readonly volumes?: readonly string[];
   readonly unknownEntries?: readonly MemberListEntry[];
   readonly secrets?: readonly SecretFact[];
   readonly annotations?: Readonly<Record<string, string>>;
   readonly users?: readonly User[];
   readonly roles?: readonly Role[];
-  /** By name of the Secret. */
+  /** Keyed by `passwordKeyOf`. */
   readonly passwords?: Readonly<Record<string, PasswordFact>>;
   readonly auth?: AuthState;
-  /** Of what members hold, by name. */
+  /** The KV hash of each member, by name. */
   readonly hashes?: Readonly<Record<string, string>>;
 }
 
@@ -72,7 +71,7 @@ const noTls = {
   rotation,
 } as const;
 
-/** A spec.tls with these modes, certificates by the operator. */
+/** Returns a spec.tls with these modes and operator-issued certificates. */
 export function tlsOf(peer: "None" | "Mutual", client: "None" | "Server" | "Mutual", more: object = {}) {
   return {
     peer: { mode: peer, source: "Auto" },
@@ -196,7 +195,7 @@ export function observationOf(situation: Situation): Observation {
   };
 }
 
-/** As the operator made them. */
+/** Returns the objects as the operator would have created them. */
 export function objectsOf(observation: Observation, voters: number): Observation["objects"] {
   return Object.fromEntries(
     renderedObjects(observation, voters).map(({ object, hash }) => {
