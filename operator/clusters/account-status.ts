@@ -1,4 +1,4 @@
-// Writes what became of users and roles into their objects.
+// Writes the status of EtcdLikeUser and EtcdLikeRole objects.
 import type { AccountStatus } from "../api/accounts.ts";
 import type { Condition } from "../api/conditions.ts";
 import { isStatus, type KubeClient, patchTypes } from "../kube/client.ts";
@@ -17,7 +17,7 @@ interface Ports {
   readonly clock: Clock;
 }
 
-/** They begin to count when the cluster comes. */
+/** Reports that the cluster does not exist. The objects take effect once it is created. */
 export function reportsWithoutCluster(
   name: string,
   { users, roles }: { readonly users: readonly User[]; readonly roles: readonly Role[] },
@@ -45,7 +45,7 @@ export async function writeAccountStatuses(
         method: "PATCH",
         path: resourcePath(resource, { namespace, name, subresource: "status" }),
         contentType: patchTypes.merge,
-        // What is not wanted any more has to be named.
+        // A merge patch only deletes a field that is set to null.
         body: { status: { ...Object.fromEntries(Object.keys(status).map((key) => [key, null])), ...wanted } },
       });
     } catch (error) {

@@ -1,4 +1,4 @@
-// Authentication, users and roles as they are declared, in the small world: nobody is ever locked out.
+// Tests declared authentication, users and roles in the simulated cluster, which throws if the operator locks itself out.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { isDeepStrictEqual } from "node:util";
@@ -53,7 +53,7 @@ async function runWithAuth(options: Omit<RunOptions, "spec"> = {}): Promise<Run>
   return run;
 }
 
-/** Fails when a member gets behind the client Service while it asks for no login. */
+/** Fails if a member joins the client Service while authentication is disabled. */
 async function untilServing(run: Run, done: () => boolean): Promise<void> {
   const { api, accounts } = run.sim;
   const { beforeChange } = api;
@@ -68,7 +68,7 @@ async function untilServing(run: Run, done: () => boolean): Promise<void> {
   assert.equal(isOpen, false, "clients get in without a user");
 }
 
-test("a new cluster serves nobody before authentication is enabled, with a password that was made", async () => {
+test("a new cluster serves no clients until authentication is enabled with a generated root password", async () => {
   const run = new Run({ spec: { auth: { enabled: true } } });
   const { sim } = run;
   await untilServing(run, () => run.isReady());
@@ -80,7 +80,7 @@ test("a new cluster serves nobody before authentication is enabled, with a passw
   assert.ok(!JSON.stringify([run.cluster(), run.events]).includes(password));
 });
 
-test("a cluster that was put back to before authentication serves nobody until it is enabled again", async () => {
+test("a cluster restored from a snapshot without authentication serves no clients until it is enabled again", async () => {
   const run = await runWithAuth();
   await declare(run, "User", "shop", {});
   await run.until(() => readyOf(run, "User", "shop")[0] === "True");
@@ -91,7 +91,7 @@ test("a cluster that was put back to before authentication serves nobody until i
   assert.equal(run.sim.accounts.users.get("shop")?.password, passwordIn(run, "shop-login"));
 });
 
-test("volumes of a cluster without authentication are taken over by one with it, which serves nobody before", async () => {
+test("a cluster that adopts PVCs without authentication serves no clients until it is enabled", async () => {
   const run = new Run({ spec: { storage: { size: "1Gi", reclaimPolicy: "Retain" } } });
   await run.until(() => run.isReady());
   const clusterId = run.cluster().status?.clusterId;
@@ -101,7 +101,7 @@ test("volumes of a cluster without authentication are taken over by one with it,
   assert.equal(run.cluster().status?.clusterId, clusterId);
 });
 
-test("root's password outlives the cluster with its volumes, and opens them again", async () => {
+test("root's Secret is retained with the PVCs, and still works after they are adopted", async () => {
   const storage = { size: "1Gi", reclaimPolicy: "Retain" };
   const run = new Run({ spec: { storage, auth: { enabled: true } } });
   await run.until(() => run.isReady());
@@ -116,7 +116,7 @@ test("root's password outlives the cluster with its volumes, and opens them agai
   assert.equal(passwordIn(run, "c-root-login"), password);
 });
 
-test("root's password stays from when the volumes are to stay", async () => {
+test("root's Secret loses its owner when reclaimPolicy changes to Retain", async () => {
   const run = await runWithAuth();
   const metadataNow = () => run.sim.api.get("secrets", "c-root-login")?.metadata;
   const password = passwordIn(run, "c-root-login");
@@ -127,14 +127,14 @@ test("root's password stays from when the volumes are to stay", async () => {
   assert.equal(run.sim.accounts.users.get("root")?.password, password);
 });
 
-test("a change that members refuse keeps no new cluster from serving", async () => {
+test("a rejected role does not keep a new cluster from serving", async () => {
   const run = new Run({ spec: { auth: { enabled: true } } });
   run.sim.accounts.rejected.add("first");
   await declare(run, "Role", "first", {});
   await untilServing(run, () => run.cluster().status?.readyReplicas === 3);
 });
 
-test("a running cluster gets authentication and loses it again, and no Pod is touched for it", async () => {
+test("enables and disables authentication on a running cluster without restarting a Pod", async () => {
   const run = new Run({ spec: {} });
   await run.until(() => run.isReady());
   const uids = () => run.sim.api.all("pods").map(({ metadata }) => metadata.uid);
@@ -145,7 +145,7 @@ test("a running cluster gets authentication and loses it again, and no Pod is to
   await run.until(() => run.isReady() && !run.sim.accounts.isEnabled);
   assert.equal(authReady(run)?.reason, "Disabled");
   assert.deepEqual(uids(), before);
-  // Meanwhile everybody was root.
+  // While authentication was disabled, anyone could change the users.
   run.sim.accounts.users.delete("etcdlike-operator");
   run.sim.accounts.users.set("root", { password: "forgotten", roles: ["root"] });
   run.set({ auth: { enabled: true } });
@@ -153,9 +153,9 @@ test("a running cluster gets authentication and loses it again, and no Pod is to
   assert.equal(run.sim.accounts.users.get("root")?.password, passwordIn(run, "c-root-login"));
 });
 
-// While the copy of a new Secret is late, the operator asks for it by name, and must not go back to that answer.
+// While the cache lacks a new Secret, the operator reads it by name. It must not fall back to that stale read later.
 for (const lag of [0, 1]) {
-  test(`a changed password of root is followed; a lost one is told and stays (copies ${lag} passes behind)`, async () => {
+  test(`applies a changed root password, and reports a deleted Secret without changing it (cache lag ${lag})`, async () => {
     const run = await runWithAuth({ staleness: () => lag });
     const { users } = run.sim.accounts;
     await writeSecret(run, "c-root-login", "changed");
@@ -171,7 +171,7 @@ for (const lag of [0, 1]) {
   });
 }
 
-test("the operator's own password is made again when it is lost, with the help of root's", async () => {
+test("recreates the operator's lost password by authenticating as root", async () => {
   const run = await runWithAuth();
   run.sim.api.erase("secrets", "c-operator-login");
   await run.until(() => run.isReady() && run.sim.api.get("secrets", "c-operator-login") !== undefined);
@@ -179,7 +179,7 @@ test("the operator's own password is made again when it is lost, with the help o
   await run.until(() => run.sim.accounts.users.get("etcdlike-operator")?.password === password);
 });
 
-test("without any login that counts nothing is changed, and the status says what to do", async () => {
+test("changes nothing when all logins are rejected, and says in the status how to fix it", async () => {
   const run = await runWithAuth();
   const { users } = run.sim.accounts;
   for (const name of ["root", "etcdlike-operator"]) users.set(name, { password: "other", roles: ["root"] });
@@ -195,8 +195,8 @@ test("without any login that counts nothing is changed, and the status says what
   assert.equal(users.get("etcdlike-operator")?.password, passwordIn(run, "c-operator-login"));
 });
 
-test("the login of authentication that was enabled by hand counts until spec has taken over, crashes or not", async () => {
-  /** Returns how many changes there were before and after spec took over. */
+test("keeps using the login of manually enabled authentication until the spec takes over, across crashes", async () => {
+  /** Returns the number of changes before and after the spec took over. */
   const play = async (crashAt?: RunOptions["crashAt"]) => {
     const spec = { replicas: 1, auth: { credentialsSecretRef: { name: "given" } } };
     const run = new Run({ spec, ...(crashAt === undefined ? {} : { crashAt }) });
@@ -219,7 +219,7 @@ test("the login of authentication that was enabled by hand counts until spec has
   for (const point of crashPoints({ start: before, end: after, stride: 3 })) await play(point);
 });
 
-test("a named Secret is waited for, before the new cluster serves anybody", async () => {
+test("a new cluster waits for the named credentials Secret before it serves clients", async () => {
   const run = new Run({ spec: { auth: { enabled: true, credentialsSecretRef: { name: "given" } } } });
   await run.until(() => authReady(run)?.reason === "SecretMissing");
   run.sim.tick(60);
@@ -230,7 +230,7 @@ test("a named Secret is waited for, before the new cluster serves anybody", asyn
   assert.equal(run.sim.accounts.users.get("root")?.password, "secret");
 });
 
-test("users and roles come, change and go with their objects; those of others stay", async () => {
+test("creates, updates and deletes users and roles with their objects, and leaves unmanaged ones alone", async () => {
   const run = await runWithAuth();
   const { users, roles } = run.sim.accounts;
   users.set("by-hand", { password: "x", roles: [] });
@@ -256,7 +256,7 @@ test("users and roles come, change and go with their objects; those of others st
   await run.until(() => isDeepStrictEqual(roles.get("orders"), changed));
   await run.until(() => users.get("shop")?.password === "changed");
 
-  // As after an operator of before that knew nothing of users.
+  // This is the status after an older operator without user support has run.
   run.sim.api.edit("etcdlikeclusters", "c", { status: { accounts: null } });
   await run.until(() => run.cluster().status?.accounts?.users.some(({ name }) => name === "shop") === true);
   assert.equal(readyOf(run, "User", "shop")[0], "True");
@@ -268,7 +268,7 @@ test("users and roles come, change and go with their objects; those of others st
   assert.ok(users.has("by-hand") && roles.has("by-hand"));
 });
 
-test("the access to each of several ranges that begin at one key is changed once", async () => {
+test("updates each of several permissions with the same start key exactly once", async () => {
   const run = await runWithAuth();
   const { roles } = run.sim.accounts;
   const declared = (access: string) => [
@@ -289,7 +289,7 @@ test("the access to each of several ranges that begin at one key is changed once
   await run.until(() => isDeepStrictEqual(roles.get("both"), wanted));
 });
 
-test("a user that is replaced by one of the other authentication is made anew", async () => {
+test("recreates a user whose authentication method has changed", async () => {
   const run = await runWithAuth();
   const { users } = run.sim.accounts;
   await declare(run, "User", "shop", {});
@@ -307,7 +307,7 @@ test("a user that is replaced by one of the other authentication is made anew", 
   assert.equal(users.get("shop")?.password, passwordIn(run, "shop-login"));
 });
 
-test("a Secret that spec names no more is followed by one that is made", async () => {
+test("generates a password Secret once the spec no longer names one", async () => {
   const run = new Run({ spec: { auth: { enabled: true, credentialsSecretRef: { name: "given" } } } });
   const { users } = run.sim.accounts;
   await writeSecret(run, "given", "secret");
@@ -321,7 +321,7 @@ test("a Secret that spec names no more is followed by one that is made", async (
   assert.equal(users.get("shop")?.password, passwordIn(run, "shop-login"));
 });
 
-test("a change that members refuse is told, and holds up no other", async () => {
+test("reports a change that the members reject, and still applies the others", async () => {
   const run = await runWithAuth();
   const { accounts } = run.sim;
   accounts.rejected.add("first");
@@ -333,7 +333,7 @@ test("a change that members refuse is told, and holds up no other", async () => 
   await run.until(() => readyOf(run, "Role", "first")[0] === "True");
 });
 
-test("roles follow while the API server refuses a Pod and a Secret, and the status comes to rest", async () => {
+test("applies roles while the API server rejects a Pod and a Secret, and the status settles", async () => {
   const run = await runWithAuth();
   const { accounts, api } = run.sim;
   const check = api.beforeChange;
@@ -358,7 +358,7 @@ test("roles follow while the API server refuses a Pod and a Secret, and the stat
   await run.until(() => run.isReady() && readyOf(run, "Role", "refused")[0] === "True");
 });
 
-test("an operator that crashes at any change leaves nobody locked out, and arrives", async () => {
+test("converges without locking anyone out when the operator crashes at any change", async () => {
   const play = async (crashAt?: { readonly change: number; readonly isDone: boolean }) => {
     const run = new Run({
       ...{ spec: { replicas: 1, auth: { enabled: true } } },

@@ -1,4 +1,4 @@
-// Makes what a decision about certificates demands. The key of an authority is read here and goes nowhere else.
+// Performs the certificate actions. A CA's private key is only used here, and never enters an observation.
 
 import { annotations, labels } from "../api/group.ts";
 import { fieldManager, isStatus, type KubeClient, patchTypes } from "../kube/client.ts";
@@ -23,10 +23,10 @@ export interface CertificatePorts {
   readonly pki: Pki;
 }
 
-/** Clocks differ: what is made is valid a little before now. */
+/** Certificates are backdated by this much to tolerate clock skew. */
 const skewMs = 3_600_000;
 
-/** False when the Secret is another than was seen: nothing was done, and it is decided again. */
+/** Returns false if the Secret has changed since it was observed. Nothing was written, and the next reconcile decides again. */
 export async function actOnCertificates(
   ports: CertificatePorts,
   observation: Observation,
@@ -139,7 +139,7 @@ async function issueCertificate(
 }
 
 function newCa({ pki }: CertificatePorts, { nowMs }: Observation, plane: Plane): Promise<KeyPair> {
-  // A name that no other has: which of two signed something can then be told by the name alone.
+  // The name is unique, so a certificate's issuer name alone identifies its CA during a rotation.
   const commonName = `etcdlike ${plane} ca ${Math.floor(nowMs / 1_000).toString(16)}`;
   return pki.createCa(commonName, {
     notBeforeMs: nowMs - skewMs,
@@ -198,7 +198,7 @@ async function create(
   } catch (error) {
     if (!(isStatus(error, 409) && error.reason === "AlreadyExists")) throw error;
   }
-  // Made by an attempt whose answer was lost, or not seen yet; anything else stays as it is.
+  // The Secret may be ours, from an attempt whose response was lost or missing from the cache. Any other is left unchanged.
   const path = resourcePath(kinds.secret, { namespace, name });
   const found = (await client.request({ method: "GET", path })) as Secret;
   if (found.metadata.ownerReferences?.some(({ uid }) => uid === owner.uid) !== true) {
@@ -230,7 +230,7 @@ async function patch(
   }
 }
 
-/** As a Secret carries it; in a merge patch, null removes. */
+/** Encodes Secret data in Base64. Undefined becomes null, which deletes the key in a merge patch. */
 function encoded(data: Readonly<Record<string, string | undefined>>): Record<string, string | null> {
   return Object.fromEntries(
     Object.entries(data).map(([key, text]) => [

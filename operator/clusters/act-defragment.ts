@@ -1,4 +1,4 @@
-// Runs of defragmentation: their objects, and the call to a member.
+// Creates and updates EtcdLikeDefrag objects, and sends the defragmentation request to a member.
 
 import type { DefragStatus } from "../api/defrag.ts";
 import { apiVersion, labels, resources } from "../api/group.ts";
@@ -54,7 +54,7 @@ export async function defragment(
   return ignoreGone(writeDefrag(client, resourcePath(kinds.defrag, { namespace, name }), status));
 }
 
-/** As a whole: a merge patch would keep a message that is over. */
+/** Sets the message to null unless there is a new one, because a merge patch would keep the stale message. */
 export function writeDefrag(client: KubeClient, path: string, status: DefragStatus): Promise<Outcome> {
   return patch(client, `${path}/status`, { status: { message: null, ...status } });
 }

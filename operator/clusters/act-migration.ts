@@ -85,7 +85,7 @@ function takeOverOf(
   };
 }
 
-/** With the uid, the API server rejects a change of an object that has replaced the one that was observed. */
+/** The patch carries the UID, so the API server rejects it if the observed object has been replaced. */
 async function retryIfReplaced(attempt: Promise<Outcome>): Promise<Outcome> {
   try {
     return await attempt;

@@ -1,4 +1,4 @@
-// Services, disruption budgets and network policies: only ever those that the operator made.
+// Writes Services, PodDisruptionBudgets and NetworkPolicies. The operator only changes objects that it created.
 
 import { annotations, labels } from "../api/group.ts";
 import { fieldManager, isGoneOrReplaced, isStatus, type KubeClient, patchTypes } from "../kube/client.ts";
@@ -13,7 +13,7 @@ import { minimalObjectOf } from "../render/objects.ts";
 import { recreateAlias, recreationTextOf } from "./deleted-alias.ts";
 import { done, ignoreGone, type Outcome, remove } from "./requests.ts";
 
-/** Takes the name first, which fails where somebody has it, and then applies the rest to what it made. */
+/** Creates a minimal object, which fails if the name is taken, and then applies the remaining fields to it. */
 export async function createObject(
   { client, clock }: { readonly client: KubeClient; readonly clock: Clock },
   observation: Observation,
@@ -46,13 +46,13 @@ export async function createObject(
       warning: { reason: "ServiceRecreated", message: recreationTextOf(object, before, created) },
     };
   } catch (error) {
-    // Whose it is shows at the next reading.
+    // The next reconcile sees who owns the existing object.
     if (!isStatus(error, 409)) throw error;
     return { kind: "NotYet", message: `${resource.kind} ${metadata.name} already exists` };
   }
 }
 
-/** With the uid the API server refuses an object that has taken the place of the one that was seen. */
+/** The body carries the UID, so the API server rejects it if the observed object has been replaced. */
 export async function applyObject(
   client: KubeClient,
   { nowMs }: Observation,
@@ -77,7 +77,7 @@ export async function applyObject(
   }
 }
 
-/** Deletes the EndpointSlice first, because only the Service tells that there may be one. */
+/** Deletes the EndpointSlice first, because the operator only looks for a slice while its Service exists. */
 export async function deleteAlias(
   client: KubeClient,
   { cluster }: Observation,

@@ -1,4 +1,4 @@
-// Members' Pods, whose form spec.template decides in part: what Kubernetes makes of it shows when it is asked.
+// Creates member Pods. They depend on spec.template, so only the API server can tell whether they are valid.
 import { apiVersion, labels } from "../api/group.ts";
 import { ApiError, fieldManager, isStatus, type KubeClient } from "../kube/client.ts";
 import { type KubeObject, kinds, resourcePath } from "../kube/objects.ts";
@@ -8,7 +8,7 @@ import type { Observation } from "../model/observation.ts";
 import { podLabels, podOf } from "../render/pod.ts";
 import { create, findAndRelabel, type Outcome } from "./requests.ts";
 
-/** Fields that Kubernetes does not know are left out of the Pod, and told. */
+/** If spec.template has fields that Kubernetes does not know, the Pod is created without them and a warning is returned. */
 export async function createPod(
   client: KubeClient,
   observation: Observation,
@@ -30,7 +30,7 @@ export async function createPod(
   }
 }
 
-/** A member that lost its labels is on no list, and would go on beside the cluster that is formed. */
+/** Finds another member's Pod by name. A Pod without its labels is not listed, and would keep running beside the new cluster. */
 async function otherPod(
   client: KubeClient,
   observation: Observation,
@@ -53,7 +53,7 @@ async function otherPod(
   return undefined;
 }
 
-/** Throws what the API server refuses the Pod for that is to run once those that `leave` are gone. */
+/** Creates the Pod as a dry run, and throws if it would still be rejected after the Pods in `leave` are gone. */
 export async function tryPod(
   client: KubeClient,
   observation: Observation,
@@ -72,7 +72,7 @@ export async function tryPod(
     });
   } catch (error) {
     if (!(error instanceof ApiError)) throw error;
-    // The Pod that it replaces still has the name, which is looked at last; and some webhooks take no trials.
+    // The old Pod still has the name, which the API server checks last. Some webhooks do not support dry runs.
     if (error.reason === "AlreadyExists" || error.message.includes("dry run")) return;
     const rejection = rejectionOf(error);
     if (rejection?.reason !== "QuotaExceeded") throw error;

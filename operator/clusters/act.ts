@@ -1,4 +1,4 @@
-// Does what a decision demands. An action that was done before, by an attempt whose answer was lost, counts as done.
+// Performs the action of a decision. An action that an earlier attempt completed, but whose response was lost, counts as done.
 
 import {
   annotations,
@@ -35,7 +35,7 @@ import { create, done, ignoreGone, type Outcome, patch, remove, resize } from ".
 import { writeCopy } from "./secret-copies.ts";
 
 export interface ActPorts extends CertificatePorts, LastWritePorts {
-  /** A random one. */
+  /** Returns a random password. */
   readonly generatePassword: () => string;
 }
 
@@ -83,7 +83,7 @@ export async function perform(ports: ActPorts, observation: Observation, action:
     }
     case "DeleteMember": {
       const member = observation.members.find(({ metadata }) => metadata.name === action.name);
-      // Those of others stay, and with them the object, which counts as gone from then on.
+      // Other controllers' finalizers stay. They may keep the object, but the operator treats it as deleted from now on.
       const finalizers = member?.metadata.finalizers?.filter((one) => one !== memberFinalizer) ?? [];
       await ignoreGone(patch(client, at(kinds.member, action.name), { metadata: { finalizers } }));
       return ignoreGone(remove(client, at(kinds.member, action.name)));
@@ -117,7 +117,7 @@ export async function perform(ports: ActPorts, observation: Observation, action:
       return ignoreGone(patch(client, at(kinds.pvc, action.name), body));
     }
     case "QuarantineVolume":
-      // Without an owner it outlives the cluster; its name and labels say whose it was.
+      // Without an owner, the PVC outlives the cluster. Its name and labels still identify the member.
       return ignoreGone(
         patch(client, at(kinds.pvc, action.name), {
           metadata: {
@@ -222,7 +222,7 @@ export async function perform(ports: ActPorts, observation: Observation, action:
   }
 }
 
-/** With the uid the API server refuses an object that has taken the place of the one that was seen. */
+/** The patch carries the UID, so the API server rejects it if the observed object has been replaced. */
 async function own(client: KubeClient, { cluster }: Observation, object: Orphan): Promise<Outcome> {
   const { name, uid, owner = ownerOf(cluster) } = object;
   const { namespace } = cluster.metadata;
@@ -242,7 +242,7 @@ function resourceOf({ kind }: { readonly kind: string }): Resource {
   );
 }
 
-/** One change that members refuse holds up no other, but authentication is not enabled without the cluster's own users. */
+/** A rejected change does not block the others, but authentication is not enabled without root and the operator's user. */
 async function changeAccounts(
   members: Members,
   observation: Observation,
@@ -306,7 +306,7 @@ async function requestChange(call: () => Promise<void>): Promise<Outcome> {
   }
 }
 
-/** A member with a quorum behind it, other than the one in question; the leader if it can be. */
+/** Returns a member with quorum other than `not`, preferably the leader. */
 function quorumEndpoint(observation: Observation, not?: string): Endpoint {
   const participating = Object.entries(observation.probes)
     .map(([name, probe]) => ({ name, probe }))

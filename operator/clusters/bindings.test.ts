@@ -1,4 +1,4 @@
-// The Secrets that applications mount: their entries, when they change, and their copies in other namespaces.
+// Tests the binding Secrets that applications mount: their entries, their updates, and their copies in other namespaces.
 import assert from "node:assert/strict";
 import { X509Certificate } from "node:crypto";
 import { test } from "node:test";
@@ -17,7 +17,7 @@ function entriesOf(run: Run, name: string): Readonly<Record<string, string | und
 
 const isCurrent = (run: Run) => () => run.isReady() && run.condition("BindingsReady")?.status === "True";
 
-test("a cluster has its binding when it becomes Ready, and gets it back when somebody changes it", async () => {
+test("the binding exists when the cluster becomes Ready, and external changes to it are reverted", async () => {
   const run = new Run({ spec: { replicas: 1 } });
   await run.until(() => run.isReady());
   const uri = "http://c-client.default.svc:2379";
@@ -39,7 +39,7 @@ test("a cluster has its binding when it becomes Ready, and gets it back when som
   assert.ok(await run.isStable());
 });
 
-test("a binding has a password only after the members have it, and follows certificates", async () => {
+test("a binding gets a password only after it is applied, and picks up renewed certificates", async () => {
   const run = new Run({ spec: { replicas: 1, auth: { enabled: true }, tls: mutual() } });
   const { api, accounts } = run.sim;
   const { beforeChange } = api;
@@ -75,7 +75,7 @@ function mutual(client: object = {}) {
   };
 }
 
-test("a user with a certificate gets one of its name, but not for a name that is somebody else's", async () => {
+test("issues a client certificate for a declared user, but not for the name of an unmanaged user", async () => {
   const run = new Run({ spec: { replicas: 1, auth: { enabled: true }, tls: mutual() } });
   await run.until(() => run.isReady());
   run.sim.accounts.users.set("admin", { password: "x", roles: ["root"] });
@@ -89,7 +89,7 @@ test("a user with a certificate gets one of its name, but not for a name that is
   );
 });
 
-test("the key of a Secret that members use is in no binding", async () => {
+test("no binding contains the private key of a Secret that members use", async () => {
   const issuer = new Run({ spec: { replicas: 1, tls: mutual() } });
   await issuer.until(() => issuer.isReady());
   const { data } = issuer.sim.api.get("secrets", `${issuer.sim.podNames()[0]}-client-tls`) as Secret;
@@ -104,7 +104,7 @@ test("the key of a Secret that members use is in no binding", async () => {
   );
 });
 
-test("clients are told to use TLS only when every member serves it", async () => {
+test("the binding switches to https only when every member serves TLS", async () => {
   const run = new Run({ spec: {} });
   await run.until(() => run.isReady());
   run.set({ tls: { client: { mode: "Server", allowPlaintext: true } } });
@@ -115,7 +115,7 @@ test("clients are told to use TLS only when every member serves it", async () =>
   });
 });
 
-test("a copy follows its original, and goes with its entry in the spec, its user or its cluster", async () => {
+test("a copy tracks its original, and is deleted with its spec entry, its user or its cluster", async () => {
   const deliverTo = [{ namespace: "web", user: "shop" }, { namespace: "admin" }];
   const run = new Run({ spec: { replicas: 1, auth: { enabled: true }, binding: { deliverTo } } });
   const { api } = run.sim;
@@ -147,7 +147,7 @@ test("a copy follows its original, and goes with its entry in the spec, its user
   await run.until(() => copies().length === 0, 3);
 });
 
-test("a copy that is rejected is reported, and holds up neither Ready nor healing", async () => {
+test("a rejected copy is reported, and blocks neither Ready nor healing", async () => {
   const run = new Run({ spec: { binding: { deliverTo: [{ namespace: "closed" }] } } });
   const { api } = run.sim;
   const { beforeChange } = api;

@@ -12,7 +12,7 @@ import { wantedBindingsOf } from "../render/binding.ts";
 import { create, ignoreGone, type Outcome, patch, remove } from "./requests.ts";
 import { encodeData, type Secret, textOf } from "./secrets.ts";
 
-// Stored objects never change, and a cluster may have a thousand of these.
+// Decoded entries are cached, because cached objects are immutable and a cluster may have a thousand bindings.
 const known = new WeakMap<Secret, Entries>();
 
 function entriesOf(secret: Secret): Entries {
@@ -23,7 +23,7 @@ function entriesOf(secret: Secret): Entries {
   return entries;
 }
 
-/** `certificates` are the Secrets that were found fit for clients. */
+/** `certificates` are the TLS Secrets that passed validation. */
 export function bindingsOf(existing: readonly Secret[], certificates: readonly Secret[]): Bindings {
   return {
     existing: existing.map((secret) => {
@@ -34,7 +34,7 @@ export function bindingsOf(existing: readonly Secret[], certificates: readonly S
   };
 }
 
-/** Throws nameTaken when somebody else's Secret has the name. */
+/** Throws a NameTaken error if another owner's Secret has the name. */
 export function writeBinding(
   client: KubeClient,
   observation: Observation,
@@ -54,7 +54,7 @@ export function writeBinding(
     return ignoreGone(patch(client, resourcePath(kinds.secret, ref), body));
   }
   const { namespace, name, uid: clusterUid } = cluster.metadata;
-  // A copy has no owner, so it lacks the label by which Argo CD would delete it.
+  // A copy has no owner, so it must not have the instance label, or Argo CD would prune it.
   const ownership = isCopy
     ? {
         labels: { ...cluster.spec.objectLabels, [labels.cluster]: name },

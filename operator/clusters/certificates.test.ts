@@ -1,5 +1,5 @@
-// Lives of certificates in the small world: it throws when a member, the operator or a client does not trust
-// another at any moment, or when a certificate in use has ended.
+// Tests the certificate lifecycle in the simulated cluster. It throws if a member, the operator or a client ever distrusts
+// another, or if a certificate in use has expired.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { isFull } from "../../node/lib/testing/mode.ts";
@@ -20,7 +20,7 @@ async function isSteady(run: Run): Promise<void> {
   await run.until(() => run.isReady() && phases(run).every((phase) => phase.endsWith("Steady")), 6_000);
 }
 
-test("a new certificate authority takes over while everybody goes on trusting everybody", async () => {
+test("rotates the CAs without ever breaking trust between members and clients", async () => {
   for (let seed = 0; seed < (isFull ? 2 : 1); seed++) {
     let changes = 0;
     const run = new Run({
@@ -34,7 +34,7 @@ test("a new certificate authority takes over while everybody goes on trusting ev
     const before = run.certificates();
     run.annotate({ "etcdlike.io/rotate-authorities": "1" });
     await run.until(() => phases(run).some((phase) => phase.endsWith("Introducing")));
-    // A member that joins meanwhile is believed, too.
+    // A member that joins during the rotation is trusted too.
     run.set({ replicas: 5 });
     await run.until(() => phases(run).includes("Client Retiring"), 3_000);
     run.set({ replicas: 3 });
@@ -45,7 +45,7 @@ test("a new certificate authority takes over while everybody goes on trusting ev
   }
 });
 
-test("more than a year passes, and no certificate in use ever ends", async () => {
+test("no certificate in use expires over more than a year", async () => {
   const run = new Run({ spec: { tls: mutual } });
   await run.until(() => run.isReady());
   const ca = run.certificates().get("c-peer-ca");
@@ -57,11 +57,11 @@ test("more than a year passes, and no certificate in use ever ends", async () =>
   }
   await run.until(() => run.isReady());
   assert.equal(run.certificates().get("c-peer-ca"), ca);
-  // Two authorities, and a certificate every sixty days for three members on two sides, the operator and clients.
+  // There are two CAs, and a new certificate every sixty days for three members on two planes, the operator and clients.
   assert.ok(seen.size >= 8 * 6 && seen.size <= 8 * 9, `${seen.size} certificates`);
 });
 
-test("a Secret that somebody spoilt is reported, left as it is, and made anew once it is deleted", async () => {
+test("a corrupted TLS Secret is reported and left unchanged, and is recreated once it is deleted", async () => {
   const run = new Run({ spec: { tls: mutual } });
   await run.until(() => run.isReady());
   const name = `${run.sim.podNames()[0]}-peer-tls`;
@@ -80,7 +80,7 @@ test("a Secret that somebody spoilt is reported, left as it is, and made anew on
   await run.until(() => run.isReady());
 });
 
-test("a lost authority is reported and not replaced, and members go on with what they have", async () => {
+test("a lost CA is reported but not replaced, and members keep their certificates", async () => {
   const run = new Run({ spec: { tls: mutual } });
   await run.until(() => run.isReady());
   const before = run.certificates();
@@ -102,7 +102,7 @@ test("a lost authority is reported and not replaced, and members go on with what
   assert.ok(run.sim.hasQuorum);
 });
 
-test("with all its Secrets deleted while it is paused, a cluster begins anew with other authorities", async () => {
+test("creates new CAs if all TLS Secrets were deleted while the cluster was paused", async () => {
   const run = new Run({ spec: { tls: mutual } });
   await run.until(() => run.isReady());
   const before = run.certificates();
@@ -118,7 +118,7 @@ test("with all its Secrets deleted while it is paused, a cluster begins anew wit
   assert.ok(run.isReady());
 });
 
-test("members get new certificates with the names that spec adds, without a restart", async () => {
+test("reissues the members' certificates for added hosts, without a restart", async () => {
   const run = new Run({ spec: { tls: mutual } });
   await run.until(() => run.isReady());
   const [before, pods] = [run.certificates(), run.sim.api.all("pods").map((pod) => pod.metadata.uid)];
@@ -140,7 +140,7 @@ const given = {
   client: { mode: "Mutual", source: "Secret", secretName: "given" },
 };
 
-/** As cert-manager would: one certificate for everybody, no label of ours. */
+/** Writes the Secret as cert-manager would: one certificate for everyone, and none of the operator's labels. */
 async function writeGiven(run: Run): Promise<void> {
   const pki = createPki();
   const validity = { notBeforeMs: run.sim.nowMs, notAfterMs: run.sim.nowMs + 90 * 86_400_000 };
@@ -160,7 +160,7 @@ async function writeGiven(run: Run): Promise<void> {
   });
 }
 
-test("members wait for a Secret that somebody else writes, and the operator speaks to them with it", async () => {
+test("members wait for a user-provided TLS Secret, and the operator connects with it", async () => {
   const run = new Run({ spec: { tls: given } });
   const problem = () =>
     run.cluster().status?.conditions?.find((one) => one.type === "CertificatesReady")?.message;
@@ -179,7 +179,7 @@ test("members wait for a Secret that somebody else writes, and the operator spea
   assert.equal(run.cluster().status?.certificates?.find((one) => one.plane === "Client")?.source, "Secret");
 });
 
-test("a Secret of another's under a name that the operator would take is left alone", async () => {
+test("leaves a foreign Secret alone that has the name of the CA's Secret", async () => {
   const run = new Run({ spec: { tls: mutual } });
   await run.sim.api.request({
     method: "POST",

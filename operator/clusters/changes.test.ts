@@ -1,4 +1,4 @@
-// Changes to a running cluster, with authentication on: growth, rolling updates, another storage class, client TLS, fencing.
+// Tests changes to a running cluster with authentication: scaling out, rolling updates, another StorageClass, client TLS, fencing.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Member } from "../model/objects.ts";
@@ -27,7 +27,7 @@ function watchReady(run: Run): boolean[] {
   return seen;
 }
 
-test("from one member to three, the cluster never has two voters while time passes", async () => {
+test("scaling from one member to three never pauses at two voters", async () => {
   const run = await ready({ replicas: 1 });
   run.set({ replicas: 3 });
   await run.until(() => {
@@ -37,7 +37,7 @@ test("from one member to three, the cluster never has two voters while time pass
   assert.equal(run.sim.entries.length, 3);
 });
 
-test("both learners are listed before either gets a Pod, and neither waits for the other to answer", async () => {
+test("adds both learners before either gets a Pod, and starts them without waiting for each other", async () => {
   const run = await ready({ replicas: 1 });
   const { api } = run.sim;
   const { beforeChange } = api;
@@ -53,7 +53,7 @@ test("both learners are listed before either gets a Pod, and neither waits for t
   assert.deepEqual(namesAtCreation, [neitherStarted, neitherStarted]);
 });
 
-test("a node that is lost under either learner costs no quorum", async () => {
+test("losing the node of either learner does not cost the quorum", async () => {
   for (const index of [1, 2]) {
     const run = await ready({ replicas: 1 });
     run.set({ replicas: 3 });
@@ -66,7 +66,7 @@ test("a node that is lost under either learner costs no quorum", async () => {
   }
 });
 
-test("members of 0.1.0 grow one learner at a time", async () => {
+test("a cluster of version 0.1.0 scales out one learner at a time", async () => {
   const run = await ready({ replicas: 1, version: "0.1.0" });
   run.set({ replicas: 3 });
   await run.until(() => {
@@ -96,7 +96,7 @@ for (const [what, change] of Object.entries({
   });
 }
 
-test("a storage class that does not exist costs no member, and can be corrected", async () => {
+test("a StorageClass that does not exist removes no member, and can be corrected", async () => {
   const run = await ready();
   const before = podUids(run);
   run.set({ storage: { storageClassName: "missing" } });
@@ -111,7 +111,7 @@ test("a storage class that does not exist costs no member, and can be corrected"
   );
 });
 
-test("corruption checks are on from 0.2.0, and the spec or a template overrides them", async () => {
+test("corruption checks are enabled from 0.2.0 on, and the spec or the Pod template overrides them", async () => {
   const checks = async (spec: object) => {
     const { sim } = await ready({ replicas: 1, ...spec });
     const [container] = sim.api.all("pods").map((pod) => containerOf(pod));
@@ -129,7 +129,7 @@ test("corruption checks are on from 0.2.0, and the spec or a template overrides 
   assert.deepEqual(await checks({ template: { pod } }), ["1h", "CompactHashCheck=true"]);
 });
 
-test("a fenced leader hands over and stops, is neither replaced nor joined by a second, and comes back as itself", async () => {
+test("a fenced leader transfers leadership, stops and keeps its identity, and a second member is not fenced", async () => {
   const run = await ready();
   const { sim } = run;
   const leader = sim.leaderName() ?? "";

@@ -1,4 +1,4 @@
-// A member whose data differ from the others' goes, and only if the others agree.
+// A member whose data differs from the others' is replaced, but only if a quorum of the others agrees.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Operation } from "../api/cluster-status.ts";
@@ -9,7 +9,7 @@ import { Run } from "./testing/run.ts";
 const corrupt = (...ids: readonly string[]) => ids.map((memberId) => ({ memberId, alarm: "CORRUPT" }));
 const stepFor = (situation: Situation) => decide(observationOf(situation)).step;
 
-test("whoever differs from what a quorum agrees on is replaced", () => {
+test("replaces a member whose KV hash differs from the majority's", () => {
   const hashes = { "c-0": "x", "c-1": "y", "c-2": "x" };
   const step = stepFor({ alarms: corrupt("a1"), hashes });
   assert.ok(step.kind === "Begin" && step.operation.type === "Replace", JSON.stringify(step));
@@ -25,7 +25,7 @@ const operation: Operation = {
   ...{ reason: "its data differ", startedAt: new Date(nowMs).toISOString(), holder: "operator" },
 };
 
-test("a learner is added only while a member with the agreed data leads", () => {
+test("adds a learner only while the leader has the majority's KV hash", () => {
   const situation = { replicas: 5, alarms: corrupt("a1", "a2"), hashes: differs, status: { operation } };
   for (const leader of ["c-1", "c-2"]) {
     const step = stepFor({ ...situation, leader });
@@ -34,12 +34,12 @@ test("a learner is added only while a member with the agreed data leads", () => 
   }
   const step = stepFor({ ...situation, leader: "c-0" });
   assert.ok(step.kind === "Act" && step.action.kind === "CreateMember", JSON.stringify(step));
-  // The alarm need not name everybody who is wrong.
+  // The alarm need not name every corrupt member.
   const unnamed = stepFor({ ...situation, alarms: corrupt("a2"), leader: "c-1" });
   assert.ok(unnamed.kind === "Act" && unnamed.action.kind === "MoveLeader", JSON.stringify(unnamed));
 });
 
-test("the alarm of a member that has left stands until all others hold the same", () => {
+test("disarms the alarm of a removed member only when all others have the same KV hash", () => {
   const stepWith = (hashes: Readonly<Record<string, string>>, unreachable: readonly string[] = []) =>
     stepFor({ alarms: corrupt("f00"), hashes, unreachable });
   const same = { "c-0": "x", "c-1": "x", "c-2": "x" };
@@ -54,12 +54,12 @@ test("the alarm of a member that has left stands until all others hold the same"
     const step = stepWith(hashes);
     assert.ok(step.kind === "Wait", JSON.stringify(step));
   }
-  // One that does not answer is compared when it is back.
+  // An unreachable member is compared when it returns.
   const rest = stepWith({ "c-0": "x", "c-1": "x" }, ["c-2"]);
   assert.ok(rest.kind === "Act" && rest.action.kind === "DisarmCorrupt", JSON.stringify(rest));
 });
 
-test("a member that was named and does not answer any more is replaced like any other", () => {
+test("replaces an unreachable member with a CORRUPT alarm like any other unreachable member", () => {
   const lost = { alarms: corrupt("a1"), unreachable: ["c-1"], unhealthySeconds: 1_000 };
   const step = stepFor({ ...lost, hashes: { "c-0": "x", "c-2": "x" } });
   assert.ok(step.kind === "Begin" && step.operation.type === "Replace", JSON.stringify(step));
@@ -70,7 +70,7 @@ test("a member that was named and does not answer any more is replaced like any 
   assert.equal(stepFor({ ...lost, hashes: { "c-0": "x", "c-2": "x" }, unhealthySeconds: 10 }).kind, "Wait");
 });
 
-test("a cluster is not ready while members have raised the alarm in nobody's name", () => {
+test("a cluster is not Ready while a CORRUPT alarm names no member", () => {
   const hashes = { "c-0": "x", "c-1": "y", "c-2": "z" };
   const { status } = decide(observationOf({ alarms: corrupt("0"), hashes }));
   const conditionOf = (type: string) => status.conditions?.find((one) => one.type === type);
@@ -82,34 +82,38 @@ test("a cluster is not ready while members have raised the alarm in nobody's nam
 });
 
 const unclear: readonly (readonly [string, Situation, RegExp])[] = [
-  ["all differ", { hashes: { "c-0": "x", "c-1": "y", "c-2": "z" } }, /no quorum agrees/],
+  ["all KV hashes differ", { hashes: { "c-0": "x", "c-1": "y", "c-2": "z" } }, /no quorum agrees/],
   [
-    "one cannot tell, and two differ",
+    "one KV hash is unknown and the other two differ",
     { hashes: { "c-0": "x", "c-1": "y" } },
     /waiting for the KV hash of c-2/,
   ],
-  ["the alarm names one that is right", { hashes: { "c-0": "y", "c-1": "x", "c-2": "x" } }, /c-0 differs/],
-  ["all agree by now", { hashes: { "c-0": "x", "c-1": "x", "c-2": "x" } }, /alarm disarm/],
   [
-    "the alarm names nobody",
+    "the alarm names a member with the majority's KV hash",
+    { hashes: { "c-0": "y", "c-1": "x", "c-2": "x" } },
+    /c-0 differs/,
+  ],
+  ["all KV hashes match", { hashes: { "c-0": "x", "c-1": "x", "c-2": "x" } }, /alarm disarm/],
+  [
+    "the alarm names no member",
     { alarms: corrupt("0"), hashes: { "c-0": "x", "c-1": "y", "c-2": "x" } },
     /c-1 differs/,
   ],
   [
-    "without it the rest would have no quorum",
+    "the others would have no quorum",
     { hashes: { "c-0": "x", "c-1": "y", "c-2": "x" }, unreachable: ["c-0"], unhealthySeconds: 10 },
     /without losing quorum/,
   ],
 ];
 for (const [what, situation, message] of unclear) {
-  test(`nobody is replaced while ${what}`, () => {
+  test(`replaces no member while ${what}`, () => {
     const step = stepFor({ alarms: corrupt("a1"), unhealthySeconds: 100_000, ...situation });
     assert.ok(step.kind === "Wait", JSON.stringify(step));
     assert.match(step.message, message);
   });
 }
 
-test("the leader with other data gives its lead away before a learner takes its data from it", async () => {
+test("a corrupt leader transfers leadership before a learner is added", async () => {
   const run = new Run({ spec: {} });
   const { sim } = run;
   await run.until(() => run.isReady());
@@ -128,7 +132,7 @@ test("the leader with other data gives its lead away before a learner takes its 
   assert.ok(run.events.some((event) => event.startsWith("ReplaceStarted: ")));
 });
 
-test("with two of three that differ everything stays as it is, and somebody is told", async () => {
+test("changes nothing and warns when two of three members are corrupt", async () => {
   const run = new Run({ spec: {} });
   const { sim } = run;
   await run.until(() => run.isReady());
@@ -140,7 +144,7 @@ test("with two of three that differ everything stays as it is, and somebody is t
   assert.equal(sim.history.length, count);
 });
 
-test("two of five differ and one of them leads: both are replaced, and nobody takes their data", async () => {
+test("replaces two corrupt members of five, including the leader, without copying their data", async () => {
   const run = new Run({ spec: { replicas: 5 } });
   const { sim } = run;
   await run.until(() => run.isReady());
@@ -151,7 +155,7 @@ test("two of five differ and one of them leads: both are replaced, and nobody ta
   sim.beforeCall = (what) => {
     const source = sim.entries.find(({ name }) => name === sim.leaderName());
     if (what.startsWith("add")) assert.equal(sim.corruptMembers.has(source?.id ?? ""), false, what);
-    // Members would take writes again while their data differ.
+    // Disarming would allow writes again while the data differs.
     const others = sim.entries.filter(({ id }) => sim.corruptMembers.has(id));
     if (what.startsWith("disarm")) assert.deepEqual(others, [], what);
   };

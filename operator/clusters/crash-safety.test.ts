@@ -1,6 +1,6 @@
-// Observe, decide and act in a small world, with the operator stopped before and after changes, and
-// started again. The full form stops it at every single change in a run of its own. The world throws at the call that forms a second cluster, loses the quorum, changes members
-// without a record, or deletes a copy that matters; every run has to arrive.
+// Reconciles a simulated cluster while the operator crashes and restarts before and after changes. The full form crashes it at
+// every single change, each in its own run. The simulation throws from any request that forms a second cluster, loses quorum,
+// changes the membership without a recorded operation, or deletes needed data. Every run must converge.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -10,14 +10,14 @@ import { crashPoints } from "./testing/crash-points.ts";
 import { migrationScenarios } from "./testing/migration-scenarios.ts";
 import { Run, type RunOptions, snapshotFile } from "./testing/run.ts";
 
-/** A run with repeated crashes has one at every fifth change. A new operator needs a few changes to make progress. */
+/** A run with repeated crashes has one at every fifth change. A restarted operator needs a few changes to make progress. */
 const crashInterval = 5;
 
 interface Scenario {
   readonly name: string;
-  /** Changes before its own part begins: those of a bootstrap. */
+  /** The number of bootstrap changes that precede the scenario's own. */
   readonly from: number;
-  /** From a Ready cluster of three on. */
+  /** Runs the scenario, usually from a Ready cluster of three members. */
   readonly play: (run: Run) => Promise<void>;
 }
 
@@ -42,7 +42,7 @@ async function ready(run: Run, count: number, formations = 1): Promise<void> {
   assert.equal(run.sim.formations, formations);
 }
 
-/** The first member cannot begin with what spec names, and the status says so. */
+/** Bootstraps from a damaged snapshot, and checks that the status reports it. */
 async function rejected(run: Run): Promise<void> {
   const source = { pvc: { claimName: "backups", path: "damaged.db" } };
   run.sim.damagedFiles.add(source.pvc.path);
@@ -77,7 +77,7 @@ const scenarios: readonly Scenario[] = [
   bootstrap,
   ...migrationScenarios,
   {
-    name: "a bootstrap with certificates for clients, all of them renewed afterwards",
+    name: "bootstrap with client TLS, then a rotation of all certificates",
     from: 0,
     play: async (run) => {
       run.set({ tls: { client: { mode: "Mutual" } } });
@@ -124,7 +124,7 @@ const scenarios: readonly Scenario[] = [
     },
   },
   {
-    name: "the leader's data differ from the others'",
+    name: "the leader's data is corrupt",
     from: bootstrapChanges,
     play: async (run) => {
       await ready(run, 3);
@@ -138,7 +138,7 @@ const scenarios: readonly Scenario[] = [
     },
   },
   {
-    name: "a damaged member among members that take no learner while one is away",
+    name: "a damaged member in a cluster that accepts no learner while a voter is down",
     from: bootstrapChanges,
     play: async (run) => {
       run.sim.isStrict = true;
@@ -150,7 +150,7 @@ const scenarios: readonly Scenario[] = [
     },
   },
   {
-    name: "Pod and volume of a member are deleted",
+    name: "a member's Pod and PVC are deleted",
     from: bootstrapChanges,
     play: async (run) => {
       await ready(run, 3);
@@ -191,7 +191,7 @@ const scenarios: readonly Scenario[] = [
     },
   },
   {
-    name: "a change of every Pod, the leader last",
+    name: "a rolling update",
     from: bootstrapChanges,
     play: async (run) => {
       await ready(run, 3);
@@ -204,7 +204,7 @@ const scenarios: readonly Scenario[] = [
     },
   },
   {
-    name: "a defragmentation of every member, the leader last, and the alarm it ends",
+    name: "a defragmentation of every member that disarms NOSPACE",
     from: bootstrapChanges,
     play: async (run) => {
       await ready(run, 3);
@@ -221,7 +221,7 @@ const scenarios: readonly Scenario[] = [
     },
   },
   {
-    name: "a policy that makes a run once, and lets it go",
+    name: "an automatic defragmentation that is created once and deleted after its TTL",
     from: bootstrapChanges,
     play: async (run) => {
       await ready(run, 3);
@@ -237,7 +237,7 @@ const scenarios: readonly Scenario[] = [
     },
   },
   {
-    name: "volumes that grow",
+    name: "volume expansion",
     from: bootstrapChanges,
     play: async (run) => {
       await ready(run, 3);
@@ -253,7 +253,7 @@ const scenarios: readonly Scenario[] = [
     },
   },
   {
-    name: "all objects are deleted and declared again, and the volumes are taken over on request",
+    name: "the cluster is recreated and adopts its retained PVCs",
     from: bootstrapChanges,
     play: async (run) => {
       run.set({ storage: { reclaimPolicy: "Retain" } });
@@ -291,7 +291,7 @@ const scenarios: readonly Scenario[] = [
     },
   },
   {
-    name: "bootstrap from a damaged snapshot, given up for another cluster of the name",
+    name: "bootstrap from a damaged snapshot, then recreation as an empty cluster",
     from: 0,
     play: async (run) => {
       run.set({ storage: { reclaimPolicy: "Retain" } });
@@ -303,7 +303,7 @@ const scenarios: readonly Scenario[] = [
     },
   },
   {
-    name: "a restore in place",
+    name: "an in-place restore",
     from: bootstrapChanges,
     play: async (run) => {
       await ready(run, 3);
@@ -320,7 +320,7 @@ const scenarios: readonly Scenario[] = [
     },
   },
   {
-    name: "a restore of a cluster that lost its quorum while a member was replaced, one of its nodes lost",
+    name: "a restore after quorum and a node were lost during a replacement",
     from: bootstrapChanges,
     play: async (run) => {
       await ready(run, 3);
@@ -341,7 +341,7 @@ const scenarios: readonly Scenario[] = [
     },
   },
   {
-    name: "two of three disks are lost, and the third is what the cluster goes on with",
+    name: "a restore from the survivor after two of three disks are lost",
     from: bootstrapChanges,
     play: async (run) => {
       await ready(run, 3);
@@ -355,7 +355,7 @@ const scenarios: readonly Scenario[] = [
     },
   },
   {
-    name: "a restore that is given up before anything was restored",
+    name: "a restore that is deleted before anything was restored",
     from: bootstrapChanges,
     play: async (run) => {
       await ready(run, 3);
@@ -399,7 +399,7 @@ async function play(scenario: Scenario, options: Partial<RunOptions> = {}): Prom
 }
 
 for (const scenario of scenarios) {
-  test(`${scenario.name}: repeated crashes, before and after changes, are survived`, async () => {
+  test(`${scenario.name}: survives repeated crashes before and after changes`, async () => {
     // The first changes of a scenario are those of the bootstrap, which has a scenario of its own.
     for (const offset of isFull ? [0, 1, 2, 3, 4] : [0, 2]) {
       let change = 0;
@@ -414,7 +414,7 @@ for (const scenario of scenarios) {
   });
 
   if (!isFull) continue;
-  test(`${scenario.name}: a crash at any change, before or after it, is survived`, async () => {
+  test(`${scenario.name}: survives a crash before or after any single change`, async () => {
     const whole = await play(scenario);
     assert.ok(whole.changes > scenario.from);
     for (const crashAt of crashPoints({ start: scenario.from, end: whole.changes, stride: 1 })) {
@@ -450,7 +450,7 @@ function now(run: Run): string {
   return new Date(run.sim.nowMs).toISOString();
 }
 
-test("random faults, crashes and copies that lag behind: nothing forbidden happens, and it arrives", async () => {
+test("converges without a safety violation under random faults, crashes and stale caches", async () => {
   for (let seed = 1; seed <= (isFull ? 100 : 3); seed++) {
     const random = randomOf(seed);
     const run = new Run({

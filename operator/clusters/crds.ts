@@ -1,5 +1,5 @@
-// Whether the API server's definitions of the custom resources go with this operator. They may be those of an earlier
-// release, as somebody else may install them.
+// Checks that the installed CRDs are compatible with this operator. They may be from an earlier release, because an administrator
+// may install them separately.
 import {
   accountsRevision,
   group,
@@ -12,7 +12,7 @@ import { type KubeObject, kinds, type Resource, resourcePath } from "../kube/obj
 import type { Clock } from "../lib/clock.ts";
 import { describeError } from "../lib/log.ts";
 
-/** Kinds that came after the first release. Clusters do without them. */
+/** These kinds were added after the first release, and clusters work without them. */
 export const accountKinds: readonly Resource[] = [kinds.user, kinds.role];
 
 const neededKinds: readonly Resource[] = [
@@ -24,7 +24,7 @@ export interface CrdProblem {
   readonly problem: string;
 }
 
-/** Why the operator cannot work with the definitions that are there; undefined when it can. */
+/** Returns why the operator cannot work with the installed CRDs, or undefined if it can. */
 export async function problemOfCrds(client: KubeClient): Promise<CrdProblem | undefined> {
   const revisions: number[] = [];
   for (const resource of neededKinds) {
@@ -40,7 +40,7 @@ export async function problemOfCrds(client: KubeClient): Promise<CrdProblem | un
       return { definition, problem: describeError(error) };
     }
   }
-  // The status of a cluster has to keep what the other resources can ask for.
+  // The cluster CRD must be as new as the others, because its status records what they request.
   const [ofClusters = 0] = revisions;
   const newest = Math.min(schemaRevision, Math.max(...revisions));
   if (ofClusters >= newest) return undefined;
@@ -49,8 +49,8 @@ export async function problemOfCrds(client: KubeClient): Promise<CrdProblem | un
 }
 
 /**
- * Returns why nobody can tell which users and roles are declared; undefined when their lists can be believed. While a
- * definition is being deleted, its objects go one by one, and nobody has asked for that.
+ * Returns why the lists of users and roles cannot be trusted, or undefined if they can. While a CRD is being deleted, its objects
+ * disappear although nobody asked to delete those users or roles.
  */
 export async function accountsObstacleOf(
   client: KubeClient,
@@ -75,7 +75,7 @@ export async function accountsObstacleOf(
 
 const revisionFreshMs = 10_000;
 
-/** Follows the schema revision of the clusters' CRD, which somebody may upgrade while the operator runs. */
+/** Tracks the schema revision of the cluster CRD, which may be upgraded while the operator runs. */
 export class CrdRevision {
   readonly #client: KubeClient;
   readonly #clock: Pick<Clock, "nowMs">;
@@ -88,8 +88,8 @@ export class CrdRevision {
   }
 
   /**
-   * Returns a value that is at most 10 s old, or the current one with `isFresh`. While the CRD cannot be read it is
-   * the last one that was. With `isFresh`, errors other than "missing" and "forbidden" are thrown instead.
+   * Returns a value that is at most 10 s old, or the current one with `isFresh`. If the CRD cannot be read, it returns the last
+   * known value. With `isFresh`, errors other than 403 and 404 are thrown instead.
    */
   async read({ isFresh }: { readonly isFresh: boolean }): Promise<number | undefined> {
     if (!isFresh && this.#clock.nowMs() - this.#readAtMs < revisionFreshMs) return this.#revision;
@@ -103,7 +103,7 @@ export class CrdRevision {
   }
 }
 
-/** Whether the answer to a list says that there is no such kind, or that the operator may not read it. */
+/** Whether the error means that the kind does not exist, or that RBAC forbids reading it. */
 export function isForbiddenOrMissing(error: unknown): boolean {
   return isStatus(error, 403, 404);
 }

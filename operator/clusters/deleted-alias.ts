@@ -1,4 +1,4 @@
-// Gives an alias Service that somebody has deleted the addresses that status.aliases has recorded.
+// Recreates a deleted alias Service with the addresses that status.aliases has recorded.
 
 import type { AliasStatus } from "../api/cluster-status.ts";
 import { isStatus } from "../kube/client.ts";
@@ -8,7 +8,7 @@ import type * as k8s from "../lib/manifests.ts";
 const retriesMax = 6;
 const retryMs = 250;
 
-/** Creates the Service with as many of its addresses as are free. `claim` creates it with further fields in its spec. */
+/** Creates the Service with as many of its old addresses as are free. `create` creates it with additional spec fields. */
 export async function recreateAlias(
   clock: Clock,
   object: k8s.Service,
@@ -46,7 +46,7 @@ function formerSpecsOf(
   return [{ ...address, ...exposed }, { ...address, type: "NodePort" }, exposed, { type: "NodePort" }];
 }
 
-/** Says which addresses the new Service has kept. */
+/** Returns the Event message that says which addresses the new Service has kept. */
 export function recreationTextOf(object: k8s.Service, before: AliasStatus, { spec }: k8s.Service): string {
   const changeOf = (what: string, old: unknown, now: unknown = "none") => {
     if (old === undefined) return [];

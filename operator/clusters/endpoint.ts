@@ -1,4 +1,4 @@
-// How a member is reached.
+// Builds the address, TLS settings and credentials for connecting to a member.
 
 import { must } from "../lib/assert.ts";
 import type { Endpoint } from "../member/port.ts";
@@ -24,7 +24,7 @@ export function endpointOf(context: EndpointContext, name: string): Endpoint {
   };
 }
 
-/** `url` is a client URL of a migration's source. A bare Service name means one of the cluster's namespace. */
+/** `url` is a client URL of the migration source. A bare Service name is resolved in the cluster's namespace. */
 export function sourceEndpointOf(
   {
     cluster,

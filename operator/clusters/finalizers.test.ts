@@ -1,10 +1,10 @@
-// Members whose objects somebody else holds back, too: the operator takes off its own finalizer, and goes on without them.
+// Members with other controllers' finalizers: the operator removes its own finalizer, and continues without those members.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { memberFinalizer } from "../api/group.ts";
 import { Run } from "./testing/run.ts";
 
-test("a member leaves, and what others hold of its object stays until they let it go", async () => {
+test("removes a member whose object stays because of another controller's finalizer", async () => {
   const run = new Run({ spec: {} });
   const { api } = run.sim;
   await run.until(() => run.isReady());
@@ -25,7 +25,7 @@ test("a member leaves, and what others hold of its object stays until they let i
   assert.ok(run.changes - before < 5, `${run.changes - before} changes of a cluster at rest`);
 });
 
-test("a first member that is made anew gets another name while somebody else holds the object of the old one", async () => {
+test("a recreated first member gets a new name while a finalizer keeps the old one's object", async () => {
   const run = new Run({ spec: {} });
   const { api } = run.sim;
   run.sim.missingImages.add("etcdlike:0.1.0");

@@ -25,8 +25,8 @@ function wantedOf(cluster: Cluster): readonly string[] {
 }
 
 /**
- * Adds or removes them. Resolves to true if it has changed the cluster. A rejection, for example by RBAC rules of an earlier
- * release, only causes a warning.
+ * Adds or removes the finalizers, and resolves to true if it has changed the cluster. A rejection, for example by the RBAC rules
+ * of an earlier release, only causes a warning.
  */
 export async function updateFinalizers(
   ports: Pick<LastWritePorts, "client" | "recordEvent">,

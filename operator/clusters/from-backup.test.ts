@@ -1,4 +1,4 @@
-// Objects that come back from a backup or from Git have new uids and no status.
+// Tests objects that are recreated from a backup or from Git, with new UIDs and without status.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Run } from "./testing/run.ts";
@@ -6,7 +6,7 @@ import { backUpAndDelete } from "./testing/velero.ts";
 
 const beforeUsers = ["secrets", "services", "poddisruptionbudgets", "networkpolicies", "etcdlikeclusters"];
 
-/** Moves everything but restores, with reconciles between the kinds. */
+/** Recreates everything except restores from a backup, with reconciles between the kinds. */
 async function move(run: Run, ...first: readonly string[]): Promise<void> {
   const restoreObjects = backUpAndDelete(run.sim.api);
   run.sim.stopAll();
@@ -23,7 +23,7 @@ function podHashes(run: Run): unknown[] {
   return run.sim.api.all("pods").map(({ metadata }) => metadata.annotations?.["etcdlike.io/template-hash"]);
 }
 
-test("a restore that is created again does not run again, before or after a move; one with another name does", async () => {
+test("a recreated restore does not run again, even after a Velero restore, but one with another name does", async () => {
   const run = new Run({ spec: { storage: { size: "1Gi", reclaimPolicy: "Retain" } } });
   const { api } = run.sim;
   await run.until(() => run.isReady());
@@ -41,7 +41,7 @@ test("a restore that is created again does not run again, before or after a move
   await run.until(() => run.sim.restorations === 2);
 });
 
-test("a restore that was carried out is still known when only the volumes are left", async () => {
+test("a completed restore is not repeated when only the PVCs are left", async () => {
   const run = new Run({ spec: { replicas: 1, storage: { size: "1Gi", reclaimPolicy: "Retain" } } });
   await run.until(() => run.isReady());
   await run.restore("back");
@@ -57,11 +57,11 @@ test("a restore that was carried out is still known when only the volumes are le
 });
 
 for (const [what, recorded] of [
-  ["a quota and a limit on access", { quotaBackendBytes: 123_456_789, accessFrom: "OwnNamespace" }],
+  ["its quota and access restriction", { quotaBackendBytes: 123_456_789, accessFrom: "OwnNamespace" }],
   ["the defaults of the first release", { quotaBackendBytes: undefined, accessFrom: undefined }],
 ] as const) {
   for (const hasPods of [false, true]) {
-    test(`a cluster keeps ${what} in a move ${hasPods ? "with" : "without"} its Pods`, async () => {
+    test(`a cluster keeps ${what} when it is recreated from a backup ${hasPods ? "with" : "without"} its Pods`, async () => {
       const run = new Run({ spec: { storage: { size: "100Mi", reclaimPolicy: "Retain" } } });
       const { api } = run.sim;
       await run.until(() => run.isReady());
@@ -86,7 +86,7 @@ for (const order of [
   [...beforeUsers, "etcdlikemembers"],
   ["etcdlikemembers", ...beforeUsers],
 ]) {
-  test(`a cluster that was stopped for the move starts again as itself, with ${order[0]} first`, async () => {
+  test(`a hibernated cluster keeps its identity when it is recreated from a backup, ${order[0]} first`, async () => {
     const run = new Run({
       spec: { auth: { enabled: true }, storage: { size: "1Gi", reclaimPolicy: "Retain" } },
     });
@@ -113,7 +113,7 @@ for (const order of [
   });
 }
 
-test("users and roles are still the operator's after a move, and none is deleted before its object is back", async () => {
+test("users and roles stay managed after recreation from a backup, and none is deleted before its object is back", async () => {
   const run = new Run({
     spec: { auth: { enabled: true }, storage: { size: "1Gi", reclaimPolicy: "Retain" } },
   });

@@ -1,4 +1,4 @@
-// The key that spec.auth.jwt names, and whether it verifies a token.
+// Reads the key that spec.auth.jwt names, and verifies tokens with it.
 
 import { constants, createPrivateKey, createPublicKey, type KeyObject, verify } from "node:crypto";
 import type { Cluster } from "../model/objects.ts";

@@ -1,11 +1,10 @@
-// Somebody takes labels off what the operator made, `kubectl label --all` or a tool that prunes: it is known by its name,
-// and gets them back.
+// `kubectl label --all` or a pruning tool removes labels from the operator's objects. It finds them by name and restores the labels.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { StoredObject } from "./testing/memory-api.ts";
 import { Run } from "./testing/run.ts";
 
-/** Kind, name and identity of everything with labels, and the labels. */
+/** Returns the key, UID and labels of every labeled object. */
 function labelledOf({ sim: { api } }: Run): readonly (readonly [string, string, object])[] {
   return [...api.objects].flatMap(([key, { metadata }]) =>
     metadata.labels === undefined ? [] : [[key, metadata.uid, metadata.labels] as const],
@@ -19,7 +18,7 @@ function unlabel({ sim: { api } }: Run, key: string): void {
   api.edit(plural, name, { metadata: { labels } });
 }
 
-/** A cluster whose objects were written long enough ago to be put right at once. */
+/** Returns a cluster whose objects were written long enough ago for drift to be corrected at once. */
 async function settled(): Promise<Run> {
   const spec = { auth: { enabled: true }, storage: { size: "1Gi", reclaimPolicy: "Delete" } };
   const run = new Run({ spec });
@@ -28,7 +27,7 @@ async function settled(): Promise<Run> {
   return run;
 }
 
-test("every object that loses its labels gets them back, and nothing else changes", async () => {
+test("restores the labels of every object that loses them, and changes nothing else", async () => {
   const run = await settled();
   const [before, certificates] = [labelledOf(run), run.certificates()];
   assert.ok(before.length > 15);
@@ -42,14 +41,14 @@ test("every object that loses its labels gets them back, and nothing else change
   }
 });
 
-test("a member that lost its labels stops with the others", async () => {
+test("hibernation also stops a member whose Pod lost its labels", async () => {
   const run = await settled();
   unlabel(run, `pods/${run.sim.podNames()[0]}`);
   run.set({ replicas: 0 });
   await run.until(() => run.sim.podNames().length === 0, 60);
 });
 
-test("root's password stays as it is without an owner, as it may be a user's", async () => {
+test("does not relabel root's Secret if it has no owner, because it may be a user's", async () => {
   const run = await settled();
   run.set({ storage: { size: "1Gi", reclaimPolicy: "Retain" } });
   await run.until(() => run.isReady());
@@ -58,7 +57,7 @@ test("root's password stays as it is without an owner, as it may be a user's", a
   assert.deepEqual(run.sim.api.get("secrets", "c-root-login")?.metadata.labels, {});
 });
 
-test("rules that operators before gave the cluster's own name get no others beside them", async () => {
+test("creates no second PodDisruptionBudget or NetworkPolicy beside unlabeled ones with the legacy name", async () => {
   const run = await settled();
   const { api } = run.sim;
   const plurals = ["poddisruptionbudgets", "networkpolicies"];

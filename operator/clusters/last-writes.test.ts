@@ -7,7 +7,7 @@ import { Run } from "./testing/run.ts";
 
 const backup = { continuous: { destination: { pvc: { claimName: "backups" } } } };
 
-/** A cluster with an archiver that is `lagMs` behind. `stops` has the archived revision at each deletion of a Pod. */
+/** Returns a cluster whose archiver lags by `lagMs`. `stops` has the archived revision at each Pod deletion. */
 async function archived(lagMs: number, spec: object = {}) {
   const run = new Run({ spec: { version: "0.3.0", backup, ...spec } });
   await run.until(() => run.isReady());
@@ -59,21 +59,21 @@ for (const [what, stop] of Object.entries(stoppers)) {
     assert.deepEqual([stops, warnings()], [[103, 103, 103], ""]);
   });
 
-  test(`${what} goes on with a warning when the archiver is stuck`, async () => {
+  test(`${what} proceeds with a warning when the archiver is stuck`, async () => {
     const { run, stops, warnings } = await archived(3_600_000);
     await stop(run);
     assert.equal(stops.length, 3);
     assert.match(warnings(), /did not store revision 103 within 20 s/);
   });
 
-  test(`${what} goes on with a warning when the quorum is lost`, async () => {
+  test(`${what} proceeds with a warning when the quorum is lost`, async () => {
     const { run, warnings } = await archived(0);
     for (const name of run.sim.podNames().slice(1)) run.sim.damage(name);
     await stop(run);
     assert.match(warnings(), /no quorum/);
   });
 
-  test(`${what} goes on with a warning when a member cannot be fenced`, async () => {
+  test(`${what} proceeds with a warning when a member cannot be fenced`, async () => {
     const { run, warnings } = await archived(0);
     run.fenceWrites = () => Promise.reject(new Error("unknown method"));
     await stop(run);
@@ -87,7 +87,7 @@ test("a deletion that orphans the members neither fences nor stops them", async 
   assert.deepEqual([run.fences, stops, run.cluster().metadata.finalizers], [[], [], ["orphan"]]);
 });
 
-test("a deletion goes on with a warning when the operator cannot delete Pods", async () => {
+test("a deletion proceeds with a warning when the operator cannot delete Pods", async () => {
   const { run, warnings } = await archived(0);
   run.sim.api.beforeChange = ({ method }) => {
     if (method === "DELETE")
@@ -110,7 +110,7 @@ test("only a cluster that has an archive and can fence writes has the finalizer"
   }
 });
 
-test("a cluster becomes ready although the operator may not add the finalizer", async () => {
+test("a cluster becomes Ready even if the operator may not add the finalizer", async () => {
   const run = new Run({ spec: { replicas: 1, version: "0.3.0", backup } });
   const { api } = run.sim;
   const check = api.beforeChange;

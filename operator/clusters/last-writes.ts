@@ -29,7 +29,7 @@ export interface LastWritePorts {
   ) => void;
 }
 
-/** A healthy archiver needs about four seconds. The reconcile waits in place, so the limit is short. */
+/** A healthy archiver needs about four seconds. The wait blocks the reconcile, so the limit is short. */
 const archiverSecondsMax = 20;
 /** This also covers the time until the kubelets have stopped the members. */
 const fenceSeconds = 60;
@@ -71,7 +71,7 @@ async function archiveLastWrites(
   const voters = Object.entries(probes).filter(([, probe]) => probe.hasResponded && !probe.isLearner);
   const revisions = voters.map(([name]) => members.fenceWrites(endpointOf(observation, name), fenceSeconds));
   const revision = Math.max(...(await Promise.all(revisions)));
-  // Changes of leases and users have no revision, so the time has to be reached as well.
+  // Changes to leases and users do not advance the revision, so the archive must also reach the time of the fence.
   const fencedMs = clock.wallMs();
   const deadlineMs = clock.nowMs() + archiverSecondsMax * 1_000;
   while (clock.nowMs() < deadlineMs) {
@@ -82,7 +82,7 @@ async function archiveLastWrites(
   return `the archiver did not store revision ${revision} within ${archiverSecondsMax} s`;
 }
 
-/** Asks the archiver itself, because the cluster's status is only a copy that is refreshed rarely. */
+/** Queries the archiver itself, because the cluster's status is only a copy that is refreshed rarely. */
 async function archiveStatusOf({ client, fetchPage }: LastWritePorts, { metadata }: Cluster) {
   const { items } = (await client.request({
     method: "GET",

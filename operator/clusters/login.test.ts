@@ -1,4 +1,4 @@
-// The Secret that spec.auth names gives the login to the operator's own calls and to its Jobs.
+// The Secret that spec.auth names provides the credentials for the operator's own requests and for its Jobs.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Login } from "../model/observation.ts";
@@ -20,7 +20,7 @@ const secret = {
   data: { username: base64("root"), password: base64("a:b") },
 };
 
-test("the operator asks members as the user of the Secret", async () => {
+test("the operator authenticates to members as the Secret's user", async () => {
   const run = new Run({ spec: { auth } });
   const { sim } = run;
   const logins: (readonly Login[] | undefined)[] = [];
@@ -38,7 +38,7 @@ test("the operator asks members as the user of the Secret", async () => {
   assert.deepEqual(logins.at(-1), [{ name: "root", password: "a:b" }]);
 });
 
-test("a Secret without a password, or of another cluster, gives no login", () => {
+test("rejects a Secret without a password, or one of another cluster", () => {
   const { cluster } = observationOf({ spec: { auth } });
   const problemOf = (changed: object) =>
     passwordFactOf({ ...secret, ...changed }, { user: "root" }, cluster).problem;
@@ -54,7 +54,7 @@ test("a Secret without a password, or of another cluster, gives no login", () =>
   assert.equal(problemOf({ metadata: { ...kept, labels: { "etcdlike.io/cluster": "c" } } }), undefined);
 });
 
-test("a cluster whose data came with users is told why the root Secret of another one does not count", async () => {
+test("reports why another cluster's root Secret is not usable for data that already has users", async () => {
   for (const enabled of [{ enabled: true }, {}]) {
     const named = { ...enabled, credentialsSecretRef: { name: "x-root-login" } };
     const run = new Run({ spec: { replicas: 1, auth: named } });
@@ -74,7 +74,7 @@ test("a cluster whose data came with users is told why the root Secret of anothe
   }
 });
 
-test("the Job that takes a snapshot gets the login, and no other", () => {
+test("only the Job that takes a snapshot gets the credentials", () => {
   const { cluster, settings } = observationOf({ spec: { auth } });
   const envOf = (task: Task): string => {
     const metadata = { name: "s", namespace: "n", uid: "u" };
@@ -112,7 +112,7 @@ test("the trial Job of a restore checks the login, unless the restore sets root'
   assert.doesNotMatch(envOf({ version: "0.3.0", auth: { ...auth, enabled: true } }), /LOGIN|login/);
 });
 
-test("a Pod gets no login from a Secret that is unfit, whichever user it is for", () => {
+test("a Pod gets no credentials from an unusable Secret, for any user", () => {
   const envOf = (spec: object, key: string) => {
     const { cluster } = observationOf({ spec });
     const fact = { version: "1", password: "" };
@@ -123,7 +123,7 @@ test("a Pod gets no login from a Secret that is unfit, whichever user it is for"
   assert.deepEqual(envOf({ auth: { enabled: true } }, "etcdlike-operator@c-operator-login"), [2, 0]);
 });
 
-test("naming a login restarts no member", () => {
+test("setting credentialsSecretRef restarts no member", () => {
   const hash = (spec: object) => templateHashOf(observationOf({ spec }), "c-0");
   assert.equal(hash({ auth }), hash({}));
 });

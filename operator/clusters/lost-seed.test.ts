@@ -1,4 +1,4 @@
-// A node is lost under the first member of a restore.
+// Tests the loss of the node under the first member of a restore.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Run, snapshotFile } from "./testing/run.ts";
@@ -17,7 +17,7 @@ async function loseFirstMember(run: Run): Promise<string> {
   return name;
 }
 
-test("a restore in place starts over on another node, and a later one does not wait for the lost Pod", async () => {
+test("an in-place restore starts over on another node, and a later restore does not wait for the lost Pod", async () => {
   const run = new Run({ spec: {} });
   await run.until(() => run.isReady());
   await run.restore("back");
@@ -29,7 +29,7 @@ test("a restore in place starts over on another node, and a later one does not w
   await run.until(() => run.cluster().status?.lastRestore?.name === "again" && run.isReady());
 });
 
-test("so does a new cluster that begins with a snapshot", async () => {
+test("a bootstrap from a snapshot starts over on another node", async () => {
   const run = new Run({ spec: { bootstrap: { restoreFrom: { source: snapshotFile, bumpRevision: 1 } } } });
   await loseFirstMember(run);
   await run.until(() => run.isReady());
@@ -46,7 +46,7 @@ test("deleting the restore brings the old members back although the lost Pod sta
   assert.equal(run.sim.restorations, 0);
 });
 
-test("once the first member has served, nothing starts over, and the status names the node and the cure", async () => {
+test("does not start over once the first member has served, and the status names the node and the remedy", async () => {
   const run = new Run({ spec: {} });
   const { api } = run.sim;
   await run.until(() => run.isReady());
@@ -68,7 +68,7 @@ test("once the first member has served, nothing starts over, and the status name
   await run.until(() => run.cluster().status?.lastRestore?.name === "again" && run.isReady());
 });
 
-test("a cluster with authentication begins with another cluster's snapshot, whose root password is not known", async () => {
+test("a cluster with authentication bootstraps from another cluster's snapshot with an unknown root password", async () => {
   const restoreFrom = { source: snapshotFile, bumpRevision: 1 };
   const run = new Run({ spec: { auth: { enabled: true }, bootstrap: { restoreFrom } } });
   const { accounts } = run.sim;

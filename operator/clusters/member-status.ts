@@ -1,10 +1,10 @@
-// The status of every EtcdLikeMember, from the status of its cluster.
+// Derives the status of every EtcdLikeMember from the status of its cluster.
 import type { ClusterStatus, MemberStatus } from "../api/cluster-status.ts";
 import type { MemberObjectStatus } from "../api/member.ts";
 import type { Member } from "../model/objects.ts";
 import type { Observation } from "../model/observation.ts";
 
-/** The members whose status differs from what it should be, with what it should be. */
+/** Returns the members whose status is out of date, each with its new status. */
 export function memberStatusesOf(
   { members }: Observation,
   { members: statuses = [] }: ClusterStatus,

@@ -1,28 +1,27 @@
-// Holds what one operator remembers of clusters between passes. Nothing depends on it: whatever is forgotten is found
-// out again.
+// Holds per-cluster state in memory between reconciles. Correctness does not depend on it: lost state is rediscovered.
 import type { Rejection } from "../kube/rejection.ts";
 import type { Cluster } from "../model/objects.ts";
 import type { RejectedAction } from "../model/observation.ts";
 
 const clustersMax = 10_000;
-/** So many refusals are kept for one cluster. Actions that are never tried again may be among them. */
+/** The maximum number of rejections kept per cluster. It includes those of actions that are never retried. */
 const rejectionsMax = 32;
-/** The operator that looks after a cluster says so once a minute, also while it waits after failures. */
+/** The managing operator updates status.lastProbeTime once a minute, even while it backs off after failures. */
 const silenceMaxMs = 180_000;
-/** Clocks differ less than this. */
+/** Clock skew between operators is assumed to be less than this. */
 const staleMs = 15 * 60_000;
 
 interface ClusterMemory {
-  /** The last one comes last. */
+  /** Ordered from oldest to newest. */
   readonly rejections?: readonly RejectedAction[];
-  /** The last mark of another operator, and since when it stands there by our own clock. */
+  /** The other operator's last heartbeat in the status, and when this operator first saw it by its own clock. */
   readonly heartbeat?: { readonly text: string; readonly sinceMs: number };
 }
 
 export class ReconcileMemory {
   readonly #clusters = new Map<string, ClusterMemory>();
 
-  /** Undefined once the action was done. */
+  /** Records the rejection of an action. Pass undefined once the action has succeeded. */
   recordRejection({ metadata }: Cluster, action: string, rejection: Rejection | undefined): void {
     const others = this.rejectionsOf({ metadata }).filter((one) => one.action !== action);
     const rejections =
@@ -34,7 +33,7 @@ export class ReconcileMemory {
     return this.#clusters.get(metadata.uid)?.rejections ?? [];
   }
 
-  /** The other operator that looks after the cluster and shows that it lives; undefined when it is free, or ours. */
+  /** Returns the other operator that manages the cluster, as long as it shows signs of life; undefined if there is none. */
   otherOperatorOf(
     { metadata, status }: Cluster,
     own: string,

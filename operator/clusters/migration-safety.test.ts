@@ -1,4 +1,4 @@
-// What others do around a migration: Helm's hooks and upgrades, members with other data, and the deletion of the cluster.
+// Tests interference with a migration: Helm hooks and upgrades, members with different data, and the deletion of the cluster.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { gzipSync } from "node:zlib";
@@ -64,7 +64,7 @@ for (const [title, chart, release, annotations, passed, text] of [
   });
 }
 
-test("a member that somebody else removes is named in a warning, replaced, and not counted as failed", async () => {
+test("an externally removed member causes a warning and is replaced, but does not count as failed", async () => {
   const [run, old] = begin({
     healing: { replaceAfterSeconds: 60, maintenanceSeconds: 60, maxReplacementsPerHour: 0 },
   });
@@ -76,7 +76,7 @@ test("a member that somebody else removes is named in a warning, replaced, and n
   assert.deepEqual([warned.sort(), run.cluster().status?.replacedAt], [names, undefined]);
 });
 
-test("a learner that somebody else removes while it joins is replaced before the deadline", async () => {
+test("a learner that is removed externally while it joins is replaced before the deadline", async () => {
   const [run, old] = begin();
   await run.until(() => run.sim.entries.some(({ name, isLearner }) => isLearner && name !== ""));
   const [name = ""] = run.sim.podNames();
@@ -86,7 +86,7 @@ test("a learner that somebody else removes while it joins is replaced before the
   await old.reach("Paused");
 });
 
-test("so is the learner of a replacement, also after the member that it replaces has left", async () => {
+test("an externally removed replacement learner is replaced, even after the old member has left", async () => {
   const run = new Run({ spec: {} });
   const { sim } = run;
   await run.until(() => run.isReady());
@@ -103,7 +103,7 @@ test("so is the learner of a replacement, also after the member that it replaces
   assert.match(run.warnings.join(), new RegExp(`MemberRemovedExternally: ${name}`));
 });
 
-test("the removal of an old member before the confirmation is a warning, and the operator's own removals are none", async () => {
+test("warns when a source member is removed before the confirmation, but not about the operator's own removals", async () => {
   const [run, old] = begin();
   await old.reach("Paused");
   await old.remove("old-2");
@@ -116,7 +116,7 @@ test("the removal of an old member before the confirmation is a warning, and the
   );
 });
 
-test("new clusters and takeovers protect their membership, also after the loss of their status", async () => {
+test("new and migrated clusters have membership protection, even after their status is lost", async () => {
   for (const isTakeover of [false, true]) {
     const run = new Run({ spec: { version: "0.3.0" } });
     if (isTakeover) new OldCluster(run).setGoal("Complete");
@@ -132,7 +132,7 @@ test("new clusters and takeovers protect their membership, also after the loss o
   }
 });
 
-test("an existing cluster is only protected when its spec asks for it", async () => {
+test("an existing cluster only gets membership protection if its spec enables it", async () => {
   const run = new Run({ spec: {} });
   await run.until(() => run.isReady());
   run.sim.api.edit("etcdlikeclusters", "c", { status: { membershipProtection: null } });
@@ -159,7 +159,7 @@ test("members with different KV hashes keep a migration from pausing, and it can
   await aborted(run, old, before);
 });
 
-test("the hashes are compared again before the first removal, and one that cannot be read holds it back", async () => {
+test("compares the KV hashes again before the first removal, and waits if one cannot be read", async () => {
   const [run, old] = begin();
   await old.reach("Paused");
   assert.equal(checkOf(old, "Hashes")?.passed, true);
@@ -175,7 +175,7 @@ test("the hashes are compared again before the first removal, and one that canno
   await completed(run, old);
 });
 
-test("a Service whose selector an upgrade of the source's release has reset leads to the members again at once", async () => {
+test("restores a Service's selector at once after an upgrade of the source's Helm release resets it", async () => {
   const [run, old] = begin();
   old.setGoal("Complete");
   await completed(run, old);
@@ -211,7 +211,7 @@ test("deleting the cluster at any moment before the confirmation leaves the sour
   }
 });
 
-test("a deletion after the confirmation is held with its choices, and removes no further old member", async () => {
+test("a deletion after the confirmation is put on hold with instructions, and removes no further source member", async () => {
   const [run, old] = begin();
   old.setGoal("Complete");
   await run.until(() => old.names.length === 2);
@@ -236,7 +236,7 @@ test("a deletion that has orphaned the members leaves them in the member list", 
   assert.deepEqual([run.sim.entries.length, run.sim.podNames().length], [6, 3]);
 });
 
-test("a deletion ends with a warning when the source and the new members are gone, as with their namespace", async () => {
+test("a deletion completes with a warning when the source and the new members are gone, as in a deleted namespace", async () => {
   const [run, old] = begin();
   await old.reach("Paused");
   const { api } = run.sim;

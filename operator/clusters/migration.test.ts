@@ -1,5 +1,5 @@
-// A migration from etcd in the simulated world, which throws at a change that precedes the snapshot, lowers the fault
-// tolerance or removes a member of the source without a confirmation. crash-safety.test.ts adds the crashes.
+// Tests a migration from etcd in the simulated cluster. It throws at a change that precedes the snapshot, lowers the fault
+// tolerance, or removes a source member without confirmation. crash-safety.test.ts adds the crashes.
 import assert from "node:assert/strict";
 import { generateKeyPairSync, sign } from "node:crypto";
 import { test } from "node:test";
@@ -67,7 +67,7 @@ const problems: readonly (readonly [string, RegExp, (run: Run, old: OldCluster) 
 ];
 
 for (const [name, text, breakCheck] of problems) {
-  test(`the check ${name} holds a migration back: ${text.source}`, async () => {
+  test(`the failed check ${name} blocks a migration: ${text.source}`, async () => {
     const [run, old] = begin();
     breakCheck(run, old);
     await run.runFor(10);
@@ -79,7 +79,7 @@ for (const [name, text, breakCheck] of problems) {
   });
 }
 
-test("a failed check of the peers is repeated, and a snapshot that is not sound has to be taken again", async () => {
+test("repeats a failed peer check, and requires a new snapshot if the first fails verification", async () => {
   const [run, old] = begin();
   Object.assign(old, { peerProblem: "no route", isSnapshotSound: false });
   await run.runFor(10);
@@ -210,7 +210,7 @@ test("users stay as they are until the migration is completed, and root keeps it
   assert.equal(run.sim.accounts.users.get("root")?.password, "secret");
 });
 
-test("ordinal names follow a replacement, and an alias that is removed from the spec is deleted", async () => {
+test("ordinal host names follow a replacement, and an alias that is removed from the spec is deleted", async () => {
   const run = new Run({ spec: {} });
   run.set({ services: { aliases: [{ name: "all", port: 2379, ordinals: { prefix: "p", count: 4 } }] } });
   const { api } = run.sim;
@@ -232,7 +232,7 @@ test("ordinal names follow a replacement, and an alias that is removed from the 
   assert.deepEqual([api.get("services", "all"), api.all("endpointslices")], [undefined, []]);
 });
 
-test("a JWT is verified by its own key alone, and a simple token is no JWT", () => {
+test("verifies a JWT only with its own key, and recognizes a simple token", () => {
   const [own, other] = [1, 2].map(() => generateKeyPairSync("ec", { namedCurve: "P-256" }));
   assert.ok(own && other);
   const signed = [{ alg: "ES256" }, { username: "root" }]

@@ -1,4 +1,4 @@
-// A mistake in spec is told in Kubernetes' words, and cured by correcting it, at every step that waits for a Pod.
+// A mistake in the spec is reported with Kubernetes' message, and correcting it recovers at every step that waits for a Pod.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { podFactOf } from "./state.ts";
@@ -8,7 +8,7 @@ function progressing(run: Run) {
   return run.cluster().status?.conditions?.find(({ type }) => type === "Progressing");
 }
 
-test("a first cluster with a wrong version forms once the version is right", async () => {
+test("a new cluster with a wrong version forms once the version is corrected", async () => {
   const run = new Run({ spec: { version: "0.1.9" } });
   run.sim.missingImages.add("etcdlike:0.1.9");
   await run.until(() => progressing(run)?.reason === "ImagePullBackOff", 30);
@@ -17,7 +17,7 @@ test("a first cluster with a wrong version forms once the version is right", asy
   await run.until(() => run.isReady(), 60);
 });
 
-test("a size and a class that no volume comes of can be changed until the cluster is formed", async () => {
+test("a size and StorageClass that cannot be provisioned can be corrected until the cluster is formed", async () => {
   const run = new Run({
     spec: { storage: { size: "100Ti", storageClassName: "fast", reclaimPolicy: "Delete" } },
   });
@@ -32,7 +32,7 @@ test("a size and a class that no volume comes of can be changed until the cluste
   }
 });
 
-test("a member that joins with a claim that is too large gets another one once the size is right", async () => {
+test("a joining member whose PVC is too large gets a new PVC once the size is corrected", async () => {
   const run = new Run({ spec: { replicas: 1 } });
   await run.until(() => run.isReady());
   run.sim.volumeBytesMax = 2 ** 40;
@@ -49,13 +49,13 @@ test("a member that joins with a claim that is too large gets another one once t
   assert.deepEqual(namesOf(), before, "the members themselves stay");
 });
 
-test("a member that joins with a wrong image gets the right one, and members that run are not touched for it", async () => {
+test("reverting a wrong image restarts only the member that got it", async () => {
   const run = new Run({ spec: { version: "0.1.0" } });
   await run.until(() => run.isReady());
   run.sim.missingImages.add("etcdlike:0.2.0");
   run.set({ version: "0.2.0" });
   await run.until(() => progressing(run)?.reason === "ImagePullBackOff", 60);
-  // By this the API server lets the minor version go down again.
+  // This field lets the API server accept the lower minor version again.
   assert.equal(run.cluster().status?.settledVersion, "0.1.0");
   const uids = () => new Map(run.sim.api.all("pods").map(({ metadata }) => [metadata.name, metadata.uid]));
   const before = uids();
@@ -64,7 +64,7 @@ test("a member that joins with a wrong image gets the right one, and members tha
   assert.equal([...uids()].filter(([name, uid]) => before.get(name) === uid).length, 2);
 });
 
-test("forming a cluster and making members warns of nothing, and a refusal once", async () => {
+test("bootstrapping and scaling cause no warnings, and a problem causes no duplicate warnings", async () => {
   const run = new Run({ spec: {} });
   await run.until(() => run.isReady());
   run.set({ replicas: 5 });
@@ -77,7 +77,7 @@ test("forming a cluster and making members warns of nothing, and a refusal once"
   assert.equal(new Set(run.warnings).size, run.warnings.length);
 });
 
-test("a Pod's own container counts, whatever others were put beside it", () => {
+test("reads the status of the member's container, and ignores sidecars", () => {
   const terminated = { exitCode: 137, reason: "OOMKilled" };
   const fact = podFactOf({
     metadata: { name: "c-0" },
@@ -97,7 +97,7 @@ test("a Pod's own container counts, whatever others were put beside it", () => {
   );
 });
 
-test("what outlives its cluster has no label by which Argo CD would delete it, though spec asks for that", async () => {
+test("objects that outlive the cluster never get the label by which Argo CD would prune them, even from objectLabels", async () => {
   const objectLabels = { "app.kubernetes.io/instance": "shop", team: "shop" };
   const run = new Run({
     spec: { auth: { enabled: true }, storage: { size: "1Gi", reclaimPolicy: "Retain" }, objectLabels },
@@ -115,7 +115,7 @@ test("what outlives its cluster has no label by which Argo CD would delete it, t
   assert.ok(!run.events.join().includes("Argo CD"), "no label was taken off afterwards");
 });
 
-/** A webhook that gives every claim another size than it asks for. Returns how many requests it has changed. */
+/** Simulates a webhook that overrides the size of every PVC. Returns a counter of the requests that it has changed. */
 function changeSizes(run: Run, storage: string): () => number {
   const { api } = run.sim;
   const request = api.request.bind(api);
@@ -133,7 +133,7 @@ function changeSizes(run: Run, storage: string): () => number {
   return () => count;
 }
 
-test("members join with claims that a webhook makes larger", async () => {
+test("members join with PVCs that a webhook has enlarged", async () => {
   const run = new Run({ spec: { replicas: 1 } });
   await run.until(() => run.isReady());
   const changed = changeSizes(run, "10Gi");
@@ -142,7 +142,7 @@ test("members join with claims that a webhook makes larger", async () => {
   assert.equal(changed(), 2);
 });
 
-test("volumes that a webhook keeps small are told, and not asked to grow at every pass", async () => {
+test("reports PVCs that a webhook keeps small, and does not retry in every reconcile", async () => {
   const run = new Run({ spec: { replicas: 1 } });
   await run.until(() => run.isReady());
   const changed = changeSizes(run, "1Gi");

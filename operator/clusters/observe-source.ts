@@ -1,4 +1,4 @@
-// Reads the source of a migration: its members, its StatefulSet, and the Pod that checks the peer connections.
+// Observes the migration source: its members, its StatefulSet, and the Pod that checks the peer connections.
 
 import type { KeyObject } from "node:crypto";
 import { annotations } from "../api/group.ts";
@@ -43,7 +43,7 @@ interface Given {
 
 export interface ObservedSource {
   readonly source: SourceFact;
-  /** The answers of the source's members, by the names that the operator knows them by. */
+  /** The responses of the source's members, by the operator's names for them. */
   readonly results: readonly (readonly [string, ProbeResult])[];
 }
 
@@ -76,7 +76,7 @@ export async function observeSource(ports: Ports, given: Given): Promise<Observe
           given,
         );
   const isBeforeJoining = cluster.status?.clusterId === undefined;
-  // Without takeOver, the name of a member tells that of its StatefulSet.
+  // Without takeOver.statefulSet, the StatefulSet's name is guessed from a member's name.
   const guessed = /^([a-z0-9][-a-z0-9]*)-\d+$/.exec(memberList?.members[0]?.name ?? "")?.[1];
   const statefulSet =
     isBeforeJoining && (named ?? (guessed && (await statefulSetOf(ports.client, cluster, guessed))));
@@ -100,7 +100,7 @@ interface ProbedSource {
   readonly found: readonly { readonly name: string; readonly url: string; readonly result: ProbeResult }[];
 }
 
-/** Asks the endpoints, and each member at a URL of its own: an endpoint may be a Service that leads to any of them. */
+/** Probes the endpoints, and then each member at its own URL, because an endpoint may be a Service in front of all members. */
 async function probeSource(
   { cluster, spec }: Given,
   probeMember: (url: string) => Promise<ProbeResult>,
@@ -157,7 +157,7 @@ function noResponseTextOf(results: ReadonlyMap<string, ProbeResult>): string {
   return reasons.join("; ");
 }
 
-/** Returns undefined without TLS, and the problem when the Secret cannot be used. */
+/** Returns the TLS credentials, undefined without TLS, or an error message if the Secret cannot be used. */
 async function accessOf(
   { secrets }: Ports,
   { cluster, spec }: Given,

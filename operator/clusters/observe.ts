@@ -1,4 +1,4 @@
-// Reads everything that a decision about one cluster needs, once.
+// Reads everything that a decision about one cluster needs into an Observation.
 
 import { memberFinalizer, takeoverRevision } from "../api/group.ts";
 import type { KubeClient } from "../kube/client.ts";
@@ -50,7 +50,7 @@ export interface ObservePorts {
 
 export async function observe(ports: ObservePorts, state: ClusterState): Promise<Observation> {
   const stored = must(state.cluster, "a cluster that is observed exists");
-  // A changed spec may have a field of CRDs that were applied a moment ago.
+  // A changed spec may use a field of CRDs that were applied a moment ago.
   const crdRevision = await ports.crdRevision.read({
     isFresh: stored.metadata.generation !== stored.status?.observedGeneration,
   });
@@ -174,7 +174,7 @@ export async function observe(ports: ObservePorts, state: ClusterState): Promise
   };
 }
 
-/** Asks all members at once. A learner needs a token and issues none, so it is asked again with one from a voter. */
+/** Probes all members concurrently. A learner requires a token but issues none, so it is probed again with a voter's token. */
 async function probeAll(
   members: Members,
   context: EndpointContext,
@@ -218,7 +218,7 @@ async function volumesOf(
     pvcs.map(async (pvc) => {
       const volume = volumeFactOf(pvc);
       if (volume.bound !== undefined || volume.isTerminating || volume.isLost) return volume;
-      // One of the same name may have been there before, with troubles of its own.
+      // The UID excludes the Events of an earlier PVC with the same name.
       const { name, uid = "" } = pvc.metadata;
       const message = await lastWarningOf(client, kinds.pvc, { namespace, name, uid });
       return message === undefined ? volume : { ...volume, problem: { reason: "VolumeNotBound", message } };
@@ -226,7 +226,7 @@ async function volumesOf(
   );
 }
 
-/** Returns what is missing for a first member that is about to be started with a snapshot. */
+/** Returns the missing Secret or PVC that keeps the first member from restoring its snapshot. */
 async function brokenReferenceOf(
   { client }: ObservePorts,
   { cluster, members, pods }: Observation,
@@ -240,17 +240,17 @@ async function brokenReferenceOf(
   return findBrokenReference(client, cluster.metadata.namespace, referencesOf(source, identitySecretRef));
 }
 
-/** Only others hold its object back: the operator has put away everything else. */
+/** Whether the operator has finished deleting the member, and only other controllers' finalizers keep its object. */
 function isFinalized({ metadata: { deletionTimestamp, finalizers = [] } }: Member): boolean {
   return deletionTimestamp !== undefined && finalizers.length > 0 && !finalizers.includes(memberFinalizer);
 }
 
-/** Applications may well carry the label of the cluster that they use. */
+/** The owner is checked because application Pods may also carry the label of the cluster that they use. */
 function isMemberPod({ metadata }: KubeObject): boolean {
   return metadata.ownerReferences?.some(({ kind }) => kind === kinds.member.kind) === true;
 }
 
-/** Secrets of an earlier cluster of the name are about to go with it. */
+/** Filters by owner, because the Secrets of a previous cluster with this name are about to be garbage-collected. */
 function isOf(objects: readonly KubeObject[]): (secret: Secret) => boolean {
   const owners = new Set(objects.map(({ metadata }) => metadata.uid));
   return ({ metadata }) => metadata.ownerReferences?.some(({ uid }) => owners.has(uid)) === true;
@@ -262,7 +262,7 @@ async function userSecrets(ports: ObservePorts, cluster: Cluster): Promise<reado
   return found.filter((secret) => secret !== undefined);
 }
 
-/** They cost a reading of all stores, so they are only asked for when somebody may have to go for them. */
+/** Hashing reads every member's whole database, so it is only done while a CORRUPT alarm is active. */
 async function hashesOf({ members }: ObservePorts, observation: Observation): Promise<Observation["hashes"]> {
   const { memberList, probes } = observation;
   if (memberList?.alarms.some(({ alarm }) => alarm === "CORRUPT") !== true) return undefined;
@@ -275,7 +275,7 @@ async function hashesOf({ members }: ObservePorts, observation: Observation): Pr
   return new Map(found.flatMap(([name, hash]) => (hash === undefined ? [] : [[name, hash] as const])));
 }
 
-/** Hashes all members that respond. A result only serves for the same members, goal and phase of the migration. */
+/** Hashes all members that respond. A cached result is only valid for the same members, migration goal and phase. */
 export function compareMembers(
   { members }: ObservePorts,
   observation: Observation,
@@ -317,12 +317,12 @@ function isOver(phase: string): boolean {
   return phase === "Failed" || phase === "Succeeded";
 }
 
-/** The member list of our cluster; before its id is known nobody's is believed. */
+/** Returns the member list of this cluster. No member's list is trusted until the cluster ID is recorded. */
 function memberListOf(
   results: readonly ProbeResult[],
   clusterId: string | undefined,
 ): MemberList | undefined {
-  // Alarms come from each member's own status; one list holds them all.
+  // Each member reports alarms in its own status, so the alarms of all members are merged.
   const own = results.flatMap(({ memberList }) =>
     memberList !== undefined && memberList.clusterId === clusterId ? [memberList] : [],
   );

@@ -1,5 +1,5 @@
-// A cluster is deleted with `--cascade=orphan` and declared again in the middle of something, at every single change. The
-// record of what was under way is lost with the status, and the members have to arrive all the same.
+// A cluster is deleted with `--cascade=orphan` and recreated at every single change of an operation. The operation's record is
+// lost with the status, and the cluster must still converge.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { isFull } from "../../node/lib/testing/mode.ts";
@@ -18,7 +18,7 @@ const scenarios: readonly Scenario[] = [
   { name: "a snapshot is restored", begin: (run) => run.restore("back") },
 ];
 
-/** Returns how many changes there were from `begin` on. `at`: of these, the one before which the cluster is orphaned. */
+/** Orphans the cluster before change number `at`, counted from `begin`. Returns the number of changes from `begin` on. */
 async function play({ begin, replicas = 3 }: Scenario, at: number): Promise<number> {
   let start = Number.POSITIVE_INFINITY;
   const run: Run = new Run({
@@ -42,7 +42,7 @@ async function play({ begin, replicas = 3 }: Scenario, at: number): Promise<numb
 }
 
 for (const scenario of scenarios) {
-  test(`${scenario.name} while the cluster is declared again without its members`, async () => {
+  test(`converges when the cluster is orphaned and recreated while ${scenario.name}`, async () => {
     const changes = await play(scenario, -1);
     assert.ok(changes > 0);
     for (let at = 0; at < changes; at += stride) {

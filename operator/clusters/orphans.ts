@@ -1,6 +1,6 @@
-// When a cluster is deleted with `--cascade=orphan`, the API server takes the owner off its members, Services, policies
-// and Secrets, and members go on serving. A cluster that is declared again under the name has them back. Objects that
-// come back from a backup have no owner either, Pods and the Secrets of users included.
+// Finds orphaned objects to adopt. Deleting a cluster with `--cascade=orphan` removes the owner from its members, Services,
+// policies and Secrets, and the members keep serving. A cluster that is recreated with the same name adopts them. Objects that
+// are restored from a backup have no owner either, including Pods and the Secrets of users.
 
 import { clusterLabels } from "../api/group.ts";
 import { type KubeObject, kinds } from "../kube/objects.ts";
@@ -90,7 +90,7 @@ function secretsOf(
   const logins = [
     operatorPasswordRefOf(cluster).secret,
     copyNameOf(cluster, "jwt"),
-    // Root's password has no owner as long as it may outlive the cluster.
+    // Root's Secret is meant to have no owner while it may outlive the cluster.
     ...(retainsData(cluster, volumes) ? [] : [rootSecretNameOf(cluster), copyNameOf(cluster, "root")]),
   ];
   return secrets.filter(isCreatedByOperator).filter(({ metadata: { name } }) => {
@@ -98,7 +98,7 @@ function secretsOf(
   });
 }
 
-/** Somebody else's may well carry the label of the cluster, and copies carry all labels: these have other names. */
+/** Other objects may carry the cluster's label too. Copies of ours carry all labels, so callers also check the name. */
 function isCreatedByOperator({ metadata: { labels = {} } }: KubeObject): boolean {
   const name = "app.kubernetes.io/managed-by";
   return labels[name] === clusterLabels("")[name];

@@ -1,5 +1,4 @@
-// What goes with a cluster that is deleted, and what stays: volumes as spec.storage.reclaimPolicy says now, and root's
-// password with them.
+// Tests what is deleted with a cluster: PVCs follow the current spec.storage.reclaimPolicy, and root's Secret stays while any does.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { crashPoints } from "./testing/crash-points.ts";
@@ -14,7 +13,7 @@ function isOwned({ metadata }: StoredObject): boolean {
   return (metadata.ownerReferences ?? []).length > 0;
 }
 
-/** What is left of the cluster once it was deleted. */
+/** Deletes the cluster, and returns what is left of it. */
 async function leftOf(run: Run): Promise<{ readonly volumes: number; readonly secrets: readonly string[] }> {
   const { api } = run.sim;
   api.erase("etcdlikeclusters", "c");
@@ -26,7 +25,7 @@ async function leftOf(run: Run): Promise<{ readonly volumes: number; readonly se
   };
 }
 
-/** Fails at any change while root's password would go with the cluster, and a volume would stay. */
+/** Fails at any change while deleting the cluster would delete root's Secret but retain a PVC. */
 function watchPassword({ sim: { api } }: Run): void {
   const { beforeChange } = api;
   api.beforeChange = (request) => {
@@ -40,7 +39,7 @@ function watchPassword({ sim: { api } }: Run): void {
   };
 }
 
-test("volumes stay or go as spec says when the cluster is deleted, whatever it said when they were made", async () => {
+test("PVCs follow the current reclaimPolicy, whatever it was when they were created", async () => {
   const run = new Run({ spec: { ...policy("Delete"), auth: { enabled: true } } });
   await run.until(() => run.isReady());
   watchPassword(run);
@@ -55,7 +54,7 @@ test("volumes stay or go as spec says when the cluster is deleted, whatever it s
   assert.deepEqual(await leftOf(run), { volumes: 3, secrets: ["c-root-login"] });
 });
 
-test("root's password stays with the volumes whatever spec says of authentication by then", async () => {
+test("root's Secret is retained with the PVCs, even if spec.auth has changed since", async () => {
   for (const auth of [null, { credentialsSecretRef: { name: "c-root-login" } }]) {
     const run = new Run({ spec: { ...policy("Delete"), auth: { enabled: true } } });
     await run.until(() => run.isReady());
@@ -68,7 +67,7 @@ test("root's password stays with the volumes whatever spec says of authenticatio
   }
 });
 
-test("root's password goes only with the last volume that it opens", async () => {
+test("root's Secret is only deleted together with the last PVC that needs it", async () => {
   const run = new Run({ spec: { ...policy("Retain"), auth: { enabled: true } } });
   await run.until(() => run.isReady());
   watchPassword(run);
@@ -77,7 +76,7 @@ test("root's password goes only with the last volume that it opens", async () =>
   assert.deepEqual(await leftOf(run), { volumes: 0, secrets: [] });
 });
 
-test("a new cluster that waits beside volumes of one before takes no password with it", async () => {
+test("deleting a new cluster that is blocked by old PVCs keeps their root Secret", async () => {
   const run = new Run({ spec: { ...policy("Retain"), auth: { enabled: true } } });
   await run.until(() => run.isReady());
   await run.recreate();
@@ -86,7 +85,7 @@ test("a new cluster that waits beside volumes of one before takes no password wi
   assert.deepEqual(await leftOf(run), { volumes: 3, secrets: ["c-root-login"] });
 });
 
-test("a volume that was put aside stays under Delete too, and so does the password that opens it", async () => {
+test("a quarantined PVC and its root Secret are retained even with reclaimPolicy Delete", async () => {
   const run = new Run({ spec: { ...policy("Delete"), auth: { enabled: true } } });
   await run.until(() => run.isReady());
   const [damaged = ""] = run.sim.podNames();
@@ -99,7 +98,7 @@ test("a volume that was put aside stays under Delete too, and so does the passwo
   assert.deepEqual(await leftOf(run), { volumes: 1, secrets: ["c-root-login"] });
 });
 
-test("an operator that crashes while it brings in another policy parts no volume from its password", async () => {
+test("a crash while reclaimPolicy changes never retains a PVC without its root Secret", async () => {
   const play = async (crashAt?: { readonly change: number; readonly isDone: boolean }) => {
     const spec = { replicas: 1, ...policy("Delete"), auth: { enabled: true } };
     const run = new Run({ spec, ...(crashAt === undefined ? {} : { crashAt }) });
@@ -117,7 +116,7 @@ test("an operator that crashes while it brings in another policy parts no volume
   for (const point of crashPoints({ start: before, end: after, stride: 3 })) await play(point);
 });
 
-test("copies that users made of the cluster's objects stay theirs", async () => {
+test("never adopts or deletes users' copies of the cluster's objects", async () => {
   const run = new Run({ spec: { ...policy("Delete"), auth: { enabled: true } } });
   const { api } = run.sim;
   await run.until(() => run.isReady());
@@ -132,7 +131,7 @@ test("copies that users made of the cluster's objects stay theirs", async () => 
       },
     ]) => {
       const [plural = ""] = key.split("/");
-      // What `kubectl get` shows, under another name and without the owner.
+      // The copy is what `kubectl get` shows, with another name and without the owner.
       return { plural, body: { ...content, kind, metadata: { name: `${name}-mine`, labels } } };
     },
   );

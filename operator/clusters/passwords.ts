@@ -1,4 +1,4 @@
-// Secrets with passwords: those of a cluster's own users, read by name, and made where they are missing.
+// Reads the Secrets with the passwords of a cluster's users by name, and creates missing ones.
 
 import { group, instanceLabel, labels, operatorUser, resources } from "../api/group.ts";
 import { fieldManager, isStatus, type KubeClient } from "../kube/client.ts";
@@ -22,13 +22,13 @@ import { ownerIn, ownerOf, secretLabelsOf } from "../model/owner.ts";
 import { done, type Outcome } from "./requests.ts";
 import { encodeData, type Secret, textOf } from "./secrets.ts";
 
-/** bcrypt takes no more of a password. */
+/** bcrypt's limit on the length of a password. */
 const passwordBytesMax = 72;
 
-/** Returns the passwords of the users that the operator can sign in as: its own first, once it is known to have its role. */
+/** Returns the users that the operator can authenticate as. Its own user comes first once its password has been applied. */
 function loginRefsOf(cluster: Cluster): readonly PasswordRef[] {
   const { enabled } = cluster.spec.auth ?? {};
-  // Members go on asking for passwords when spec.auth is taken away.
+  // Members still require authentication after spec.auth is removed.
   const hasOwn = hasOperatorUser(cluster);
   const isRootNamed = hasOwn || enabled !== undefined || credentialsRefOf(cluster) !== undefined;
   const own = hasOwn ? [operatorPasswordRefOf(cluster)] : [];
@@ -56,8 +56,8 @@ export async function readPasswords(
 }
 
 /**
- * In the place of root's password there may be any user with the role root: somebody enabled authentication by hand, and
- * this may be the operator's only login. Root gets its password only from a Secret that names root.
+ * Root's Secret may name any user with the root role: if authentication was enabled manually, that may be the operator's only
+ * login. Root's password is only set from a Secret that names root.
  */
 export function loginOf(secret: Secret, ref: PasswordRef, cluster: Cluster): Login | undefined {
   const isNamed = ref.user === rootUser && ref.passwordKey === undefined;
@@ -79,7 +79,7 @@ export function passwordFactOf(
   const mine = [cluster.metadata.uid, owner?.metadata.uid];
   const other = owners.find((one) => one.apiVersion.startsWith(`${group}/`) && !mine.includes(one.uid));
   if (other !== undefined) return unusable(`it belongs to ${other.kind} ${other.name} and cannot be shared`);
-  // Root's password outlives its cluster, and has no owner then.
+  // Root's Secret outlives its cluster without an owner, so only the label identifies the cluster.
   const { [labels.cluster]: of = cluster.metadata.name } = secret.metadata.labels ?? {};
   if (of !== cluster.metadata.name) {
     const remedy = `use a copy of it without the label ${labels.cluster}`;
@@ -90,10 +90,10 @@ export function passwordFactOf(
     passwordKey === undefined ? textOf(secret, loginKeys.name) : user,
     textOf(secret, key),
   ];
-  // A Secret without the right name is for something else, and its content is not told.
+  // A Secret with another user name is meant for something else, so errors do not reveal its content.
   if (name === undefined || name === "") return unusable(`it has no ${loginKeys.name}`);
   if (password === undefined || password === "") return unusable(`it has no ${key}`);
-  // Where authentication is enabled by hand, the operator may sign in as any user with the role root.
+  // If authentication was enabled manually, the operator may authenticate as any user with the root role.
   const allowsAnyUser = user === rootUser && cluster.spec.auth?.enabled !== true;
   if (name !== user && !allowsAnyUser) return unusable(`its ${loginKeys.name} is not ${user}`);
   if (Buffer.byteLength(password) > passwordBytesMax) {
@@ -102,7 +102,7 @@ export function passwordFactOf(
   return { version, password, ...owned };
 }
 
-/** Takes the name of the Secret, and never touches one that is there. */
+/** Creates the Secret, and never changes an existing one. */
 export async function createPasswordSecret(
   client: KubeClient,
   cluster: Cluster,
@@ -112,7 +112,7 @@ export async function createPasswordSecret(
   const { metadata, spec } = cluster;
   const { namespace } = metadata;
   const ownerReference = owner === undefined ? ownerOf(cluster) : ownerIn("user", owner);
-  // Volumes that outlive their cluster are opened with root's password. By the label Argo CD would delete it.
+  // Retained PVCs need root's password, so the Secret then has no owner, nor the label by which Argo CD would prune it.
   const isKept = user === rootUser && spec.storage.reclaimPolicy !== "Delete";
   const labelSet = secretLabelsOf(cluster);
   const { [instanceLabel]: _, ...withoutInstance } = labelSet;
@@ -137,7 +137,7 @@ export async function createPasswordSecret(
     return done;
   } catch (error) {
     if (!(isStatus(error, 409) && error.reason === "AlreadyExists")) throw error;
-    // Made by an attempt whose answer was lost, or by somebody else: it is read like any other.
+    // An attempt whose response was lost, or someone else, created it. The next reconcile reads it like any other.
     return { kind: "NotYet", message: `Secret ${secret} already exists` };
   }
 }

@@ -1,4 +1,4 @@
-// The right to create a cluster gives nothing else: whose Secrets and images are taken, and who may connect.
+// The permission to create a cluster grants nothing else. These tests cover Secrets, images and client access.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { must } from "../lib/assert.ts";
@@ -8,7 +8,7 @@ import { decide } from "./decide/decide.ts";
 import { observationOf, type Situation } from "./decide/testing/situation.ts";
 import { userSecretFactOf } from "./secrets.ts";
 
-test("a Secret of another cluster, or with the key of an authority, is not given to members", () => {
+test("members get no Secret that belongs to another cluster or holds a CA's key", () => {
   const { cluster } = observationOf({});
   const secretOf = (uid: string, annotations = {}) => ({
     metadata: {
@@ -60,7 +60,7 @@ function access(situation: Situation): readonly [string | undefined, string] {
   ];
 }
 
-test("new clusters are open to their namespace, those of before to everybody until spec says otherwise", () => {
+test("new clusters accept only their namespace, and older ones stay open until the spec restricts them", () => {
   assert.deepEqual(access({}), ["Anywhere", undefined]);
   const [reason, from] = access({ status: { accessFrom: "OwnNamespace" } });
   assert.equal(reason, "OwnNamespace");
@@ -71,7 +71,7 @@ test("new clusters are open to their namespace, those of before to everybody unt
   assert.equal(access({ ...outside, status: { accessFrom: "OwnNamespace" } })[0], "Anywhere");
 });
 
-test("without a policy of ours no Pod is selected by it", () => {
+test("with access Unmanaged, the NetworkPolicy selects no Pod", () => {
   const observation = observationOf({ spec: { access: { from: "Unmanaged" } } });
   const policy = policyOf(observation);
   const { podSelector } = policy as { podSelector: { matchLabels: Record<string, string> } };

@@ -1,11 +1,11 @@
-// Two of three disks are gone: nobody can tell any more which member counts. The operator says so soon, and touches
-// neither members nor volumes, however long it lasts.
+// Two of three disks are lost, so the member list cannot be read. The operator reports that quickly, and never touches members or
+// PVCs.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { isFull } from "../../node/lib/testing/mode.ts";
 import { Run } from "./testing/run.ts";
 
-test("a lost quorum is told within 30 s, and nothing is taken away", async () => {
+test("reports a lost quorum within 30 s, and deletes nothing", async () => {
   const run = new Run({ spec: { storage: { size: "1Gi", reclaimPolicy: "Delete" } } });
   await run.until(() => run.isReady());
   const before = {

@@ -1,10 +1,10 @@
-// Of a cluster that is gone only what waits for the operator is read: roles and definitions may be gone with it.
+// For a deleted cluster, only objects that wait for the operator are read, because RBAC roles and CRDs may be gone too.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ApiError, type KubeClient } from "../kube/client.ts";
 import { readRemainingObjects } from "./readers.ts";
 
-test("members are found although other kinds are refused, and definitions missing", async () => {
+test("finds a deleted cluster's members although other kinds are forbidden and CRDs are missing", async () => {
   const member = { metadata: { name: "c-0", namespace: "apps" }, spec: { clusterName: "c" } };
   const client: KubeClient = {
     async request({ path }) {

@@ -1,4 +1,4 @@
-// The objects of one cluster: from copies that reflectors keep, or by lists of now.
+// Reads the objects of one cluster, either from the reflectors' caches or from the API server.
 import { annotations, labels } from "../api/group.ts";
 import { isStatus, type KubeClient } from "../kube/client.ts";
 import { appliedKinds, type KubeObject, kinds, type Resource, resourcePath } from "../kube/objects.ts";
@@ -10,27 +10,27 @@ import { accountKinds, accountsObstacleOf, isForbiddenOrMissing } from "./crds.t
 import type { Secret } from "./secrets.ts";
 import type { ClusterState, Pod, Pvc } from "./state.ts";
 
-/** Kinds that are watched beside clusters; all carry the label of their cluster, unless somebody took it away. */
+/** The watched kinds that a cluster owns. Their objects carry the cluster's label, unless someone has removed it. */
 export const ownedKinds = [kinds.member, kinds.pod, kinds.pvc, kinds.secret, ...appliedKinds] as const;
 
-/** Kinds written by users that name their cluster in spec.clusterRef; they carry no label. */
+/** The kinds that users create and that name their cluster in spec.clusterRef. They carry no label. */
 const referringKinds: readonly Resource[] = [kinds.defrag, ...accountKinds];
 
-/** Kinds that clusters refer to, or that refer to them, and that others work on: read, and waited for. */
+/** The kinds that the snapshot controller reconciles. The cluster's reconcile only reads them. */
 const snapshotKinds: readonly Resource[] = [kinds.snapshot, kinds.restore];
 
-/** Whether the label tells which cluster an object belongs to. Members say it in their spec. */
+/** Whether the label identifies an object's cluster. Members name their cluster in their spec instead. */
 export function isKnownByLabel(resource: Resource): boolean {
   return ownedKinds.some(({ kind }) => kind === resource.kind) && resource.kind !== kinds.member.kind;
 }
 
-/** The copy of one kind in one namespace, or in all. */
+/** The cache of one kind in one namespace, or in all namespaces. */
 export interface Caches {
   readonly resource: Resource;
   all(): Iterable<KubeObject>;
 }
 
-/** NAMESPACE/NAME of the cluster that an object belongs to, or is. */
+/** Returns NAMESPACE/NAME of the cluster that the object is or belongs to. */
 export function clusterKeyOf(resource: Resource, object: KubeObject): string | undefined {
   const { metadata } = object;
   const name =
@@ -45,7 +45,7 @@ export function clusterKeyOf(resource: Resource, object: KubeObject): string | u
   return name === undefined ? undefined : `${namespace ?? ""}/${name}`;
 }
 
-/** Anybody can annotate a Secret like this, so nothing is ever read from one that is. */
+/** Anyone can set this annotation on a Secret, so no credentials are ever read from a Secret that has it. */
 function deliveredFromOf({ metadata }: KubeObject): string | undefined {
   return metadata.annotations?.[annotations.deliveredFrom];
 }
@@ -54,7 +54,7 @@ function isReferring(resource: Resource): boolean {
   return referringKinds.some((one) => one.kind === resource.kind);
 }
 
-/** `accountsObstacle`: why the copies of users and roles do not tell which there are. */
+/** `accountsObstacle` says why the caches of users and roles cannot be trusted. */
 export function readCaches(
   caches: readonly Caches[],
   namespace: string,
@@ -100,7 +100,7 @@ export async function readFresh(client: KubeClient, namespace: string, name: str
   ]);
   const byKind = new Map(listed.map((resource, i) => [resource.kind, lists[i] ?? []]));
   const state = stateOf(cluster, (resource) => byKind.get(resource.kind) ?? []);
-  // Asked after the lists: what was missing in them because of its definition is told by it.
+  // The CRDs are checked after the lists, so that a CRD deletion that emptied a list is noticed.
   return withoutAccounts(state, rejection ?? (await accountsObstacleOf(client)));
 }
 
@@ -108,7 +108,7 @@ function withoutAccounts(state: ClusterState, accountsObstacle: string | undefin
   return accountsObstacle === undefined ? state : { ...state, users: [], roles: [], accountsObstacle };
 }
 
-/** The objects that hold back the deletion of a cluster, or wait for it. */
+/** The objects that block the deletion of a cluster, or that wait for the cluster. */
 export interface RemainingObjects {
   readonly cluster: Cluster | undefined;
   readonly members: readonly Member[];
@@ -117,7 +117,7 @@ export interface RemainingObjects {
   readonly roles: readonly Role[];
 }
 
-/** Reads the remains of a deleted cluster and nothing else, as its namespace, roles and definitions may be going with it. */
+/** Reads only the remaining objects of a deleted cluster, because its namespace, RBAC roles and CRDs may be disappearing too. */
 export async function readRemainingObjects(
   client: KubeClient,
   namespace: string,

@@ -1,14 +1,14 @@
-// One reconcile of one cluster: observe, decide, write the status, act. An operation is recorded in the status before its
-// first step, with the resource version that was read, so two operators never both start one.
+// One reconcile of one cluster: observe, decide, write the status, act. An operation is recorded in the status before its first
+// step, with the resourceVersion that was read, so two operators never both start one.
 //
-// - Only objects that the cluster owns are changed. A name is claimed by creating the object, and every change carries the
-//   UID that was observed.
-// - Defaults that a cluster gets at creation (its quota, who may connect) are recorded in its status, so that a newer operator
-//   changes nothing for existing clusters. PVCs carry a copy, because backups of objects drop the status.
-// - Volume expansion stops no member, so it runs beside the one operation.
+// - Only objects that the cluster owns are changed. A name is reserved by creating the object, and every change carries the
+//   observed UID.
+// - Defaults that a cluster gets at creation (its quota, which clients may connect) are recorded in its status, so that a newer
+//   operator changes nothing for existing clusters. PVCs carry a copy, because backups of objects drop the status.
+// - Volume expansion stops no member, so it runs alongside the one operation.
 // - Users and roles are compared with the members' in every reconcile that has nothing else to do. A name is recorded in the
 //   status before it is created, and no user or role without a record is changed.
-// - The operator authenticates as a user of its own, so that it can change root's password, and as root if that fails.
+// - The operator authenticates as its own user, so that it can change root's password, and as root if that fails.
 
 import type { ClusterStatus } from "../api/cluster-status.ts";
 import { archiveFinalizer, memberFinalizer } from "../api/group.ts";
@@ -38,11 +38,11 @@ import type { RemainingObjects } from "./readers.ts";
 import type { ClusterState } from "./state.ts";
 
 export interface ReconcilePorts extends ObservePorts, ActPorts {
-  /** Refuses changes while this operator does not lead. */
+  /** Rejects writes while this operator is not the leader. */
   readonly client: KubeClient;
   readonly readCached: (namespace: string, name: string) => ClusterState;
   readonly readFresh: (namespace: string, name: string) => Promise<ClusterState>;
-  /** Reads the remains of a cluster that the cached copies say is gone. */
+  /** Reads the remaining objects of a cluster that is gone according to the caches. */
   readonly readRemainingObjects: (namespace: string, name: string) => Promise<RemainingObjects>;
   readonly onAction: (cluster: Cluster, action: ActionSummary, result: "success" | "error") => void;
 }
@@ -52,10 +52,10 @@ type ActionSummary = Pick<Action, "kind" | "why"> & { readonly member: string | 
 const notYetRetryMs = 1_000;
 const rejectedRetryMs = 10_000;
 const otherOperatorMs = 30_000;
-/** A deletion is held up for this long by requests that fail. */
+/** Failing requests delay a deletion for at most this long. */
 const finalizeRetryMs = 60_000;
 
-/** Returns after how many milliseconds the cluster wants another pass; undefined waits for a change. */
+/** Returns the delay in milliseconds until the next reconcile, or undefined to wait for a change. */
 export async function reconcile(
   ports: ReconcilePorts,
   namespace: string,
@@ -107,15 +107,15 @@ export async function reconcile(
   await writeAccountStatuses(ports, decision.accounts);
   emitEvents(ports, stored, decision);
   if (decision.action === undefined) return decision.requeueAfterMs;
-  // A binding is rendered from what its decision saw: the new status may already lack a password.
+  // A binding is rendered from the observation that was decided on, because the new status may already lack a password.
   const isBinding = decision.action.kind === "WriteBinding";
   return act(ports, isBinding ? observation : { ...observation, cluster }, decision.action);
 }
 
-/** Stops the members of a cluster that is being deleted while its archiver still runs, and lets the deletion go on. */
+/** Stops the members of a cluster that is being deleted while its archiver still runs, and then removes the finalizers. */
 async function finalize(ports: ReconcilePorts, cluster: Cluster): Promise<number> {
   const { namespace, name, uid, finalizers = [], deletionTimestamp = "" } = cluster.metadata;
-  // With --cascade=orphan the members go on. Once that finalizer is gone, the cluster owns none of them any more.
+  // With --cascade=orphan the members keep running. Once that finalizer is gone, the cluster no longer owns any of them.
   try {
     const isArchived = finalizers.includes(archiveFinalizer) && !finalizers.includes("orphan");
     const state = !isArchived ? undefined : await ports.readFresh(namespace, name);
@@ -154,7 +154,7 @@ async function act(ports: ReconcilePorts, observation: Observation, action: Acti
     }
     const operation = observation.cluster.status?.operation;
     if (outcome.kind === "Unhealthy" && operation?.type === "Replace" && operation.order === "LearnerFirst") {
-      // Members that demand all voters connected take no learner now: the lost one has to leave first.
+      // Members with a strict reconfiguration check accept no learner while a voter is down, so the lost member leaves first.
       const status = {
         ...observation.cluster.status,
         operation: { ...operation, order: "RemoveFirst" as const },
@@ -169,15 +169,15 @@ async function act(ports: ReconcilePorts, observation: Observation, action: Acti
       const message = `${action.why}: ${describeError(error)}`;
       ports.recordEvent(observation.cluster, { type: "Warning", reason: "CertificateFailed", message });
     }
-    // The pauses after failures would grow, and members wait to be healed.
+    // Throwing would back off exponentially, and delay the healing of members.
     if (rejection !== "None") return rejectedRetryMs;
     throw error;
   }
 }
 
 /**
- * It stands in the status from the next pass on, until the action is done. `None`: the error may pass by itself. `Known`: the
- * same was refused before.
+ * Records a rejection, which the status reports from the next reconcile until the action succeeds. Returns `None` for an error
+ * that may be transient, and `Known` if the same rejection occurred before.
  */
 function reportRejection(
   ports: ReconcilePorts,
@@ -195,13 +195,13 @@ function reportRejection(
   return "New";
 }
 
-/** Members refuse the same change again, whereas other calls to them are decided anew. */
+/** Members would reject the same auth change again, so it counts as a rejection. Other member requests are simply decided again. */
 function rejectionOfAuthChange(action: Action, error: unknown): Rejection | undefined {
   if (action.kind !== "ChangeAccounts" || !(error instanceof MemberError)) return undefined;
   return { reason: "Refused", message: error.message };
 }
 
-/** Two would undo each other's work for ever. */
+/** Returns another operator that manages the cluster. Two operators would undo each other's work forever. */
 function otherOperatorOf(ports: ReconcilePorts, cluster: Cluster | undefined): string | undefined {
   if (cluster === undefined) return undefined;
   const { memory, settings, clock } = ports;
@@ -213,7 +213,7 @@ function otherOperatorOf(ports: ReconcilePorts, cluster: Cluster | undefined): s
   return other;
 }
 
-/** Cached copies may be a moment old, so a step that begins or removes something is decided from a fresh reading. */
+/** The caches may be stale, so a step that starts or removes something is decided again from an uncached read. */
 function needsUncachedRead({ step, status }: Decision): boolean {
   if (step.kind === "Act") {
     // Members that a restore has stopped must not start again.
@@ -229,13 +229,13 @@ function isGone({ cluster }: Pick<ClusterState, "cluster">): boolean {
   );
 }
 
-/** Members of a cluster that was deleted, and declared again before they were gone. */
+/** Returns the members of a previous cluster that was deleted and recreated before they were gone. */
 function membersOfPreviousCluster({ cluster, members }: ClusterState): readonly Member[] {
   const uid = cluster?.metadata.uid;
   return members.filter(({ metadata }) => !metadata.ownerReferences?.some((owner) => owner.uid === uid));
 }
 
-/** A cluster goes as a whole: its members need not leave it one by one. Owner references do the rest. */
+/** Removes the members' finalizers. When the whole cluster is deleted, they need not leave it one by one. */
 async function releaseMembers({ client }: ReconcilePorts, members: readonly Member[]): Promise<void> {
   for (const { metadata } of members) {
     const { namespace, name, uid, finalizers = [] } = metadata;
@@ -253,7 +253,7 @@ async function releaseMembers({ client }: ReconcilePorts, members: readonly Memb
   }
 }
 
-/** Runs that name a cluster which is not there say so; they begin when it comes. */
+/** Reports in each EtcdLikeDefrag that its cluster does not exist. The run starts once the cluster is created. */
 async function reportMissingCluster({ client }: ReconcilePorts, runs: readonly Defrag[]): Promise<void> {
   for (const run of runs) {
     const status = statusWithoutCluster(run);
@@ -272,7 +272,7 @@ async function reportMissingCluster({ client }: ReconcilePorts, runs: readonly D
   }
 }
 
-/** Writes it if it differs. Returns the cluster as it is now; undefined when somebody else wrote meanwhile. */
+/** Writes the status if it differs. Returns the current cluster, or undefined after a conflict. */
 async function writeStatus(
   { client }: ReconcilePorts,
   cluster: Cluster,
@@ -315,14 +315,14 @@ async function writeMemberStatuses(
   }
 }
 
-/** Says whether a problem is new, that is, not yet in the status. */
+/** Whether the problem is not in the status yet. */
 function isUnreported({ status }: Cluster, { reason, message }: Step & { readonly kind: "Wait" }): boolean {
   if (reason === "Waiting" || reason === "Paused" || reason === "MigrationPaused") return false;
   const reported = status?.conditions?.find(({ type }) => type === "Progressing")?.message;
   return reported !== message;
 }
 
-/** Events for what changed: an operation that began or ended, and conditions that turned bad or good. */
+/** Emits Events for changes, such as an operation that started or ended, or a condition that changed its status. */
 function emitEvents(ports: ReconcilePorts, cluster: Cluster, { status, step }: Decision): void {
   if (step.warning !== undefined) ports.recordEvent(cluster, { type: "Warning", ...step.warning });
   if (step.kind === "Begin") {

@@ -1,11 +1,11 @@
-// A cluster is deleted and declared again before anything of it is gone, as `kubectl replace --force` does, or without its
-// members, as `kubectl delete --cascade=orphan` does.
+// A cluster is recreated before its objects are gone, as with `kubectl replace --force`, or after its members were orphaned, as
+// with `kubectl delete --cascade=orphan`.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { amountOf } from "../lib/quantity.ts";
 import { Run } from "./testing/run.ts";
 
-test("members of the cluster before are finished off, and the new one forms without them", async () => {
+test("finalizes the previous cluster's members, and bootstraps the new cluster without them", async () => {
   const run = new Run({ spec: { storage: { size: "1Gi", reclaimPolicy: "Delete" } } });
   const { api } = run.sim;
   await run.until(() => run.isReady());
@@ -25,7 +25,7 @@ test("members of the cluster before are finished off, and the new one forms with
   });
 });
 
-test("members that outlive their cluster go on serving under the one that is declared again", async () => {
+test("orphaned members keep serving under the recreated cluster", async () => {
   const run = new Run({
     spec: { auth: { enabled: true }, storage: { size: "8Gi", reclaimPolicy: "Delete" } },
   });
@@ -61,12 +61,12 @@ test("members that outlive their cluster go on serving under the one that is dec
   assert.deepEqual(api.all("secrets"), []);
 });
 
-test("clients in other namespaces keep a cluster that was open to them, and get no other", async () => {
+test("a recreated cluster is open to other namespaces only if it was before", async () => {
   for (const isOlder of [true, false]) {
     const run = new Run({ spec: {} });
     const { api } = run.sim;
     await run.until(() => run.isReady());
-    // As an operator left it that knew no limit.
+    // This is the status that an operator without spec.access left.
     if (isOlder) api.edit("etcdlikeclusters", "c", { status: { accessFrom: null } });
     await run.reconcileUntilIdle();
     const isOpen = () =>
@@ -87,7 +87,7 @@ test("clients in other namespaces keep a cluster that was open to them, and get 
   }
 });
 
-test("a store of volumes that are taken over may grow as large as before, whatever size spec asks for", async () => {
+test("an adopted cluster keeps its quota, whatever size the spec requests", async () => {
   const sizes = [
     ["8Gi", "8Gi"],
     ["4Gi", "100Gi"],

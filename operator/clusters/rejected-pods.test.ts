@@ -1,4 +1,4 @@
-// No member stops for a Pod that would not be taken in its place, and such a Pod holds up nothing else.
+// No member is stopped for a replacement Pod that would be rejected, and such a Pod blocks no other work.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ApiError } from "../kube/client.ts";
@@ -11,7 +11,7 @@ const noClass = new ApiError({
 });
 const wrong = { template: { priorityClassName: "missing" } };
 
-/** Refuses Pods of the priority class `missing`, trials too. */
+/** Rejects Pods with the PriorityClass `missing`, including dry runs. */
 function rejectMissingClass(run: Run, error = noClass): void {
   const { api } = run.sim;
   const { beforeChange } = api;
@@ -31,7 +31,7 @@ function uids(run: Run): readonly string[] {
   return run.sim.api.all("pods").map(({ metadata }) => metadata.uid);
 }
 
-/** Containers of all members end at once, as after a power cut, and start again. */
+/** Makes the containers of all members exit at once and restart, as after a power failure. */
 async function restartAll(run: Run): Promise<void> {
   const { api } = run.sim;
   for (const name of run.sim.podNames()) {
@@ -42,7 +42,7 @@ async function restartAll(run: Run): Promise<void> {
   await run.reconcileUntilIdle();
 }
 
-test("no member stops for a Pod that Kubernetes refuses", async () => {
+test("stops no member for a Pod that Kubernetes rejects", async () => {
   const run = new Run({ spec: { replicas: 1 } });
   rejectMissingClass(run);
   await run.until(() => run.isReady());
@@ -56,7 +56,7 @@ test("no member stops for a Pod that Kubernetes refuses", async () => {
   assert.notDeepEqual(uids(run), before);
 });
 
-test("members whose containers restart keep their Pods while others would be refused", async () => {
+test("members with restarting containers keep their Pods while new Pods would be rejected", async () => {
   const run = new Run({ spec: {} });
   rejectMissingClass(run);
   await run.until(() => run.isReady());
@@ -70,7 +70,7 @@ test("members whose containers restart keep their Pods while others would be ref
   assert.equal(progressing(run)?.reason, "PriorityClassNotFound");
 });
 
-test("no member stops for a Pod that the API server cannot make, as webhooks are slow or it is in trouble", async () => {
+test("stops no member when the dry run of its new Pod times out or fails with a server error", async () => {
   const slow = "Timeout: request did not complete within requested timeout - context deadline exceeded";
   for (const [status, reason, message] of [
     [504, "Timeout", slow],
@@ -93,7 +93,7 @@ test("no member stops for a Pod that the API server cannot make, as webhooks are
   }
 });
 
-test("a member that is about to be updated keeps its Pod once spec asks for one that is not made", async () => {
+test("a member that is due for an update keeps its Pod when the spec changes to a forbidden Pod template", async () => {
   const run = new Run({ spec: { replicas: 1 } });
   rejectMissingClass(run);
   await run.until(() => run.isReady());
@@ -106,7 +106,7 @@ test("a member that is about to be updated keeps its Pod once spec asks for one 
   assert.match(progressing(run)?.message ?? "", /spec.template.pod/);
 });
 
-test("a member stays where a quota has no room for its next Pod, and goes where it has", async () => {
+test("updates a member only if its new Pod fits the ResourceQuota once the old one is gone", async () => {
   const rejections: readonly (readonly [string, boolean])[] = [
     ["failed quota: q: must specify limits.memory for: etcdlike", false],
     ["exceeded quota: q, requested: memory=4Gi, used: memory=1Gi, limited: memory=2Gi", false],
@@ -132,10 +132,10 @@ test("a member stays where a quota has no room for its next Pod, and goes where 
 });
 
 for (const [what, spec] of [
-  ["that Kubernetes refuses", wrong],
-  ["that the operator does not make", { template: { pod: { spec: { dnsPolicy: "None" } } } }],
+  ["that Kubernetes rejects", wrong],
+  ["that the operator does not allow", { template: { pod: { spec: { dnsPolicy: "None" } } } }],
 ] as const) {
-  test(`an update to Pods ${what} holds up neither a defragmentation nor fewer members`, async () => {
+  test(`an update to Pods ${what} blocks neither a defragmentation nor scaling in`, async () => {
     const run = new Run({ spec: {} });
     rejectMissingClass(run);
     await run.until(() => run.isReady());
@@ -153,14 +153,14 @@ for (const [what, spec] of [
   });
 }
 
-test("an update that is refused the deletion of a Pod is given up once, and done when it may be", async () => {
+test("an update whose Pod deletion is rejected is abandoned once, and completes when deletion is allowed", async () => {
   for (const replicas of [1, 3]) {
     const run = new Run({ spec: { replicas } });
     await run.until(() => run.isReady());
     const { api } = run.sim;
     const { beforeChange } = api;
     api.beforeChange = (request) => {
-      // A webhook that is not asked about trials.
+      // This webhook is not called for dry runs.
       const isTrial = request.query?.["dryRun"] !== undefined;
       if (request.method === "DELETE" && request.path.includes("/pods/") && !isTrial) {
         const message = 'admission webhook "freeze" denied the request: nothing is deleted today';

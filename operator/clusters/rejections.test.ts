@@ -1,10 +1,10 @@
-// What the API server refuses stands in the conditions, in its own words, until it is refused no more.
+// A rejection by the API server appears in the conditions, with the server's message, until the request succeeds.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ApiError } from "../kube/client.ts";
 import { Run } from "./testing/run.ts";
 
-/** Refuses changes of what has such a path until the function that it returns is called. */
+/** Rejects writes to matching paths until the returned function is called. */
 function reject(run: Run, method: "POST" | "PATCH", path: RegExp): () => void {
   const { api } = run.sim;
   const check = api.beforeChange;
@@ -21,7 +21,7 @@ function reject(run: Run, method: "POST" | "PATCH", path: RegExp): () => void {
   };
 }
 
-test("a quota that lets no Pod in is told, and the cluster forms once there is room", async () => {
+test("reports a ResourceQuota that rejects all Pods, and forms the cluster once they fit", async () => {
   const run = new Run({ spec: {} });
   const allowPods = reject(run, "POST", /\/pods$/);
   const conditionOf = (type: string) =>
@@ -34,7 +34,7 @@ test("a quota that lets no Pod in is told, and the cluster forms once there is r
   await run.until(() => run.isReady());
 });
 
-test("a cluster that another operator looks after is left alone until that one is silent", async () => {
+test("ignores a cluster that another operator manages, until that operator stops updating the status", async () => {
   const run = new Run({ spec: {} });
   const { api } = run.sim;
   const write = () => {
@@ -52,7 +52,7 @@ test("a cluster that another operator looks after is left alone until that one i
   assert.equal(run.cluster().status?.operator, "system/operator");
 });
 
-test("an object that is refused holds up nothing else of a running cluster, and is told until it is taken", async () => {
+test("a rejected object blocks no other work on a running cluster, and is reported until it is accepted", async () => {
   const run = new Run({ spec: {} });
   await run.until(() => run.isReady());
   const allowObjects = reject(run, "PATCH", /\/(services|networkpolicies)\//);
@@ -68,13 +68,13 @@ test("an object that is refused holds up nothing else of a running cluster, and 
   await run.until(() => run.sim.entries.filter(({ isLearner }) => !isLearner).length === 5, 200);
   assert.equal(conditionOf("ObjectsReady")?.reason, "Refused");
   const warnings = run.warnings.filter((warning) => warning.startsWith("QuotaExceeded"));
-  // One each for the Service, and for the policy that follows from its type.
+  // There is one warning for the Service, and one for the NetworkPolicy that its type changes.
   assert.ok(warnings.length <= 2, warnings.join("\n"));
   allowObjects();
   await run.until(() => run.isReady());
 });
 
-test("several objects that are refused change the status no more once it tells them", async () => {
+test("the status settles while several objects are rejected", async () => {
   const run = new Run({ spec: {} });
   await run.until(() => run.isReady());
   reject(run, "PATCH", /\/(services|networkpolicies)\//);
@@ -83,7 +83,7 @@ test("several objects that are refused change the status no more once it tells t
   assert.ok(await run.isStable());
 });
 
-test("a Pod that is refused does not keep other refused objects from being tried again", async () => {
+test("a rejected Pod does not keep other rejected objects from being retried", async () => {
   const run = new Run({ spec: {} });
   const { api } = run.sim;
   await run.until(() => run.isReady());

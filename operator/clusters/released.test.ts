@@ -1,4 +1,4 @@
-// A new operator beside definitions and roles of the first release, which somebody else installs.
+// Tests a new operator with the CRDs and RBAC roles of the first release, which an administrator installs separately.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ApiError, type ApiRequest, type KubeClient } from "../kube/client.ts";
@@ -8,7 +8,7 @@ import { Run } from "./testing/run.ts";
 
 type Fields = Readonly<Record<string, unknown>>;
 
-/** What the first definition of clusters does not know is dropped without a word. */
+/** The first cluster CRD silently prunes the fields that it does not know. */
 function pruned(status: Fields): Fields {
   const { operator, quotaBackendBytes, storageSize, accessFrom, accounts, ...known } = status;
   const members = (known["members"] ?? []) as readonly Fields[];
@@ -19,7 +19,7 @@ function pruned(status: Fields): Fields {
 const forbidden = (path: string) =>
   new ApiError({ status: 403, reason: "Forbidden", message: `cannot get ${path}` });
 
-test("a cluster is formed, scaled and healed with definitions and roles of the first release", async () => {
+test("forms, scales and heals a cluster with the CRDs and RBAC roles of the first release", async () => {
   const run = new Run({ spec: {} });
   const { api } = run.sim;
   const request = api.request.bind(api);
@@ -63,7 +63,7 @@ test("users and roles stay as they are while they cannot be listed", async () =>
   await run.until(() => !names().includes("shop"));
 });
 
-/** An API server with one cluster and nothing else; `refuse` may throw. */
+/** Returns an API server with one cluster and nothing else. `reject` may throw. */
 function clientOf(reject: (path: string) => void, definition: object = {}): KubeClient {
   return {
     async request({ path }) {
@@ -82,7 +82,7 @@ function clientOf(reject: (path: string) => void, definition: object = {}): Kube
 
 const missing = (path: string) => new ApiError({ status: 404, reason: "NotFound", message: path });
 
-test("that users cannot be listed does not mean that there are none", async () => {
+test("distinguishes users that cannot be listed from an empty list", async () => {
   const obstacleOf = async (...given: Parameters<typeof clientOf>) =>
     (await readFresh(clientOf(...given), "apps", "c")).accountsObstacle;
   const rejecting = (part: string, error: (path: string) => ApiError) => (path: string) => {
@@ -99,7 +99,7 @@ test("that users cannot be listed does not mean that there are none", async () =
   assert.match((await obstacleOf(() => {}, older)) ?? "", /schema revision 4/);
 });
 
-test("members of a cluster that is gone are let go although users cannot be listed", async () => {
+test("reads a deleted cluster's remaining objects even if users cannot be listed", async () => {
   const client = clientOf((path) => {
     if (/etcdlike(users|roles)$/.test(path)) throw forbidden(path);
   });

@@ -1,4 +1,4 @@
-// Changes of objects, so that doing one again, or too late, changes nothing more.
+// Idempotent writes to Kubernetes objects: repeating one, or sending it late, has no further effect.
 import { annotations, labels } from "../api/group.ts";
 import { fieldManager, isStatus, type KubeClient, patchTypes } from "../kube/client.ts";
 import {
@@ -13,8 +13,8 @@ import { amountOf } from "../lib/quantity.ts";
 import type { Pvc } from "./state.ts";
 
 /**
- * `warning` becomes an Event. `NotYet`: the members refuse for now. `Unhealthy`: they take no new member while one
- * is away.
+ * `warning` becomes an Event. `NotYet`: the action cannot be done yet. `Unhealthy`: the cluster accepts no new member while a
+ * voter is down.
  */
 export type Outcome =
   | { readonly kind: "Done"; readonly warning?: { readonly reason: string; readonly message: string } }
@@ -22,7 +22,7 @@ export type Outcome =
 
 export const done: Outcome = { kind: "Done" };
 
-/** Throws nameTaken for a name that somebody else's object has. */
+/** Creates the object. Throws a NameTaken error if another owner's object has the name. */
 export async function create(
   client: KubeClient,
   resource: Resource,
@@ -39,15 +39,15 @@ export async function create(
     });
   } catch (error) {
     if (!(isStatus(error, 409) && error.reason === "AlreadyExists")) throw error;
-    // Names of ours are never given out twice: made by an attempt whose answer was lost.
+    // The operator never reuses a name, so this is usually an earlier attempt whose response was lost.
     await findAndRelabel(client, resource, namespace, body);
   }
   return done;
 }
 
 /**
- * Says whether an object is there, whatever labels it has, and puts back those by which it is found. Throws nameTaken for
- * somebody else's.
+ * Returns whether the object exists, with or without its labels, and restores missing labels. Throws a NameTaken error if another
+ * owner's object has the name.
  */
 export async function findAndRelabel(
   client: KubeClient,
@@ -64,7 +64,7 @@ export async function findAndRelabel(
   return items.length > 0;
 }
 
-/** Somebody took the label away by which objects are found: it would be made again for ever. */
+/** Whether the label that lists select by was removed. The operator would otherwise try to create the object forever. */
 export function isUnlabelled({ metadata: found }: KubeObject, { metadata: wanted }: KubeObject): boolean {
   return wanted.labels?.[labels.cluster] !== found.labels?.[labels.cluster];
 }
@@ -94,7 +94,7 @@ export async function remove(client: KubeClient, path: string, uid?: string): Pr
   return done;
 }
 
-/** An object that is gone, or has another uid under its name, needs no deletion. */
+/** Treats the attempt as done if the object is gone or has been replaced by one with another UID. */
 export async function ignoreGone(attempt: Promise<Outcome>): Promise<Outcome> {
   try {
     return await attempt;
@@ -105,8 +105,8 @@ export async function ignoreGone(attempt: Promise<Outcome>): Promise<Outcome> {
 }
 
 /**
- * A refusal is kept with the claim: asked for at every pass, it would hold up everything else. A webhook that takes the growth
- * back counts as one.
+ * Requests a new size. A rejection is recorded on the PVC, because retrying in every reconcile would block everything else. A
+ * webhook that reverts the size counts as a rejection.
  */
 export async function resize(
   client: KubeClient,

@@ -1,10 +1,10 @@
-// Restores in place: in which order they come, and what has to be there before members stop.
+// Tests in-place restores: their order, and what must exist before the members are stopped.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ApiError, type ApiRequest } from "../kube/client.ts";
 import { Run } from "./testing/run.ts";
 
-test("a restore that was held up does not take back what was written since a newer one", async () => {
+test("a blocked restore does not run after a newer one has", async () => {
   for (const isUpgraded of [false, true]) {
     const run = new Run({ spec: { replicas: 1 } });
     const { api } = run.sim;
@@ -13,9 +13,9 @@ test("a restore that was held up does not take back what was written since a new
     await run.restore("newer");
     await run.until(() => run.cluster().status?.lastRestore?.name === "newer" && run.isReady());
     const pods = run.sim.podNames();
-    // The node that its proof needed is there now. The object of the newer one may be gone.
+    // The older restore's trial Job can be scheduled now. The newer restore's object may be gone.
     api.erase("etcdlikerestores", "newer");
-    // Earlier operators did not record when it was made.
+    // Older operators did not record the restore's creation time.
     if (isUpgraded) api.edit("etcdlikeclusters", "c", { status: { lastRestore: { createdAt: null } } });
     release();
     await run.runFor(60);
@@ -23,7 +23,7 @@ test("a restore that was held up does not take back what was written since a new
   }
 });
 
-test("the newest restore is carried out, even if the one before is deleted while it ends", async () => {
+test("the newest restore runs even if the previous one is deleted as it finishes", async () => {
   const run = new Run({ spec: { replicas: 1 } });
   const { api } = run.sim;
   await run.until(() => run.isReady());
@@ -116,7 +116,7 @@ test("a restore also stops a member whose Pod lost its labels, before another cl
   assert.equal(run.sim.restorations, 1);
 });
 
-/** Makes a restore whose proof finds no node. Returns what proves it. */
+/** Creates a restore whose trial Job is unschedulable. Returns a function that marks it as verified. */
 async function blockedRestore(run: Run, name: string): Promise<() => void> {
   const { api } = run.sim;
   await run.restore(name);

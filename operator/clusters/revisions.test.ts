@@ -7,7 +7,7 @@ import { Run, snapshotFile } from "./testing/run.ts";
 
 const backupRevision = 500;
 
-/** Makes members report the revision in the returned object. */
+/** Makes members report the revision in the returned object, which the test can change. */
 function withRevision({ sim }: Run, revision: number): { revision: number } {
   const state = { revision };
   const probeMember = sim.probeMember.bind(sim);
@@ -53,7 +53,7 @@ test("a second restore of a snapshot starts above the revisions of the first", a
   assert.ok(backupRevision + (await bumpOf(run, "second")) > state.revision);
 });
 
-test("a restore clears the writes since the last probe, although no member responds", async () => {
+test("a restore starts above the writes since the last probe, although no member responds", async () => {
   const { run, state } = await readyAt(7_999_999);
   const [name = ""] = run.sim.podNames();
   run.sim.damage(name);
@@ -61,7 +61,7 @@ test("a restore clears the writes since the last probe, although no member respo
   assert.ok(backupRevision + (await bumpOf(run, "back")) > state.revision + 900_000);
 });
 
-test("a restore clears the writes that were made while it waited", async () => {
+test("a restore starts above the writes that were accepted while it waited", async () => {
   const { run, state } = await readyAt(900);
   const { api } = run.sim;
   const check = api.beforeChange;
@@ -72,7 +72,7 @@ test("a restore clears the writes that were made while it waited", async () => {
   assert.ok(backupRevision + (await bumpOf(run, "back")) > 90_000_000);
 });
 
-test("bumpRevision 0 keeps the revision, and the next restore still clears the earlier timeline", async () => {
+test("bumpRevision 0 keeps the revision, and the next restore still starts above the earlier timeline", async () => {
   const { run, state } = await readyAt(50_000_000);
   assert.equal(await bumpOf(run, "first", { spec: { bumpRevision: 0 } }), 0);
   state.revision = backupRevision;
@@ -80,13 +80,13 @@ test("bumpRevision 0 keeps the revision, and the next restore still clears the e
   assert.ok(backupRevision + (await bumpOf(run, "second")) > 50_000_000);
 });
 
-test("a restore clears the highest revision in its archive", async () => {
+test("a restore starts above the highest revision in its archive", async () => {
   const { run } = await readyAt(900);
   const bump = await bumpOf(run, "back", { status: { highestRevision: 4_000_000_000 } });
   assert.ok(backupRevision + bump > 4_000_000_000);
 });
 
-test("a restore from a survivor clears an earlier timeline without doubling the revision", async () => {
+test("a restore from a survivor starts above an earlier timeline without doubling the revision", async () => {
   const { run, state } = await readyAt(3_000_000_000);
   state.revision = 2_000_000_000;
   await run.runFor(5);
@@ -97,7 +97,7 @@ test("a restore from a survivor clears an earlier timeline without doubling the 
   assert.ok(restored > 3_000_000_000 && restored < 3_100_000_000, String(restored));
 });
 
-test("a restore clears the timelines of restores that an earlier operator ran", async () => {
+test("a restore starts above the timelines of restores that an older operator ran", async () => {
   const { run } = await readyAt(1_000_000_600);
   const { api } = run.sim;
   // The second of these three, whose objects are gone, restored a snapshot of the first one's timeline.

@@ -67,7 +67,7 @@ test("the cluster stays ready without the original Secrets, spec.bootstrap and i
   assert.deepEqual([podUids(run), mountedKeys(run)], [before, Array(3).fill('"c-jwt-copy"')]);
 });
 
-test("an earlier takeover gets its copies without a restart, and a Pod that cannot start is created again", async () => {
+test("a cluster migrated by an older operator gets its copies without a restart, and a Pod that cannot start is recreated", async () => {
   const run = await takenOver((one) => Object.assign(one, { crdRevision: 18 }));
   assert.deepEqual([copiedPassword(run), mountedKeys(run)], [undefined, Array(3).fill('"key"')]);
   const before = podUids(run);

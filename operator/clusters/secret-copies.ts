@@ -25,7 +25,7 @@ export function originalNameOf({ metadata }: Secret): string | undefined {
 }
 
 /**
- * Returns the cluster with status.secretCopies as of now, and the copies that differ from their originals. `labelled` are the
+ * Returns the cluster with an updated status.secretCopies, and the copies that differ from their originals. `labelled` are the
  * Secrets with the cluster's label, and `read` reads any Secret of the namespace.
  */
 export async function observeCopies(
@@ -49,7 +49,7 @@ export async function observeCopies(
         ownerProblemOf(one, cluster) === undefined,
     );
     if (original === undefined || original === name) {
-      // A lost copy stays on record. Otherwise the operator would give root a new random password.
+      // A lost copy stays in the status. Otherwise the operator would give root a new random password.
       if (purpose === "root" && (copy !== undefined || usesCopy(cluster, purpose)))
         secretCopies.push({ name });
       continue;
@@ -90,7 +90,7 @@ function entriesOf(
   return login && { [loginKeys.name]: login.name, [loginKeys.password]: login.password };
 }
 
-/** Throws nameTaken if somebody else's Secret has the name. */
+/** Throws a NameTaken error if another owner's Secret has the name. */
 export function writeCopy(
   client: KubeClient,
   cluster: Cluster,

@@ -4,7 +4,7 @@ import { ApiError, type KubeClient } from "../kube/client.ts";
 import { ManualClock } from "../runtime/testing/manual-clock.ts";
 import { SecretReader } from "./secret-reader.ts";
 
-test("an answer serves for half a minute, and what is not there is asked for every time", async () => {
+test("caches a Secret for 30 s, but never caches that it is missing", async () => {
   let [requests, exists] = [0, false];
   const client: KubeClient = {
     async request({ path }) {
@@ -25,7 +25,7 @@ test("an answer serves for half a minute, and what is not there is asked for eve
   assert.deepEqual([await version(), await version()], ["4", "4"]);
 });
 
-test("an API server that refuses is an error, not a Secret that is not there", async () => {
+test("treats a forbidden read as an error, not as a missing Secret", async () => {
   const client: KubeClient = {
     request: () => Promise.reject(new ApiError({ status: 403, reason: "Forbidden", message: "no" })),
     watch: () => Promise.reject(new Error("nothing is watched")),

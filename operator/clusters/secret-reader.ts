@@ -1,5 +1,4 @@
-// Secrets that users or cert-manager write. They carry no label to watch them by, so they are asked for by name, and
-// an answer serves for a while.
+// Reads Secrets that users or cert-manager write. They have no label to watch by, so they are read by name and cached briefly.
 import { isStatus, type KubeClient } from "../kube/client.ts";
 import { kinds, resourcePath } from "../kube/objects.ts";
 import type { Clock } from "../lib/clock.ts";
@@ -11,7 +10,7 @@ const entriesMax = 1_000;
 export class SecretReader {
   readonly #client: KubeClient;
   readonly #clock: Pick<Clock, "nowMs">;
-  /** By the path of the Secret. */
+  /** Keyed by the API path of the Secret. */
   readonly #cache = new Map<string, { readonly atMs: number; readonly secret: Secret }>();
 
   constructor(client: KubeClient, clock: Pick<Clock, "nowMs">) {
@@ -19,7 +18,7 @@ export class SecretReader {
     this.#clock = clock;
   }
 
-  /** Returns the Secret as it was at most 30 s ago, or undefined when it is not there. Throws what the client throws. */
+  /** Returns the Secret as it was at most 30 s ago, or undefined if it does not exist. Throws the client's errors. */
   async read(namespace: string, name: string): Promise<Secret | undefined> {
     const path = resourcePath(kinds.secret, { namespace, name });
     const cache = this.#cache;
@@ -35,15 +34,15 @@ export class SecretReader {
       }
       return secret;
     } catch (error) {
-      // That it is not there is asked again every time: somebody is about to make it.
+      // A missing Secret is not cached, because it is probably about to be created.
       if (isStatus(error, 404)) return undefined;
       throw error;
     }
   }
 
   /**
-   * The caller has seen the Secret by its label, maybe with newer content. An answer that was kept would bring the older
-   * content back once the Secret is deleted or loses the label, and with it a password that was changed.
+   * Drops the cached Secret once the caller has seen it through a watch, possibly with newer content. A stale entry would bring
+   * back an old password when the Secret is deleted or loses its label.
    */
   forget(namespace: string, name: string): void {
     this.#cache.delete(resourcePath(kinds.secret, { namespace, name }));

@@ -1,4 +1,4 @@
-// Secrets with certificates, as the API server has them, and what they say.
+// Parses TLS Secrets.
 
 import { annotations, group } from "../api/group.ts";
 import type { KubeObject } from "../kube/objects.ts";
@@ -14,7 +14,7 @@ export interface Secret extends KubeObject {
   readonly data?: Readonly<Record<string, string>>;
 }
 
-/** The text under a key; undefined without it. */
+/** Returns the decoded value of a key, or undefined if the key is missing. */
 export function textOf({ data }: Secret, key: string): string | undefined {
   const value = data?.[key];
   return value === undefined ? undefined : Buffer.from(value, "base64").toString("utf8");
@@ -27,7 +27,7 @@ export function encodeData(entries: Readonly<Record<string, string>>): Record<st
   );
 }
 
-// Reading certificates costs more than the rest of a pass, and objects never change: a change makes another one.
+// Parsing certificates costs more than the rest of a reconcile. Cached objects are immutable, so they can be the key.
 const known = new WeakMap<Secret, SecretFact>();
 
 export function secretFactOf(secret: Secret): SecretFact {
@@ -36,7 +36,7 @@ export function secretFactOf(secret: Secret): SecretFact {
   return fact;
 }
 
-/** One that spec names: its image reads it, so it must be neither another cluster's nor an authority with its key. */
+/** Parses a Secret that the spec names. The cluster's image can read it, so it must not be another cluster's or hold a CA key. */
 export function userSecretFactOf(secret: Secret, cluster: Cluster): SecretFact {
   const { name, resourceVersion = "" } = secret.metadata;
   const problem = ownerProblemOf(secret, cluster);
@@ -78,7 +78,7 @@ function read(secret: Secret): SecretFact {
   };
 }
 
-/** In the Secret of a certificate authority: the pair that signs next. */
+/** The keys of a CA's Secret that hold the next CA during a rotation. */
 export const nextCert = "next.crt";
 export const nextKey = "next.key";
 
@@ -96,7 +96,7 @@ function annotationsOf({ metadata }: Secret): SecretAnnotations {
   };
 }
 
-/** Names of Secrets that spec names and somebody else writes. */
+/** Returns the names of the TLS Secrets that the user provides. */
 export function userSecretNamesOf(cluster: Cluster): readonly string[] {
   const names = [
     ...planes.map((plane) => cluster.spec.tls[plane].secretName),
@@ -105,7 +105,7 @@ export function userSecretNamesOf(cluster: Cluster): readonly string[] {
   return [...new Set(names)].filter((name) => name !== undefined);
 }
 
-/** With what the operator speaks to members; undefined in clear text, or while there is nothing for it. */
+/** Returns the operator's TLS credentials for the members; undefined without client TLS, or while the Secret is unusable. */
 export function accessOf(cluster: Cluster, secrets: readonly Secret[]): MemberAccess | undefined {
   if (!hasTls(cluster, "client")) return undefined;
   const secret = secrets.find(({ metadata }) => metadata.name === operatorSecretNameOf(cluster));

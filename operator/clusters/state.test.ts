@@ -14,7 +14,7 @@ function pvc(annotations: Record<string, string>, status: Pvc["status"]): Pvc {
   };
 }
 
-test("a claim says whose volume it was, and how large it is once it is bound", () => {
+test("reads a PVC's member and cluster, and its size once it is bound", () => {
   const bound = volumeFactOf(
     pvc({}, { phase: "Bound", capacity: { storage: "1Gi" }, conditions: [pending("True")] }),
   );
@@ -31,7 +31,7 @@ test("a claim says whose volume it was, and how large it is once it is bound", (
   assert.equal(volumeFactOf(pvc({}, undefined)).bound, undefined);
 });
 
-test("a refused growth is read back, and whatever else stands in its place counts for nothing", () => {
+test("parses the annotation of a rejected expansion, and ignores malformed values", () => {
   const rejection = { size: "3Gi", atMs: 5, message: "no" };
   const annotation = (text: string) => volumeFactOf(pvc({ "etcdlike.io/resize-refusal": text }, undefined));
   assert.deepEqual(annotation(JSON.stringify(rejection)).resizeRejection, rejection);
@@ -44,7 +44,7 @@ function pending(status: string) {
   return { type: "FileSystemResizePending", status };
 }
 
-test("a Pod says what the scheduler says, only while there is no node for it", () => {
+test("reports the scheduler's message only while the Pod is unschedulable", () => {
   const fact = (condition: object) =>
     podFactOf({
       metadata: { name: "c-0-x" },

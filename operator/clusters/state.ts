@@ -1,5 +1,4 @@
-// The objects of one cluster as the API server has them, from the copies or by fresh lists, and the observation
-// that is made from them.
+// Declares the Kubernetes objects of one cluster, and converts them to the facts of an observation.
 
 import { annotations, instanceLabel, labels, resources } from "../api/group.ts";
 import type { KubeObject } from "../kube/objects.ts";
@@ -28,19 +27,19 @@ export interface ClusterState {
   /** Users and roles that name the cluster. */
   readonly users: readonly User[];
   readonly roles: readonly Role[];
-  /** Why it is not known which there are. None is listed then, and what members have must stay as it is. */
+  /** Why users and roles cannot be listed. Both lists are then empty, and the cluster's users and roles must not be changed. */
   readonly accountsObstacle?: string;
-  /** All of the namespace. */
+  /** All snapshots in the namespace. */
   readonly snapshots: readonly Snapshot[];
-  /** Those that name the cluster. */
+  /** The restores that name the cluster. */
   readonly restores: readonly Restore[];
   readonly pods: readonly Pod[];
   readonly volumes: readonly Pvc[];
-  /** Those that carry the cluster's label. */
+  /** The Secrets with the cluster's label. */
   readonly secrets: readonly Secret[];
-  /** Copies of its binding Secrets in other namespaces. Only the cached copies know them. */
+  /** Copies of the cluster's binding Secrets in other namespaces. Only a cached read finds them. */
   readonly deliveries?: readonly Secret[];
-  /** Services, disruption budgets and network policies. */
+  /** Services, PodDisruptionBudgets and NetworkPolicies. */
   readonly others: readonly KubeObject[];
 }
 
@@ -78,7 +77,7 @@ export interface Pvc extends KubeObject {
   };
 }
 
-/** Others may have put theirs beside it. */
+/** Finds the container by name, because the Pod may have sidecars. */
 function containerOf(
   statuses: readonly ContainerStatus[] | undefined,
   name: string,
@@ -124,14 +123,14 @@ export function podFactOf(pod: Pod): PodFact {
   };
 }
 
-/** Between its attempts the last one's end stands in lastState. */
+/** Between restarts, the last failure is in lastState. */
 function restoreErrorOf(container: ContainerStatus | undefined): string | undefined {
   const ended = container?.state?.terminated ?? container?.lastState?.terminated;
   if (ended === undefined || ended.exitCode === 0) return undefined;
   return agentResultOf(ended.message ?? "")?.error ?? `it exited with code ${ended.exitCode}`;
 }
 
-/** Returns the exit of a container that is not running; between restarts it stands in lastState. */
+/** Returns the exit of a container that is not running. Between restarts, it is in lastState. */
 function exitOf(
   container: { readonly state?: ContainerState; readonly lastState?: ContainerState } | undefined,
 ): PodExit | undefined {
@@ -177,7 +176,7 @@ export function volumeFactOf({ metadata, spec, status }: Pvc): VolumeFact {
   };
 }
 
-/** The operator's own note; what somebody else wrote there counts for nothing. */
+/** Parses the operator's annotation, and ignores a malformed value. */
 function resizeRejectionOf(annotation: string | undefined): ResizeRejection | undefined {
   if (annotation === undefined) return undefined;
   try {

@@ -1,5 +1,5 @@
-// Finds what the operator made for a cluster and somebody took the labels off by which it is listed: by its name, and only if
-// it still is this cluster's.
+// Finds objects that the operator created but whose labels were removed. They are read by name, and only count if they still
+// belong to this cluster.
 
 import { annotations, labels } from "../api/group.ts";
 import { isStatus, type KubeClient } from "../kube/client.ts";
@@ -12,7 +12,7 @@ import type { SecretReader } from "./secret-reader.ts";
 import type { Secret } from "./secrets.ts";
 import { type ClusterState, objectFactOf, type Pod, type Pvc, podFactOf, volumeFactOf } from "./state.ts";
 
-/** Finds Pods that lost their labels, because a member that is to stop has to be seen. */
+/** Finds Pods that lost their labels, because the operator must see every member that it has to stop. */
 export async function unlabelledPods(
   client: KubeClient,
   { pods }: ClusterState,
@@ -29,7 +29,7 @@ export async function unlabelledPods(
   return found.flat().map((pod) => ({ ...podFactOf(pod), isUnlabelled: true }));
 }
 
-/** Members are not replaced for a label. */
+/** Finds PVCs that lost their labels, so that a missing label does not get a member replaced. */
 export async function unlabelledVolumes(
   client: KubeClient,
   { volumes }: ClusterState,
@@ -50,7 +50,7 @@ export async function unlabelledVolumes(
   return found.flat();
 }
 
-/** Services and rules with the names of those that are not listed. They may be somebody else's. */
+/** Reads by name the Services and policies that the labeled lists lack. They may belong to someone else. */
 export async function unlabelledObjects(
   client: KubeClient,
   observation: Observation,
@@ -63,13 +63,13 @@ export async function unlabelledObjects(
     const { namespace, name: formerName } = cluster.metadata;
     const [object] = await listByName<KubeObject>(client, resource, { namespace, name }).catch(
       (error: unknown) => {
-        // Roles of earlier releases do not cover EndpointSlices. The attempt to create one reports that.
+        // The RBAC roles of earlier releases do not cover EndpointSlices. The attempt to create one reports that.
         if (resource === kinds.endpointSlice && isStatus(error, 403)) return [];
         throw error;
       },
     );
     if (object !== undefined) {
-      // A slice is never listed by its label, so one that a cluster of this name left behind is recognized here.
+      // EndpointSlices are never listed by label, so one that a previous cluster with this name orphaned is recognized here.
       const { ownerReferences = [], labels: labelSet } = object.metadata;
       const isLeft =
         resource === kinds.endpointSlice &&
@@ -82,14 +82,14 @@ export async function unlabelledObjects(
     } else if (resource === kinds.disruptionBudget || resource === kinds.networkPolicy) {
       const [former] = await listByName<KubeObject>(client, resource, { namespace, name: formerName });
       const fact = former && objectFactOf({ ...former, kind }, cluster);
-      // Under the cluster's own name there often is an application's.
+      // An object with the cluster's plain name often belongs to an application.
       if (fact?.owner === "Ours") found[`${kind}/${formerName}`] = fact;
     }
   }
   return found;
 }
 
-/** Another authority would not be trusted by those who hold certificates of this one. */
+/** Finds CA Secrets that lost their labels, because holders of existing certificates would not trust a new CA. */
 export async function unlabelledCas(
   reader: SecretReader,
   { secrets }: ClusterState,
@@ -104,7 +104,7 @@ export async function unlabelledCas(
   return found.filter((secret) => secret !== undefined).filter((secret) => hasLostLabel(secret, cluster));
 }
 
-/** Without the owner it may be anybody's. */
+/** Only owned objects count, because an object without the owner reference may be anyone's. */
 export function hasLostLabel(
   { metadata }: KubeObject,
   { metadata: { uid } }: Cluster | Member | User,

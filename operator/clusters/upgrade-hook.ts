@@ -21,7 +21,7 @@ export async function upgradeHookOf(client: KubeClient, { metadata }: KubeObject
   if (annotationSet[annotations.preUpgradeHook] === "disabled") return { kind: "Declared", statefulSet };
   const release = annotationSet["meta.helm.sh/release-name"] ?? "";
   const isLabelValue = /^[a-z0-9]([-a-z0-9.]{0,61}[a-z0-9])?$/.test(release);
-  // At the end of an upgrade, no revision is deployed for a moment.
+  // At the end of a Helm upgrade, there is a moment in which no revision has the status deployed.
   const query = { labelSelector: `name=${release},owner=helm,status!=superseded,status!=failed` };
   const list =
     isLabelValue &&

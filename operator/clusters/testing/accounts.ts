@@ -1,5 +1,4 @@
-// Users and roles of the members in a World, by etcd's rules. It throws a Violation at the change that locks the operator
-// out.
+// Simulates etcd's users and roles. It throws a Violation for a change that locks the operator out.
 import { never } from "../../lib/assert.ts";
 import { codes, type Endpoint, MemberError } from "../../member/port.ts";
 import type { AuthChange, AuthState, Permission } from "../../model/accounts.ts";
@@ -12,14 +11,14 @@ interface StoredUser {
 
 export class Accounts {
   isEnabled = false;
-  /** Snapshots were taken before there were users and roles. */
+  /** Whether the snapshots predate all users and roles. */
   isSnapshotOlder = false;
   readonly users = new Map<string, StoredUser>();
   readonly roles = new Map<string, readonly Permission[]>();
-  /** Names of roles that members do not take. */
+  /** The names of roles that the members reject. */
   readonly rejected = new Set<string>();
 
-  /** The members begin with a snapshot, in which root gets this password. */
+  /** Simulates a restore from a snapshot that resets root's password. */
   restore(rootPassword: string | undefined): void {
     const root = this.users.get("root");
     if (root !== undefined && rootPassword !== undefined)
@@ -30,7 +29,7 @@ export class Accounts {
     this.roles.clear();
   }
 
-  /** Whether the user that signs in may do everything. */
+  /** Whether the endpoint's credentials have root permissions. */
   admits(at: Endpoint): boolean {
     if (!this.isEnabled) return true;
     return this.users.get(this.#userAt(at) ?? "")?.roles.includes("root") === true;
@@ -50,7 +49,7 @@ export class Accounts {
   change(at: Endpoint, change: AuthChange, password: string | undefined): void {
     if (!this.admits(at)) throw rejection("permission denied");
     this.#change(change, password);
-    // A password of the operator's own may be newer than what it has read.
+    // Only enabling is checked, because after a password change the operator's Secret may be newer than this endpoint.
     if (change.kind === "Enable" && !this.admits(at)) throw new Violation("the operator is locked out");
   }
 
@@ -116,14 +115,14 @@ export class Accounts {
     }
   }
 
-  /** A user that was made without a password never gets one. */
+  /** A user that was created without a password can never get one. */
   #setPassword(name: string, user: StoredUser, password: string | undefined): void {
     if (user.password === undefined)
       throw rejection("authentication failed, password was given for no password user");
     this.users.set(name, { ...user, password });
   }
 
-  /** Only the first of several ranges that begin at the same key is replaced; any other is added once more. */
+  /** As in etcd, only the first permission with the same start key is replaced. Any other is added again. */
   #grant(role: string, permission: Permission): void {
     const found = [...(this.roles.get(role) ?? [])];
     const position = found.findIndex(({ key }) => key >= permission.key);

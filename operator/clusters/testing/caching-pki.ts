@@ -1,5 +1,4 @@
-// Real certificates, each made once: thousands of runs ask for the same ones, and making them would take most of
-// their time.
+// Issues real certificates and caches them. Thousands of test runs request the same ones, which would take most of their time.
 import { createPki } from "../../pki/issuer.ts";
 import type { KeyPair, Pki } from "../../pki/port.ts";
 

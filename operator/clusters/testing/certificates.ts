@@ -1,5 +1,5 @@
-// What the small world knows of certificates: kubelets that bring Secrets into Pods, and changes of them a while
-// later; members that hold each other against the files they have; a client that reads its own now and then.
+// Simulates TLS: kubelets that mount Secrets and update them with a delay, members that verify each other with the files that
+// they have, and a client that reloads its Secret periodically.
 import { must } from "../../lib/assert.ts";
 import type { Endpoint } from "../../member/port.ts";
 import type { SecretFact } from "../../model/certificates.ts";
@@ -7,32 +7,32 @@ import { type Secret, secretFactOf } from "../secrets.ts";
 import type { MemoryApi, StoredObject } from "./memory-api.ts";
 import { Violation } from "./violation.ts";
 
-/** A kubelet's sync period and what it cached, at most. */
+/** The longest time that a kubelet's sync period and cache delay an update. */
 const projectionMs = 120_000;
-/** How often the client reads its Secret: just often enough for the overlap that the runs use. */
+/** How often the client reloads its Secret. This is just often enough for the CA overlap that the tests use. */
 const clientReadsMs = 590_000;
 
 interface Projected {
   readonly fact: SecretFact;
   readonly version: string;
-  /** When what is there now was first seen to differ. */
+  /** When the Secret was first seen to differ from the mounted files. */
   differsSinceMs?: number;
 }
 
 export class Certificates {
   readonly #api: MemoryApi;
-  /** By Pod's uid and plane. */
+  /** Keyed by Pod UID and plane. */
   readonly #files = new Map<string, Projected>();
   #client: Projected | undefined;
   #clientReadAtMs = 0;
-  /** Until then nobody is held to trust anybody: something was done that breaks it for a while. */
+  /** Trust is not checked until this time, because the test has broken it temporarily. */
   skipTrustChecksUntilMs = 0;
 
   constructor(api: MemoryApi) {
     this.#api = api;
   }
 
-  /** False while a Secret is missing: the kubelet waits, and no container is made. */
+  /** Returns false while a Secret is missing. The kubelet then waits and creates no container. */
   mount(pod: StoredObject, nowMs: number): boolean {
     return secretsOf(pod).every(({ plane, name }) =>
       this.#project(`${pod.metadata.uid} ${plane}`, name, nowMs),
@@ -48,7 +48,7 @@ export class Certificates {
       this.#files.set(key, { fact: secretFactOf(secret), version });
     } else if (before.version !== version) {
       before.differsSinceMs ??= nowMs;
-      // Pods differ in when they are looked after.
+      // Each Pod gets a different delay.
       const lagMs = (key.length * 7_919 + key.charCodeAt(key.length - 6) * 104_729) % projectionMs;
       if (nowMs - before.differsSinceMs >= lagMs)
         this.#files.set(key, { fact: secretFactOf(secret), version });
@@ -56,7 +56,7 @@ export class Certificates {
     return true;
   }
 
-  /** Time has passed, and these Pods run: everybody who connects to somebody has to be believed. */
+  /** Updates the running Pods' files, and checks that both sides of every connection trust each other. */
   tick(running: readonly StoredObject[], nowMs: number): void {
     for (const pod of running) this.mount(pod, nowMs);
     if (nowMs < this.skipTrustChecksUntilMs) return;
@@ -95,14 +95,14 @@ export class Certificates {
     return this.#client;
   }
 
-  /** Whether a member understands how it is spoken to. */
+  /** Whether the endpoint's TLS settings match what the member serves. */
   admits(pod: StoredObject, { tls }: Endpoint): boolean {
     const hasTls = secretsOf(pod).some(({ plane }) => plane === "client");
     if (!hasTls || tls === undefined) return hasTls === (tls !== undefined);
     return tls.serverName === `${pod.metadata.name}.c-peer.default.svc`;
   }
 
-  /** Asked before a Pod is made. */
+  /** Called before a Pod is created. */
   checkPodCreation(pod: StoredObject): void {
     for (const { name } of secretsOf(pod)) {
       const secret = this.#api.get("secrets", name) as Secret | undefined;

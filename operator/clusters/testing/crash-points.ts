@@ -3,13 +3,13 @@ import { isFull } from "../../../node/lib/testing/mode.ts";
 
 export interface CrashPoint {
   readonly change: number;
-  /** Whether the change is made before the crash. */
+  /** Whether the change is applied before the crash. */
   readonly isDone: boolean;
 }
 
 /**
- * The full form has every change in [start, end), both made and not made. The short form has every `stride`-th change,
- * made and not made in turn.
+ * The full form crashes both before and after every change in [start, end). The short form takes every `stride`-th change, and
+ * alternates between before and after.
  */
 export function crashPoints(range: {
   readonly start?: number;

@@ -1,11 +1,11 @@
-// What a kubelet and a storage driver read from objects and write into them, for the simulated world.
+// Simulates what a kubelet and a storage driver read from objects and write to them.
 import { annotations } from "../../api/group.ts";
 import { must } from "../../lib/assert.ts";
 import { amountOf } from "../../lib/quantity.ts";
 import { textOf } from "../secrets.ts";
 import type { MemoryApi, StoredObject } from "./memory-api.ts";
 
-/** The name of the volume claim that a member's Pod has its data on. */
+/** Returns the name of the PVC that holds the member's data. */
 export function pvcNameOf(pod: StoredObject): string {
   const spec = pod["spec"] as { volumes: { persistentVolumeClaim?: { claimName: string } }[] };
   return (
@@ -49,7 +49,7 @@ export function peerUrlOf(pod: StoredObject): string {
   return must(given, "a member is told its peer URL").slice(flag.length);
 }
 
-/** Whether the Pod is to form a cluster. No client reaches it yet. */
+/** Whether the Pod bootstraps a new cluster. No client reaches it yet. */
 export function isFirst({ metadata }: StoredObject): boolean {
   return metadata.annotations?.[annotations.initialClusterState] === "new";
 }
@@ -75,7 +75,7 @@ export function failToRestore(api: MemoryApi, { metadata: { name } }: StoredObje
   api.edit("pods", name, { status: { phase: "Pending", initContainerStatuses } });
 }
 
-/** Binds a claim of a storage class that exists, and lets it grow with what it asks for. */
+/** Binds a PVC whose StorageClass exists, and expands it to its requested size. */
 export function provision(api: MemoryApi, { metadata, ...pvc }: StoredObject, bytesMax: number): void {
   const { resources, storageClassName } = pvc["spec"] as {
     resources: { requests: { storage: string } };

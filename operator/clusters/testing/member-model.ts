@@ -1,4 +1,4 @@
-// What the simulated world knows of a member.
+// The state of a member in the simulated cluster.
 
 import { codes, MemberError } from "../../member/port.ts";
 import type { StoredObject } from "./memory-api.ts";
@@ -12,7 +12,7 @@ export interface Disk {
 
 export interface Running {
   readonly memberId: string;
-  /** When its defragmentation began, if one is under way. */
+  /** The tick at which the defragmentation in progress started. */
   defragmentingSince?: number;
   readonly startedTick: number;
 }
@@ -22,19 +22,19 @@ export const dbQuotaBytes = 1_050_000;
 /** Ticks that a defragmentation takes. */
 export const defragmentTicks = 2;
 
-/** Ticks after which a learner has the leader's log. */
+/** Ticks after which a learner has caught up with the leader. */
 export const catchUpTicks = 3;
 
 export function rejection(text: string, code: number = codes.failedPrecondition): MemberError {
   return new MemberError(code, text, "refused");
 }
 
-/** What a World asks of the etcd cluster that is taken over. The checks throw a Violation. */
+/** The migration source, as the simulated cluster sees it. The checks throw a Violation. */
 export interface Source {
   readonly version: string;
   readonly hasMembers: boolean;
   tick(): void;
-  /** Called before a change of members. Returns whether a migration is on record that covers it. */
+  /** Called before a membership change. Returns whether a recorded migration allows it. */
   permits(change: string): boolean;
   /** Called after a promotion or a removal. */
   checkMembers(): void;

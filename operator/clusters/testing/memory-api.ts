@@ -1,5 +1,5 @@
-// The part of an API server that the operator's passes use, in memory: optimistic locking, merge patches,
-// finalizers, owner references, uid preconditions. The real one is in test/k8s; this one can be stopped anywhere.
+// An in-memory API server with the features that reconciles use: optimistic locking, merge patches, finalizers, owner references
+// and UID preconditions. test/k8s uses a real one; this one lets a test intercept every request.
 import { ApiError, type ApiRequest, type KubeClient } from "../../kube/client.ts";
 import type { KubeObject } from "../../kube/objects.ts";
 import { must } from "../../lib/assert.ts";
@@ -40,13 +40,13 @@ export class MemoryApi implements KubeClient {
     return this.objects.get(`${plural}/${name}`);
   }
 
-  /** As a kubelet or a user would: no optimistic locking. */
+  /** Patches an object without optimistic locking, as a kubelet or a user would. */
   edit(plural: string, name: string, change: object): void {
     const object = this.get(plural, name);
     if (object !== undefined) this.#store(plural, merged(object, change) as StoredObject);
   }
 
-  /** Removes it at once, whatever finalizers say, and what it owns. */
+  /** Removes an object at once, ignoring its finalizers, and deletes its dependents. */
   erase(plural: string, name: string): void {
     const object = this.get(plural, name);
     if (object === undefined) return;
@@ -148,7 +148,7 @@ export class MemoryApi implements KubeClient {
     return stored;
   }
 
-  /** Pods wait for their kubelet, volumes for the Pods that use them, others for their finalizers. */
+  /** Pods wait for their kubelet, PVCs for the Pods that use them, and other objects for their finalizers. */
   #delete(plural: string, name: string): void {
     const object = must(this.get(plural, name), "what is deleted is there");
     const waits = plural === "pods" || plural === "persistentvolumeclaims" || !hasNoFinalizer(object);

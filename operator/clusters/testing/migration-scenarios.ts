@@ -1,4 +1,4 @@
-// Migrations from etcd, for the tests that stop the operator at every change.
+// Migration scenarios for the tests that crash the operator at every change.
 import assert from "node:assert/strict";
 import type { Run } from "./run.ts";
 import { OldCluster } from "./source.ts";

@@ -1,4 +1,4 @@
-// Passes over one cluster in a World, with a crash at a chosen change.
+// A test harness that reconciles one simulated cluster, and can crash the operator at a chosen change.
 
 import { isFull } from "../../../node/lib/testing/mode.ts";
 import type { Condition } from "../../api/conditions.ts";
@@ -27,11 +27,11 @@ export class Crash extends Error {
 export interface RunOptions {
   readonly spec: object;
   readonly allowsPodTemplates?: boolean;
-  /** At which change the operator crashes, and whether the change is done. */
+  /** The change at which the operator crashes, and whether that change is applied. */
   readonly crashAt?: CrashPoint;
-  /** Asked at every change instead: "before" and "after" crash there. */
+  /** An alternative to `crashAt` that is called at every change. "before" and "after" crash the operator there. */
   readonly crash?: () => "before" | "after" | "no";
-  /** The copies show what was this many changes ago. */
+  /** Returns how many reconciles the caches lag behind. */
   readonly staleness?: () => number;
 }
 
@@ -57,20 +57,20 @@ const defaults = {
   progressDeadlineSeconds: 120,
 };
 
-/** Where a snapshot is said to be. */
+/** The location of the snapshot file in restores. */
 export const snapshotFile = { pvc: { claimName: "backups", path: "a.db" } };
 
 const pki = cachingPki();
 const eventsMax = 100;
-/** In the short form, a world that has not changed for this long is reconciled only at this interval. */
+/** In the short form, a simulation that has not changed for this long is only reconciled at this interval. */
 const resyncSeconds = 5;
 
 export class Run {
   readonly sim = new SimulatedCluster();
-  /** Changes that were asked for so far. */
+  /** The number of changes that the operator has requested so far. */
   changes = 0;
   crashes = 0;
-  /** The last events. */
+  /** The most recent Events. */
   readonly events: string[] = [];
   readonly warnings: string[] = [];
   readonly fences: { readonly address: string; readonly atMs: number }[] = [];
@@ -93,7 +93,7 @@ export class Run {
     this.sim.api.beforeChange = (request) => {
       const name = request.path.split("/").at(-1) ?? "";
       const { sim } = this;
-      // Only the operator's requests name a field manager when they create something.
+      // Only the operator's create requests name a field manager.
       const isExternal = request.method === "POST" && request.query === undefined;
       if (request.query?.["dryRun"] !== undefined || isExternal) return;
       if (request.method === "POST" && request.path.endsWith("/pods")) {
@@ -122,7 +122,7 @@ export class Run {
     });
   }
 
-  /** An EtcdLikeRestore whose snapshot was proven. */
+  /** Creates an EtcdLikeRestore whose snapshot is already verified. */
   async restore(name: string, from: object = { source: snapshotFile }): Promise<void> {
     const at = new Date(this.sim.nowMs).toISOString();
     const verifiedCondition = {
@@ -149,7 +149,7 @@ export class Run {
     return 100 + this.fences.push({ address, atMs: this.sim.nowMs });
   }
 
-  /** An EtcdLikeDefrag of all members. */
+  /** Creates an EtcdLikeDefrag for all members. */
   async defragment(name: string): Promise<void> {
     await this.sim.api.request({
       method: "POST",
@@ -166,7 +166,7 @@ export class Run {
     });
   }
 
-  /** An object that names the cluster, such as an EtcdLikeUser. */
+  /** Creates an object that references the cluster, such as an EtcdLikeUser. */
   async declare(plural: string, name: string, spec: object): Promise<void> {
     const path = `/apis/etcdlike.io/v1alpha1/namespaces/default/${plural}`;
     const body = { metadata: { name }, spec: { clusterRef: { name: "c" }, ...spec } };
@@ -181,7 +181,7 @@ export class Run {
     this.sim.api.edit("etcdlikeclusters", "c", { metadata: { annotations } });
   }
 
-  /** tls.crt of every Secret. */
+  /** Returns tls.crt of every Secret. */
   certificates(): ReadonlyMap<string, string> {
     const secrets = this.sim.api.all("secrets").filter((secret) => (secret as Secret).type !== bindingType);
     return new Map(secrets.map((secret) => [secret.metadata.name, textOf(secret, "tls.crt") ?? ""]));
@@ -195,7 +195,7 @@ export class Run {
     });
   }
 
-  /** Deletes the cluster, waits until nothing but volumes is left of it, and declares it anew. */
+  /** Deletes the cluster, waits until only its PVCs are left, and recreates it. */
   async recreate(): Promise<void> {
     const { api } = this.sim;
     const { spec } = this.cluster();
@@ -204,7 +204,7 @@ export class Run {
     await this.#declare(spec);
   }
 
-  /** Deletes the cluster and declares it anew at once, as `kubectl replace --force` does. */
+  /** Deletes the cluster and recreates it at once, as `kubectl replace --force` does. */
   async replace(): Promise<void> {
     const { spec } = this.cluster();
     this.sim.api.erase("etcdlikeclusters", "c");
@@ -212,7 +212,7 @@ export class Run {
     await this.#declare(spec);
   }
 
-  /** Deletes the cluster with `--cascade=orphan` and declares it anew. */
+  /** Deletes the cluster with `--cascade=orphan` and recreates it. */
   async recreateWithOrphans(): Promise<void> {
     const { spec, metadata } = this.cluster();
     const { api } = this.sim;
@@ -232,7 +232,7 @@ export class Run {
     return ready?.status === "True" && status?.observedGeneration === metadata.generation;
   }
 
-  /** Passes until nothing wants another at once, then a second of the world; until `done` or the limit. */
+  /** Alternates between reconciling and advancing the simulation by a second, until `done` returns true or the limit is reached. */
   async until(done: () => boolean, ticksMax = 600): Promise<void> {
     const reconcile = this.#reconciler();
     for (let tick = 0; tick < ticksMax; tick++) {
@@ -244,7 +244,7 @@ export class Run {
     throw new Error(`not reached within ${ticksMax} s; status ${JSON.stringify(status, null, 1)}`);
   }
 
-  /** Runs the operator and the world for so many seconds. */
+  /** Runs the operator and the simulation for this many seconds. */
   async runFor(seconds: number): Promise<void> {
     const reconcile = this.#reconciler();
     for (let second = 0; second < seconds; second++) {
@@ -265,7 +265,7 @@ export class Run {
     };
   }
 
-  /** Says whether further passes at the same time leave the cluster's object as it is. */
+  /** Whether further reconciles at the same instant leave the cluster object unchanged. */
   async isStable(): Promise<boolean> {
     await this.reconcileUntilIdle();
     const { resourceVersion } = this.cluster().metadata;
@@ -375,7 +375,7 @@ export class Run {
     const { api } = this.sim;
     // Stored objects are replaced, never changed.
     const of = <T>(plural: string) => api.all(plural) as unknown as T[];
-    // These are found by this label alone.
+    // The operator finds these kinds by this label alone.
     const ofLabel = <T>(plural: string) =>
       api.all(plural).filter(({ metadata }) => metadata.labels?.[labels.cluster] === "c") as unknown as T[];
     const others = [kinds.service, kinds.disruptionBudget, kinds.networkPolicy].flatMap((kind) =>

@@ -1,5 +1,5 @@
-// A small world for the operator: kubelets that start and stop members, disks that can be wiped or damaged, and
-// members that form a cluster by etcd's rules. It throws Violation at the very call that the operator must never make.
+// A simulated cluster for the operator: kubelets that start and stop members, disks that can be wiped or damaged, and members
+// that follow etcd's membership rules. It throws a Violation from any request that the operator must never send.
 
 import type { Operation } from "../../api/cluster-status.ts";
 import { annotations } from "../../api/group.ts";
@@ -40,38 +40,38 @@ export class SimulatedCluster
   readonly certificates = new Certificates(this.api);
   nowMs = 1_700_000_000_000;
   #tick = 0;
-  /** By uid of the volume claim. */
+  /** Keyed by PVC UID. */
   readonly #disks = new Map<string, Disk>();
-  /** By uid of the Pod. */
+  /** Keyed by Pod UID. */
   readonly #running = new Map<string, Running>();
   readonly #addresses = new Map<string, string>();
   #formations = 0;
-  /** First members that began with a snapshot. */
+  /** The number of first members that were restored from a snapshot. */
   restorations = 0;
-  /** Files on volumes that no member begins with. */
+  /** The snapshot files on PVCs that fail to restore. */
   readonly damagedFiles = new Set<string>();
-  /** Images that no registry has. */
+  /** The images that cannot be pulled. */
   readonly missingImages = new Set<string>();
-  /** Storage has no larger volumes, so claims for them stay unbound. */
+  /** PVCs that request more than this stay unbound. */
   volumeBytesMax = Number.POSITIVE_INFINITY;
-  /** What members had that stopped for a restore. */
+  /** The disks of members that a restore has stopped. */
   readonly #former = new Set<Disk>();
   #clusterId = "";
   #entries: MemberListEntry[] = [];
   #leaderId = "";
   #ids = 0;
-  /** Pods, by uid, that neither run nor go away. */
+  /** The UIDs of Pods on lost nodes, which neither run nor get deleted. */
   readonly #lostPods = new Set<string>();
-  /** As etcd up to 3.6: no member is added unless all voters are connected. */
+  /** As in etcd up to 3.6, no member can be added unless all voters are connected. */
   isStrict = false;
-  /** Ids of members that raised NOSPACE. */
+  /** The IDs of the members that raised NOSPACE. */
   readonly fullMembers = new Set<string>();
-  /** Ids of members that raised CORRUPT, each with data of its own. */
+  /** The IDs of the members that raised CORRUPT. Each has a different KV hash. */
   readonly corruptMembers = new Set<string>();
   readonly accounts = new Accounts();
   beforeCall: (what: string) => void = () => {};
   readonly history: string[] = [];
-  /** The etcd cluster that was there first. Its members count as running under their addresses. */
+  /** The migration source. Its members have no Pods, and are tracked by their addresses. */
   source: Source | undefined;
 
   constructor() {
@@ -86,7 +86,7 @@ export class SimulatedCluster
     return this.#formations;
   }
 
-  /** Adds a voter that no operator has added. The first one forms the cluster. */
+  /** Adds a voter without the operator. The first one forms the cluster. */
   addForeign(entry: Omit<MemberListEntry, "id" | "isLearner">, address?: string): void {
     const id = this.#newId();
     if (this.#entries.length === 0) [this.#clusterId, this.#leaderId, this.#formations] = ["e7cd", id, 1];
@@ -99,12 +99,12 @@ export class SimulatedCluster
     return this.#voters.filter(({ id }) => this.#runs(id)).length - Math.floor(this.#voters.length / 2) - 1;
   }
 
-  /** The cluster was deleted: another may be formed while members of it still run. */
+  /** Called when the cluster was deleted, so that another may be formed while its members still run. */
   forgetCluster(): void {
     this.#formations = 0;
   }
 
-  /** One second, or more: kubelets do their work, and an election is held if it is needed. */
+  /** Advances time. Kubelets do their work, and an election is held if needed. */
   tick(seconds = 1): void {
     this.#tick++;
     this.nowMs += seconds * 1_000;
@@ -166,7 +166,7 @@ export class SimulatedCluster
     }
   }
 
-  /** What a member does with its disk and what it was told: it runs, or says why it ends. */
+  /** Simulates a member's start from its disk and configuration. Returns the running member or its exit reason. */
   #boot(pod: StoredObject, disk: Disk): Running | string {
     const annotated = pod.metadata.annotations ?? {};
     if (disk.isDamaged) return "STORE_DAMAGED";
@@ -204,7 +204,7 @@ export class SimulatedCluster
     return { memberId: entry.id, startedTick: this.#tick };
   }
 
-  /** Only a restore on record forms a cluster where there was one, when nothing of it can answer any more. */
+  /** Checks that only a recorded restore forms a second cluster, and only after all old members have stopped. */
   #checkRestoreFormation(isRestored: boolean): void {
     if (this.#operation()?.type !== "Restore" || !isRestored)
       throw new Violation("a second cluster was formed");
@@ -230,7 +230,7 @@ export class SimulatedCluster
     return this.#voters.filter((entry) => this.#runs(entry.id)).length > this.#voters.length / 2;
   }
 
-  /** Whether the data outlives the loss of any one disk. */
+  /** Whether the data survives the loss of any one disk. */
   get mayLoseOne(): boolean {
     return this.#voters.length >= 3 && this.#voters.every((entry) => this.#runs(entry.id));
   }
@@ -243,7 +243,7 @@ export class SimulatedCluster
 
   // ---- Faults ----
 
-  /** The process ends and starts again at the next tick. One that is named by its address stays down. */
+  /** Kills the process, which restarts at the next tick. A member that is named by its address stays down. */
   kill(podName: string): void {
     const pod = this.api.get("pods", podName);
     this.#running.delete(pod?.metadata.uid ?? podName);
@@ -254,14 +254,14 @@ export class SimulatedCluster
     this.#running.clear();
   }
 
-  /** Its Pod stops at once, so that nobody takes it for a good copy any more. */
+  /** The Pod stops at once, so that it no longer counts as a good copy of the data. */
   loseNodeOf(podName: string): void {
     const pod = this.api.get("pods", podName);
     if (pod !== undefined) this.#lostPods.add(pod.metadata.uid);
     this.kill(podName);
   }
 
-  /** Its kubelet ends what was to end. */
+  /** Brings the node back, so that its kubelet completes pending deletions. */
   recoverNodeOf(podName: string): void {
     const pod = this.api.get("pods", podName);
     if (pod !== undefined) this.#lostPods.delete(pod.metadata.uid);
@@ -298,9 +298,9 @@ export class SimulatedCluster
     return this.#entries.find((entry) => entry.id === this.#leaderId)?.name;
   }
 
-  // ---- What must never happen, asked before a change of Pods or volumes ----
+  // ---- Safety invariants, checked before a change to Pods or PVCs ----
 
-  /** A Pod that is about to be deleted: the cluster must stay writable, unless it is to stop. */
+  /** Checks that the cluster stays writable without this Pod, unless it is meant to stop. */
   checkPodDeletion(name: string, isAllowedToStop: boolean): void {
     const pod = this.api.get("pods", name);
     const running = pod && this.#running.get(pod.metadata.uid);
@@ -311,7 +311,7 @@ export class SimulatedCluster
     if (others.length <= this.#voters.length / 2) throw new Violation(`deleting ${name} loses the quorum`);
   }
 
-  /** One that is to form another cluster: until then everything of before has stopped. */
+  /** Checks that all old members have stopped before a Pod bootstraps another cluster. */
   checkPodCreation(pod: StoredObject): void {
     const isAbandoned = (one: StoredObject) => isFirst(one) && one.metadata.deletionTimestamp !== undefined;
     const other = this.api
@@ -338,7 +338,7 @@ export class SimulatedCluster
       throw new Violation(`volume ${name} may be the last good copy`);
   }
 
-  // ---- Members, as the operator calls them ----
+  // ---- The member API that the operator calls ----
 
   async probeMember(at: Endpoint): Promise<ProbeResult> {
     const running = this.#at(at);
@@ -478,7 +478,7 @@ export class SimulatedCluster
       throw new Violation(`${what} without an operation on record`);
   }
 
-  /** What is on record as being in flight. */
+  /** Returns status.operation. */
   #operation(): Operation | undefined {
     const status = this.api.all("etcdlikeclusters")[0]?.["status"];
     return (status as { operation?: Operation } | undefined)?.operation;

@@ -1,5 +1,5 @@
-// An etcd cluster in a World, laid out as a chart does it: the StatefulSet `old` with the Services `old` and `old-headless`,
-// and a root password. It also stands in for the Pod that checks the peers and for the Job that takes the snapshot.
+// Simulates a Helm-installed etcd cluster: the StatefulSet `old`, the Services `old` and `old-headless`, and a root password. It
+// also simulates the peer check Pod and the snapshot Job.
 
 import type { Migration } from "../../api/migration-status.ts";
 import { must } from "../../lib/assert.ts";
@@ -14,7 +14,7 @@ const hostOf = (ordinal: number) => `old-${ordinal}.old-headless.default.svc`;
 export const peerUrlOfOld = (ordinal: number) => `http://${hostOf(ordinal)}:2380`;
 export const addressOfOld = (ordinal: number) => `${hostOf(ordinal)}:2379`;
 
-/** The part of a cluster's spec that takes it over. */
+/** The part of a cluster's spec that migrates from it. */
 const migratingSpec = {
   bootstrap: {
     migrateFrom: {
@@ -35,10 +35,10 @@ const migratingSpec = {
 
 export class OldCluster implements Source {
   version = "3.5.33";
-  /** What the Pod that checks the peers reports; it passes without. */
+  /** The error that the peer check Pod reports. If it is undefined, the check passes. */
   peerProblem: string | undefined;
   isSnapshotSound = true;
-  /** No removal may leave less. A test lowers it when it stops members. */
+  /** No removal may lower the fault tolerance below this. A test lowers it when it stops members. */
   toleranceMin: number;
   readonly #run: Run;
   /** Whether a change comes from somebody other than the operator. */
@@ -97,7 +97,7 @@ export class OldCluster implements Source {
     return ((slice?.["endpoints"] ?? []) as { hostname: string }[]).map(({ hostname }) => hostname);
   }
 
-  /** Everything of the source that an aborted migration has to leave as it was. */
+  /** All state of the source that an aborted migration must leave unchanged. */
   get state(): string {
     const { api, entries, accounts } = this.#run.sim;
     const objects = [
@@ -156,7 +156,7 @@ export class OldCluster implements Source {
     return ["Joining", "Aborting", "Removing", "Securing"].includes(phase);
   }
 
-  /** Removes a member through an old one, as the pre-upgrade hook of a chart does. */
+  /** Removes a member through a source member, as a chart's pre-upgrade hook does. */
   async remove(name: string): Promise<void> {
     const { sim } = this.#run;
     const idOf = (member: string) =>

@@ -1,7 +1,7 @@
-// Deletes a namespace's objects and creates them again as Velero does: without status, uid and owner. The disks stay.
+// Deletes a namespace's objects and recreates them as Velero does: without status, UID and owner. The disks are kept.
 import type { MemoryApi } from "./memory-api.ts";
 
-/** Returns a function that brings back the objects of some kinds, by their plurals. PVCs only lose their owners. */
+/** Returns a function that recreates the objects of the given resources. PVCs are kept and only lose their owners. */
 export function backUpAndDelete(api: MemoryApi): (...plurals: readonly string[]) => Promise<void> {
   const isPvc = (key: string) => key.startsWith("persistentvolumeclaims/");
   const backup = [...api.objects].filter(([key]) => !isPvc(key));

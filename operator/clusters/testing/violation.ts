@@ -1,4 +1,4 @@
-/** Something that must never happen did. */
+/** Thrown when the operator violates a safety invariant. */
 export class Violation extends Error {
   override readonly name = "Violation";
 }
