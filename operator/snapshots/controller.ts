@@ -1,5 +1,5 @@
-// Runs the passes over snapshots, schedules, restores and archives, with reflectors and a queue of its own. These passes change
-// no cluster, so they run beside the passes over clusters.
+// Reconciles snapshots, schedules, restores and archives, with its own reflectors and queue. These reconciles change no cluster,
+// so they run concurrently with those of clusters.
 import type { ArchiveStatus } from "../api/backup-spec.ts";
 import { labels } from "../api/group.ts";
 import type { KubeClient } from "../kube/client.ts";
@@ -26,9 +26,9 @@ export interface SnapshotControllerOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Logger;
-  /** Returns the clusters. Others keep a copy of them already. */
+  /** Returns the clusters from the cluster controller's cache. */
   readonly clusters: () => Iterable<KubeObject>;
-  /** Whether the copies of a namespace are complete. Objects in other namespaces wait. */
+  /** Whether the caches of a namespace have synced. Objects in other namespaces wait. */
   readonly isSynced: (namespace: string) => boolean;
 }
 
@@ -56,7 +56,7 @@ export class SnapshotController {
     );
   }
 
-  /** Called when the API server can be reached again. The reflectors are told together with all others. */
+  /** Called when the API server is reachable again. The caller notifies the reflectors separately. */
   retryNow(): void {
     this.#queue.retryNow();
   }
@@ -71,7 +71,7 @@ export class SnapshotController {
     return rememberedArchive(this.#archives, cluster);
   }
 
-  /** Runs until the signal is aborted. The copies must be complete before. */
+  /** Runs until the signal is aborted. The caches must have synced before it is called. */
   async run(ports: Omit<SnapshotPorts, "caches" | "clock" | "archives">, signal: AbortSignal): Promise<void> {
     const { clock, log, clusters, isSynced } = this.#options;
     const all = (kind: Resource) => () =>
@@ -142,7 +142,7 @@ function keysOf(resource: Resource, { metadata }: KubeObject): readonly string[]
     const name = metadata.labels?.[labels.snapshot];
     if (name === undefined) return [];
     const cluster = clusterOfArchiveLabel(name);
-    // The label does not say what kind of object the Job works for, so all that it could be are returned.
+    // The label does not say which kind of object the Job works for, so all candidates are returned.
     return [
       key(kinds.snapshot, name),
       key(kinds.restore, name),

@@ -1,5 +1,5 @@
-// What keeps a Job from its work is told in the conditions within seconds, in Kubernetes' words, and taken back once it is
-// over. Objects of others that have a name which is needed stay as they are.
+// Whatever blocks a Job appears in the conditions within seconds, with Kubernetes' message, and is cleared once it is resolved.
+// Other owners' objects with a required name are left unchanged.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { observationOf } from "../clusters/decide/testing/situation.ts";
@@ -26,7 +26,7 @@ async function reconcileRepeatedly(sim: SnapshotSimulation, count = 3): Promise<
   for (let round = 0; round < count; round++) await sim.reconcile();
 }
 
-test("a Job of somebody else that has the name is named, and stays as it is", async () => {
+test("reports another owner's Job with the same name, and leaves it unchanged", async () => {
   const sim = new SnapshotSimulation({ cluster });
   await sim.add("jobs", { metadata: { name: "one-take" }, spec: { theirs: true } });
   await sim.create(snapshots, "one", { spec });
@@ -38,7 +38,7 @@ test("a Job of somebody else that has the name is named, and stays as it is", as
   await sim.until(() => conditionOf(sim, snapshots, "one").startsWith("Stored"));
 });
 
-/** Refuses every Job until the function that it returns is called. */
+/** Rejects every Job until the returned function is called. */
 function rejectJobs(sim: SnapshotSimulation): () => void {
   sim.onRequest = ({ method, path }) => {
     if (method !== "POST" || !path.endsWith("/jobs")) return;
@@ -50,7 +50,7 @@ function rejectJobs(sim: SnapshotSimulation): () => void {
   };
 }
 
-test("a quota that refuses the Job is told once, and the snapshot taken when there is room", async () => {
+test("reports a ResourceQuota that rejects the Job once, and takes the snapshot when the Job fits", async () => {
   const sim = new SnapshotSimulation({ cluster });
   const allowJobs = rejectJobs(sim);
   await sim.create(snapshots, "one", { spec });
@@ -66,7 +66,7 @@ test("a quota that refuses the Job is told once, and the snapshot taken when the
   assert.match(conditionOf(sim, restores, "back", "Verified"), /^Restored/);
 });
 
-test("the last good backup stays while a quota keeps it from being verified again", async () => {
+test("keeps the last good snapshot while a ResourceQuota prevents verifying it again", async () => {
   const sim = new SnapshotSimulation({ cluster });
   const metadata = { name: "nightly-1", labels: { "etcdlike.io/schedule": "nightly" } };
   await sim.create(snapshots, "nightly-1", { metadata, spec });
@@ -81,7 +81,7 @@ test("the last good backup stays while a quota keeps it from being verified agai
   assert.ok(sim.names(snapshots).includes("nightly-1"));
 });
 
-test("a missing Secret beside a refused Job changes no status at every attempt", async () => {
+test("the status does not flap when a Secret is missing and the Job is also rejected", async () => {
   const sim = new SnapshotSimulation({ cluster });
   rejectJobs(sim);
   const late = { s3: { ...s3, credentialsSecretRef: { name: "late" } } };
@@ -96,7 +96,7 @@ test("a missing Secret beside a refused Job changes no status at every attempt",
   assert.deepEqual([versionOf(snapshots, "one"), versionOf(restores, "back")], before);
 });
 
-test("a Pod that a quota or a policy keeps out is told, and what keeps one from running", async () => {
+test("reports why a Job's Pod is rejected or does not run", async () => {
   const sim = new SnapshotSimulation({ cluster });
   await sim.create(snapshots, "one", { spec });
   await reconcileRepeatedly(sim);
@@ -124,7 +124,7 @@ test("a Pod that a quota or a policy keeps out is told, and what keeps one from 
   assert.match(conditionOf(sim, snapshots, "one"), /^Running/);
 });
 
-test("a restore takes back that a Secret is missing, once it is there", async () => {
+test("a restore clears SecretMissing once the Secret exists", async () => {
   const sim = new SnapshotSimulation({ cluster });
   const source = { s3: { ...s3, key: "a.db", credentialsSecretRef: { name: "late" } } };
   const { destination: _, ...rest } = spec;
@@ -147,7 +147,7 @@ const scheduleSpec = {
   },
 };
 
-test("snapshots of another cluster outlive a schedule that takes over the name of theirs", async () => {
+test("a schedule does not delete another cluster's snapshots from an earlier schedule with its name", async () => {
   const sim = new SnapshotSimulation({ cluster });
   const at = "2026-03-09T03:00:00Z";
   const verifiedCondition = {
@@ -169,7 +169,7 @@ test("snapshots of another cluster outlive a schedule that takes over the name o
   assert.equal(sim.names(snapshots).length, 3);
 });
 
-test("a run whose name another snapshot has is left out, and told once", async () => {
+test("skips a run whose name another snapshot has, and reports it", async () => {
   const sim = new SnapshotSimulation({ cluster });
   const name = `nightly-${Date.parse("2026-03-10T03:00:00Z") / 1_000}`;
   await sim.create(snapshots, name, { spec: { ...spec, clusterRef: { name: "d" } } });
@@ -185,7 +185,7 @@ test("a run whose name another snapshot has is left out, and told once", async (
   );
 });
 
-test("a Job of one cluster does not get the kept password of another", async () => {
+test("a Job does not get the retained password of another cluster", async () => {
   const auth = { credentialsSecretRef: { name: "d-root-login" } };
   const sim = new SnapshotSimulation({ cluster: observationOf({ spec: { auth } }).cluster });
   const data = { username: "cm9vdA==", password: "YQ==" };

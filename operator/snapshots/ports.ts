@@ -1,4 +1,4 @@
-// The ports of the reconciles of snapshots, restores and archives, and the checks that they share.
+// The dependencies of the snapshot, restore and archive reconciles, and the checks that they share.
 
 import type { ArtifactSource, SecretRef } from "../api/artifact.ts";
 import type { ArchiveStatus } from "../api/backup-spec.ts";
@@ -23,7 +23,7 @@ import { type At, type Caches, jobsOf } from "./read.ts";
 export type ArchiveMemory = Map<string, { readonly uid: string; readonly status: ArchiveStatus }>;
 
 export interface SnapshotPorts {
-  /** This client refuses changes while this operator does not lead. */
+  /** This client rejects writes while this operator is not the leader. */
   readonly client: KubeClient;
   readonly caches: Caches;
   readonly clock: Clock;
@@ -38,15 +38,10 @@ export interface SnapshotPorts {
   ) => void;
 }
 
-/**
- * An operator that has not probed a cluster for this long does not manage it any more. Clocks differ by less than this.
- */
+/** An operator that has not probed a cluster for this long no longer manages it. Clock skew is assumed to be less than this. */
 const silenceMaxMs = 15 * 60_000;
 
-/**
- * Tells whether another operator manages the cluster, and with it everything that concerns the cluster. This holds only
- * as long as the other operator shows that it is alive.
- */
+/** Whether another live operator manages the cluster, and with it the cluster's snapshots, schedules and restores. */
 export function isManagedByOtherOperator(
   { clock, settings }: SnapshotPorts,
   cluster: Cluster | undefined,
@@ -90,7 +85,7 @@ export async function findObstacle(
   return { ...need, mayAppear: need.reason === "SecretMissing" || need.reason === "ClaimMissing" };
 }
 
-/** Finds the Jobs. Why one gets no Pod stands in events alone. */
+/** Finds the object's Jobs. Only Events say why a Job has no Pod. */
 export async function jobsFor(
   { client, caches }: SnapshotPorts,
   object: { readonly metadata: At },
@@ -105,7 +100,7 @@ export async function jobsFor(
   );
 }
 
-/** The login to the cluster's members is no other cluster's. */
+/** Returns the reference that checks that the credentials Secret does not belong to another cluster. */
 function loginReferenceOf(cluster: Cluster | undefined): References["secrets"] {
   const ref = cluster === undefined ? undefined : loginRefOf(cluster);
   if (cluster === undefined || ref === undefined) return [];

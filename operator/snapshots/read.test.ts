@@ -1,4 +1,4 @@
-// Jobs whose Pods got a container of a service mesh: the agent's end counts, and the Job is put away.
+// Tests Jobs whose Pods have a service mesh sidecar. The agent's exit decides the outcome, and the Job is then deleted.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { jobFactOf } from "./read.ts";
@@ -18,7 +18,7 @@ function factOf(exitCode: number | undefined, others: readonly string[]) {
   return [outcome, isBlockedBySidecar, result?.artifact?.sizeBytes];
 }
 
-test("a Job is over with its agent, and held up by what runs beside it", () => {
+test("a Job's outcome follows its agent, even if a sidecar keeps the Pod running", () => {
   assert.deepEqual(factOf(undefined, ["istio-proxy"]), ["Active", undefined, undefined]);
   assert.deepEqual(factOf(0, ["istio-proxy"]), ["Complete", true, 5]);
   assert.deepEqual(factOf(1, ["istio-proxy"]), ["Failed", true, 5]);

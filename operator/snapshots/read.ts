@@ -1,4 +1,4 @@
-// Collects what a pass over a snapshot or a schedule needs to know, from the copies that reflectors keep.
+// Collects what the reconcile of a snapshot or a schedule needs from the reflectors' caches.
 import { annotations, labels } from "../api/group.ts";
 import type { KubeObject, OwnerReference } from "../kube/objects.ts";
 import type { Cluster } from "../model/objects.ts";
@@ -20,7 +20,7 @@ import { agentContainer } from "../render/agent-job.ts";
 import { adoptClusterVariable } from "../render/archive.ts";
 import type { ScheduleObservation } from "./decide/decide-schedule.ts";
 
-/** Functions that return the copies, each in no particular order. */
+/** Functions that return the cached objects, in no particular order. */
 export interface Caches {
   readonly snapshots: () => Iterable<KubeObject>;
   readonly schedules: () => Iterable<KubeObject>;
@@ -187,7 +187,7 @@ function agentExitOf({ status }: AgentPod) {
   return status?.containerStatuses?.find(({ name }) => name === agentContainer)?.state?.terminated;
 }
 
-/** Returns how the agent ended in a Pod whose other containers go on running. */
+/** Returns the agent's termination state in a Pod whose other containers keep running. */
 function exitBeforeSidecarsOf(pod: AgentPod) {
   const isAlone = (pod.status?.containerStatuses?.length ?? 0) < 2;
   return isAlone || !isRunning(pod) ? undefined : agentExitOf(pod);

@@ -1,4 +1,4 @@
-// Reconciles of a continuous archive against a simulated API server: the upgrade from the Job of 0.2.0, consent, and health.
+// Reconciles a continuous archive against a simulated API server: the upgrade from the Job of 0.2.0, adoption, and health.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { generateX25519Identity, identityToRecipient } from "age-encryption";
@@ -61,7 +61,7 @@ class ArchiveSimulation extends SnapshotSimulation {
     });
   }
 
-  /** Reconciles every 15 s for so long, with the report that the function returns at that time. */
+  /** Reconciles every 15 s for this long, with the report that the function returns each time. */
   async run(seconds: number, report: () => object | undefined = () => undefined): Promise<void> {
     for (let passed = 0; passed < seconds; passed += 15) {
       this.nowMs += 15_000;
@@ -117,7 +117,7 @@ async function started(change: Partial<ContinuousSpec> = {}): Promise<ArchiveSim
   return sim;
 }
 
-test("the Job of 0.2.0 runs and reports until the Deployment has a Pod, and goes after a running rehearsal", async () => {
+test("the archiver Job of 0.2.0 runs until the Deployment has a Pod, and is deleted after a running rehearsal", async () => {
   const sim = new ArchiveSimulation();
   await sim.addJobOf020("c-archive-x", "run");
   await sim.addJobOf020("c-rehearse-7", "rehearse");
@@ -144,7 +144,7 @@ test("the Job of 0.2.0 runs and reports until the Deployment has a Pod, and goes
   assert.equal(sim.health(), "Unknown NoReport undefined");
 });
 
-test("somebody else's Deployment with the archiver's name is left alone", async () => {
+test("leaves another owner's Deployment with the archiver's name alone", async () => {
   const sim = new ArchiveSimulation();
   await sim.add("deployments", { metadata: { name: "c-archiver" }, spec: { replicas: 3 } });
   await sim.run(15);
@@ -154,14 +154,14 @@ test("somebody else's Deployment with the archiver's name is left alone", async 
   assert.deepEqual(sim.api.get("deployments", "c-archiver")?.["spec"], { replicas: 3 });
 });
 
-test("an archiver that writes to the previous destination is not asked", async () => {
+test("ignores the report of an archiver that still writes to the previous destination", async () => {
   const sim = await started();
   sim.set({ destination: { pvc: { claimName: "backups", subPath: "new" } } });
   await sim.run(30, () => sim.written(own));
   assert.equal(sim.archive?.archivedUntil, undefined);
 });
 
-test("a cluster that was restored in place gets consent at once, and only if the archiver rejects it", async () => {
+test("the archiver may adopt a cluster that was restored in place at once, but only after rejecting it", async () => {
   const sim = await started();
   await sim.run(15, () => sim.written(own));
   sim.becomes("c3");
@@ -185,7 +185,7 @@ test("a cluster that was restored in place gets consent at once, and only if the
   assert.equal(sim.adoptableClusterId, undefined, "consent does not carry over to another location");
 });
 
-test("a cluster that was declared again gets consent after three minutes without a write or a failure", async () => {
+test("the archiver may adopt a recreated cluster after three minutes without a write or a failure", async () => {
   const sim = await started();
   // The time is old, but the other cluster's clock may be behind.
   const lastMs = sim.nowMs - 86_400_000;
@@ -201,7 +201,7 @@ test("a cluster that was declared again gets consent after three minutes without
   assert.equal(sim.adoptableClusterId, own);
 });
 
-test("a location where another cluster was seen writing is not taken over, even after a restore or a silence", async () => {
+test("never takes over a location where another cluster was seen writing, even after a restore or a silence", async () => {
   const sim = await started();
   await sim.run(600, () => sim.rejecting(own, other, sim.nowMs - (sim.nowMs % 60_000)));
   const lastMs = sim.nowMs;

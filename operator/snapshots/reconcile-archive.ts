@@ -1,5 +1,5 @@
-// Reconciles the continuous archive of one cluster. Only the reconcile of the cluster writes its status, so the result is kept
-// in memory for that one to copy. After a restart, the cluster's status is the starting point.
+// Reconciles the continuous archive of one cluster. Only the cluster's reconcile writes the cluster's status, so the result is
+// kept in memory for it to copy. After a restart, the cluster's status is the starting point.
 
 import type { ArchiveStatus } from "../api/backup-spec.ts";
 import { labels } from "../api/group.ts";
@@ -26,7 +26,7 @@ import {
 import { archiverFactOf, archiverPodsOf, type Deployment, findIn } from "./read.ts";
 import { create, createJob, ignoreStatuses, remove } from "./requests.ts";
 
-/** Each new report changes the cluster's status. */
+/** The interval is long because each new report changes the cluster's status. */
 const pollMs = 15_000;
 
 export function rememberedArchive(
@@ -37,7 +37,7 @@ export function rememberedArchive(
   return known?.uid === metadata.uid ? known.status : undefined;
 }
 
-/** Returns after how many milliseconds the archive needs another reconcile; undefined waits for a change. */
+/** Returns the delay in milliseconds until the next reconcile, or undefined to wait for a change. */
 export async function reconcileArchive(
   ports: SnapshotPorts,
   namespace: string,
@@ -112,7 +112,7 @@ async function publicKeysIn(
   return (await publicKeysOf(Buffer.from(encoded, "base64").toString())) ?? "is not an age identity file";
 }
 
-/** An archiver with an older spec may be writing to another destination, so it is not asked. */
+/** An archiver with an older spec may be writing to another destination, so it is not queried. */
 async function reportOf(
   { settings, fetchPage }: SnapshotPorts,
   cluster: Cluster,
@@ -131,7 +131,7 @@ async function reportOf(
   return text === undefined ? undefined : archiverReportOf(text);
 }
 
-/** Returns why a Job or the Deployment cannot be written. */
+/** Performs the action. Returns the reason if a Job or the Deployment cannot be written. */
 async function act(
   ports: SnapshotPorts,
   cluster: Cluster,

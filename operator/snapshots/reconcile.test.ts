@@ -1,4 +1,4 @@
-// Passes over snapshots and schedules, with the operator stopped at every single change, done or not, and started again.
+// Reconciles snapshots and schedules while the operator crashes and restarts before and after every single change.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { annotations } from "../api/group.ts";
@@ -28,7 +28,7 @@ function verified(sim: SnapshotSimulation, name: string): string | undefined {
   return conditions.find(({ type }) => type === "Verified")?.status;
 }
 
-/** Taken, damaged, found out, and deleted with its file. */
+/** Takes a snapshot, damages it, verifies it again, and deletes it with its file. */
 async function oneSnapshot(options: Options): Promise<SnapshotSimulation> {
   const sim = new SnapshotSimulation({ cluster, ...options });
   await sim.create(snapshots, "one", { spec });
@@ -50,7 +50,7 @@ async function oneSnapshot(options: Options): Promise<SnapshotSimulation> {
   return sim;
 }
 
-/** Four times with two kept: the files are as many as the records. */
+/** Runs a schedule four times with keepLast 2, and checks that there is one file per remaining snapshot. */
 async function aSchedule(options: Options): Promise<SnapshotSimulation> {
   const sim = new SnapshotSimulation({ cluster, ...options });
   const { clusterRef, ...template } = spec;
@@ -66,7 +66,7 @@ async function aSchedule(options: Options): Promise<SnapshotSimulation> {
   return sim;
 }
 
-test("a missing Secret or claim is told at once, and the snapshot taken when it is there", async () => {
+test("reports a missing Secret or PVC at once, and takes the snapshot when it exists", async () => {
   const sim = new SnapshotSimulation({ cluster });
   await sim.add("secrets", { metadata: { name: "other" }, data: { accessKey: "YQ==" } });
   const complete = (name: string) => {
@@ -81,7 +81,7 @@ test("a missing Secret or claim is told at once, and the snapshot taken when it 
     metadata: { name: "data-x-0", labels: { "etcdlike.io/member": "x-0" } },
   });
   await sim.create(snapshots, "wrong-keys", to({ s3: { ...s3, credentialsSecretRef: { name: "other" } } }));
-  // The first adds finalizers.
+  // The first reconcile only adds finalizers.
   for (let round = 0; round < 2; round++) await sim.reconcile();
   assert.equal(complete("wrong-keys")?.["reason"], "SecretUnfit");
   assert.equal(complete("no-secret")?.["reason"], "SecretMissing");
@@ -95,7 +95,7 @@ test("a missing Secret or claim is told at once, and the snapshot taken when it 
   await sim.until(() => verified(sim, "no-secret") === "True");
 });
 
-test("a restore from what is left asks the volume of a member that does not answer, by a Job that only reads", async () => {
+test("a restore from a survivor inspects an unreachable member's volume with a read-only Job", async () => {
   const since = "2026-03-10T02:50:00Z";
   const members = ["c-0", "c-1"].map((name) => ({ name, health: "Unreachable" as const, since }));
   const left = { ...cluster, status: { ...cluster.status, members } };
@@ -118,7 +118,7 @@ test("a restore from what is left asks the volume of a member that does not answ
   assert.match(jobs[0] ?? "", /"claimName":"data-c-1"/);
 });
 
-test("snapshots of a cluster that another operator looks after are left to it, while it lives", async () => {
+test("ignores the snapshots of a cluster that another live operator manages", async () => {
   const at = (lastProbeTime: string) => ({
     ...cluster,
     status: { ...cluster.status, operator: "other/operator", lastProbeTime },
@@ -134,7 +134,7 @@ test("snapshots of a cluster that another operator looks after are left to it, w
   }
 });
 
-test("a snapshot whose namespace is being deleted goes without its file, which is told", async () => {
+test("a snapshot in a terminating namespace is deleted without its file, with a warning", async () => {
   const sim = new SnapshotSimulation({ cluster });
   await sim.create(snapshots, "one", { spec });
   await sim.until(() => verified(sim, "one") === "True");
@@ -150,10 +150,10 @@ test("a snapshot whose namespace is being deleted goes without its file, which i
 });
 
 for (const [name, play, stride] of [
-  ["a snapshot is taken, found damaged when asked again, and deleted", oneSnapshot, 1],
-  ["a schedule takes snapshots by the clock and keeps the last", aSchedule, 5],
+  ["a snapshot is taken, fails a later verification, and is deleted", oneSnapshot, 1],
+  ["a schedule takes snapshots on time and keeps the latest", aSchedule, 5],
 ] as const) {
-  test(`${name}, whatever change the operator stops at`, async () => {
+  test(`${name}, with an operator crash at any change`, async () => {
     const whole = await play({});
     assert.ok(whole.changes > 7);
     for (const { change, isDone } of crashPoints({ end: whole.changes, stride })) {
@@ -167,7 +167,7 @@ for (const [name, play, stride] of [
   });
 }
 
-test("a snapshot that comes back from a backup takes none, finds its file, and is verified again", async () => {
+test("a snapshot object recreated from a backup reuses its file and is verified again", async () => {
   const sim = new SnapshotSimulation({ cluster });
   const { api } = sim;
   await sim.create(snapshots, "one", { spec });

@@ -1,6 +1,5 @@
-// Runs a pass over one snapshot, schedule or restore: it reads the copies, decides, writes the status and acts.
-// Everything that is created has a name that is decided before, so that a repetition after a crash changes nothing
-// more.
+// Reconciles one snapshot, schedule or restore: read the caches, decide, write the status, act. Every created object has a
+// deterministic name, so repeating a reconcile after a crash has no further effect.
 
 import { labels, snapshotFinalizer } from "../api/group.ts";
 import { fieldManager, isStatus, patchTypes } from "../kube/client.ts";
@@ -39,7 +38,7 @@ import { clusterOf, findIn, snapshotsOf } from "./read.ts";
 import { create, createJob, ignoreStatuses, remove, withOrigin } from "./requests.ts";
 import { findUnreachableVolumes } from "./unreachable-volumes.ts";
 
-/** Returns after how many milliseconds the snapshot needs another pass; undefined waits for a change. */
+/** Returns the delay in milliseconds until the next reconcile, or undefined to wait for a change. */
 export async function reconcileSnapshot(
   ports: SnapshotPorts,
   namespace: string,
@@ -87,11 +86,11 @@ export async function reconcileSnapshot(
   return decision.requeueAfterMs;
 }
 
-/** The API server refuses a Job until somebody changes something. */
+/** The retry delay after the API server has rejected a Job, which it does until someone fixes the cause. */
 const rejectedRetryMs = 10_000;
 
 const otherOperatorMs = 60_000;
-/** Tells whether the status says that something is missing. This has to be taken back once it is there. */
+/** Whether the status reports a missing Secret or PVC. The report must be cleared once the object exists. */
 function isMissing({ status }: Snapshot | Restore): boolean {
   return (
     (status?.phase === "Running" || status?.phase === "Verifying") &&
@@ -109,7 +108,7 @@ async function releaseWithoutDeletingFile(
 ): Promise<void> {
   const { snapshot } = observation;
   const { name, namespace } = snapshot.metadata;
-  // An event in this namespace would be refused, too, so it is written about the namespace itself.
+  // An Event in this namespace would be rejected too, so it is written for the Namespace object.
   ports.recordEvent(
     kinds.namespace,
     { metadata: { name: namespace } },
@@ -122,7 +121,7 @@ async function releaseWithoutDeletingFile(
   await actOnSnapshot(ports, observation, { kind: "RemoveFinalizer" });
 }
 
-/** Before a migration's first change, the snapshot is one of the source. */
+/** Before a migration's first change, the snapshot is taken from the source, with the source's TLS settings. */
 function tlsOf(cluster: Cluster | undefined): Pick<AgentJob, "tlsSecret" | "isCaOnly"> {
   if (cluster === undefined) return { tlsSecret: undefined };
   if (!isInPhase(cluster, "Snapshotting")) {
@@ -312,10 +311,7 @@ export async function reconcileRestore(
   return decision.requeueAfterMs;
 }
 
-/**
- * Finds the volumes of members that do not answer. They are not needed while there is a quorum, whose members have
- * everything, nor when the user accepts a loss.
- */
+/** Finds the volumes of unreachable members. They are not needed while a quorum has all data, or if the user accepts data loss. */
 async function unreachableVolumesFor(
   { client, settings }: SnapshotPorts,
   restore: Restore,
@@ -332,10 +328,7 @@ async function unreachableVolumesFor(
   return { unreachableVolumes: await findUnreachableVolumes(client, cluster) };
 }
 
-/**
- * Returns the object as it is now, or undefined when it is gone, or when somebody else has changed it. The watch brings
- * another pass then.
- */
+/** Returns the current object, or undefined if it was deleted or changed concurrently. The watch then triggers another reconcile. */
 async function writeStatus<T extends Snapshot | Schedule | Restore>(
   { client }: SnapshotPorts,
   resource: Resource,

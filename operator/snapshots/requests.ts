@@ -1,4 +1,4 @@
-// Changes of objects for snapshots and restores. Repeating one changes nothing more.
+// Idempotent writes to Kubernetes objects for snapshots and restores.
 
 import { annotations } from "../api/group.ts";
 import { fieldManager, isStatus, type KubeClient, patchTypes } from "../kube/client.ts";
@@ -15,8 +15,8 @@ import type * as k8s from "../lib/manifests.ts";
 import type { Restore, Snapshot, StoredMeta } from "../model/snapshot-objects.ts";
 
 /**
- * Writes the annotation etcdlike.io/origin, unless `text` is undefined, and returns the object as it is now. The RBAC role of
- * an earlier release may not allow it; the record on the volumes still keeps a restore from running twice then.
+ * Writes the annotation etcdlike.io/origin, unless `text` is undefined, and returns the current object. The RBAC role of an
+ * earlier release may not allow it; the record on the PVCs then still keeps a restore from running twice.
  */
 export async function withOrigin<T extends Snapshot | Restore>(
   client: KubeClient,
@@ -40,7 +40,7 @@ export async function withOrigin<T extends Snapshot | Restore>(
   }
 }
 
-/** Creates a Job for a snapshot, a restore or an archive. Rejects when something else has the name. */
+/** Creates a Job for a snapshot, a restore or an archive. Rejects if another owner's Job has the name. */
 export async function createJob(
   client: KubeClient,
   body: k8s.Job,
@@ -51,7 +51,7 @@ export async function createJob(
   const { name } = body.metadata;
   const items = await listByName<KubeObject>(client, kinds.job, { namespace, name });
   const isOurs = ({ metadata }: KubeObject) => metadata.ownerReferences?.some(({ uid }) => uid === owner.uid);
-  // An attempt whose answer was lost may have made it.
+  // The Job may be ours, from an attempt whose response was lost.
   if (!items.every(isOurs)) throw nameTaken(kinds.job.kind, name, "object");
 }
 
@@ -82,7 +82,7 @@ export async function remove(
   await ignoreStatuses([404, 409], () => client.request({ method: "DELETE", path, body }));
 }
 
-/** Makes a request and ignores errors with these statuses. They mean that nothing is left to do here. */
+/** Sends a request, and ignores errors with these status codes. */
 export async function ignoreStatuses(
   statuses: readonly number[],
   request: () => Promise<unknown>,

@@ -1,4 +1,4 @@
-// Finds the volumes of members that do not answer, before a restore chooses the member that a cluster goes on with.
+// Finds the volumes of unreachable members, before a restore chooses the survivor.
 import { labels } from "../api/group.ts";
 import type { KubeClient } from "../kube/client.ts";
 import { type KubeObject, kinds, type Resource, resourcePath } from "../kube/objects.ts";

@@ -43,7 +43,7 @@ function otherClusterAfter({ nowMs, clusterId, before, report }: Reading): Archi
   }
   const { lastRecoverableTime: lastWriteAt = other.lastWriteAt } = report.reported;
   const hasWritten = other.lastWriteAt !== undefined && other.lastWriteAt !== lastWriteAt;
-  // The rejection is one problem. Another one may hide writes, or keep the other cluster from writing too.
+  // The cluster ID mismatch is one problem. A second problem may hide the other cluster's writes, or prevent them.
   const isUnchanged = unchangedSince !== undefined && !hasWritten && report.problems.length <= 1;
   return {
     ...(lastWriteAt && { lastWriteAt }),
@@ -53,8 +53,8 @@ function otherClusterAfter({ nowMs, clusterId, before, report }: Reading): Archi
 }
 
 /**
- * Returns the cluster's ID if the archiver rejects it and has to accept it. Only the operator's clock counts. A cluster that was
- * seen writing keeps its location, because its archiver may be silent during any outage.
+ * Returns the cluster's ID if the archiver rejects that cluster but should switch to it. Only the operator's clock is used.
+ * Another cluster that was seen writing keeps its location, because its archiver may be silent during any outage.
  */
 export function adoptableClusterIdOf(
   { nowMs, clusterId, report }: Reading,

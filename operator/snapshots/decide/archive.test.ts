@@ -1,4 +1,4 @@
-// When the archiver and the rehearsals run, and what the status says.
+// Tests when the archiver and the rehearsals run, and what the status reports.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { ArchiveStatus, ContinuousSpec } from "../../api/backup-spec.ts";
@@ -173,7 +173,7 @@ test("a rehearsal runs once when it is due, and its Job stays until the cluster'
   }
 });
 
-test("a report is rounded to seconds that can be restored, and nonsense in it is left out", () => {
+test("rounds a report's times to restorable seconds, and drops invalid fields", () => {
   const moment = { time: "2026-01-01T12:00:00.500Z", revision: 3 };
   assert.deepEqual(
     archiverReportOf(

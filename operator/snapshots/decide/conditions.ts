@@ -23,7 +23,7 @@ export function withConditions(
   return [...before.filter(({ type }) => !types.has(type)), ...changed];
 }
 
-/** Returns why a Job was refused the last time, if the status says so. This stays true until a Job could be made. */
+/** Returns the Job's last rejection from the status. It stays there until a Job has been created. */
 export function rejectionIn(
   status: { readonly conditions?: readonly Condition[] } | undefined,
 ): Problem | undefined {

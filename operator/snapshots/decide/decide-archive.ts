@@ -1,4 +1,4 @@
-// Decides the status of a cluster's continuous archive and the one next thing to do for it. The function is pure.
+// Decides the status of a cluster's continuous archive and the single next action for it. The function is pure.
 import type { ArchiveStatus } from "../../api/backup-spec.ts";
 import { parseCron } from "../../lib/cron.ts";
 import { secondTime } from "../../lib/time.ts";
@@ -21,7 +21,7 @@ import {
 export interface ArchiveObservation extends ArchiverObservation {
   readonly cluster: Cluster;
   readonly settings: Settings;
-  /** The last status that was decided. The cluster's own may be older. */
+  /** The last status that was decided. The one in the cluster object may be older. */
   readonly before: ArchiveStatus | undefined;
   /** The public keys of encryption.identitySecretRef, or why it has none; undefined without that field. */
   readonly publicKeys: readonly string[] | string | undefined;
@@ -85,7 +85,7 @@ function keyRecordOf(
   };
 }
 
-/** Returns why neither the archiver nor a rehearsal is to run. */
+/** Returns why neither the archiver nor a rehearsal may run. */
 function reasonNotToRun({ spec, status }: Cluster): string | undefined {
   if (!isAtLeast020(spec.version))
     return `an archive needs etcdlike 0.2.0 or newer, but spec.version is ${spec.version}`;
@@ -132,7 +132,7 @@ function stepOfRehearsal(
 ): Step {
   const { cluster, spec } = archived;
   const rehearsals = jobs.filter(({ name }) => dueMsOfJob(cluster, name) !== undefined);
-  // A Job goes only when the cluster's status has its result. One that failed stays for a while, for its log.
+  // A Job is only deleted once the cluster's status has its result. A failed Job is kept for a while for its logs.
   const storedMs = Date.parse(cluster.status?.archive?.rehearsal?.scheduledAt ?? "");
   const disposable = rehearsals.find(
     ({ name, outcome, isBlockedBySidecar }) =>

@@ -37,17 +37,17 @@ export interface ArchiverObservation {
 const overdueMs = 10_000;
 const starting = "starting the archiver";
 
-/** `consent` is the ID of a cluster that the archiver now has to accept. */
+/** `adoptableClusterId` is the ID of a cluster that the archiver must now accept. */
 export function stepOfArchiver(
   archived: Archived,
   { nowMs, deployment, pods, jobs, report }: ArchiverObservation,
   adoptableClusterId: string | undefined,
 ): Step {
-  // The anti-affinity would keep the next Pod pending for as long as the node is away.
+  // The anti-affinity would keep the next Pod pending for as long as the node is unreachable.
   const lost = pods.find(({ graceEndsAt }) => graceEndsAt && nowMs - Date.parse(graceEndsAt) > overdueMs);
   if (lost !== undefined) return { action: deletionOf("pod", lost), message: starting };
   const { name, hash, body } = archiverOf(archived, adoptableClusterId);
-  // The hash leaves out the consent. Withdrawing it would restart the archiver, so it stays until the next update.
+  // The hash omits the adoptable cluster ID. Removing the ID would restart the archiver, so it stays until the next update.
   const lacksClusterId =
     adoptableClusterId !== undefined && adoptableClusterId !== deployment?.adoptableClusterId;
   if (deployment?.hash !== hash || !deployment.hasOneReplica || lacksClusterId) {

@@ -26,7 +26,7 @@ export interface RestoreObservation {
   readonly snapshots: readonly Snapshot[];
   /** The Jobs that carry the restore's name. They may belong to an earlier restore of the same name. */
   readonly jobs: readonly JobFact[];
-  /** Why the Job that is needed could not do its work. */
+  /** Why the required Job could not do its work. */
   readonly obstacle?: Obstacle;
   /** The volumes that must be read before a survivor is chosen. */
   readonly unreachableVolumes?: readonly UnreachableVolume[];
@@ -46,7 +46,7 @@ export interface RestoreDecision {
 
 type ConditionUpdate = Pick<Condition, "type" | "status" | "message"> & { readonly reason: SnapshotReason };
 
-/** The restore is looked at again after this time, because changes of the cluster do not wake the queue of restores. */
+/** The restore is polled at this interval, because changes to the cluster do not enqueue it. */
 const waitMs = 5_000;
 
 export function decideRestore(observation: RestoreObservation): RestoreDecision {
@@ -114,7 +114,7 @@ export function decideRestore(observation: RestoreObservation): RestoreDecision 
   return decideTrialRestore(observation);
 }
 
-/** An object that came back from a backup never runs. It only reports what became of the original. */
+/** An object that was recreated from a backup never runs. It only reports the outcome of the original. */
 function decideCopy(
   observation: RestoreObservation,
   { isDone }: { readonly isDone: boolean },
@@ -131,7 +131,7 @@ function decideCopy(
       done,
     );
   }
-  // The cluster's status has the record of its volumes by the time that it is formed.
+  // By the time that the cluster is formed, its status includes the record from its PVCs.
   if (observation.cluster?.status?.clusterId === undefined) {
     return pending(
       observation,
@@ -155,7 +155,7 @@ function cleanUp(observation: RestoreObservation): RestoreDecision | undefined {
   };
 }
 
-/** Definitions of the first release do not keep a refusal. A cluster that was formed anew has the restore in its token. */
+/** The first release's CRDs prune a rejection, so it is inferred: a completed restore would be in the cluster token. */
 function unrecordedRejection({ metadata, spec }: Restore, { status }: Cluster): string | undefined {
   const isFormedByThisRestore = status?.clusterToken?.endsWith(`-${metadata.uid}`) === true;
   if (spec.survivor === undefined || isFormedByThisRestore) return undefined;
@@ -179,7 +179,7 @@ function decideTrialRestore(observation: RestoreObservation): RestoreDecision {
     return pending(observation, obstacle.reason, obstacle.message);
   }
   if (job === undefined) {
-    // The next attempt may be refused as well. The status would change at each attempt otherwise.
+    // The last rejection stays in the status, which would otherwise flap with each attempt.
     const verifying = verifyingOf(rejectionIn(restore.status) ?? obstacle);
     const decision = withoutAction(observation, { phase: "Verifying" }, verifying);
     const { ok: _, ...source } = found;
@@ -255,7 +255,7 @@ function decideTrialRestore(observation: RestoreObservation): RestoreDecision {
   };
 }
 
-/** Returns the snapshot file that is proven, as far as it is known. */
+/** Returns the source that the trial restore verifies, if it is known. */
 export function sourceOfRestore(
   observation: RestoreObservation,
 ): (FoundSource & { readonly ok: true }) | undefined {
@@ -273,15 +273,12 @@ function verifyingOf(problem: Problem | undefined): ConditionUpdate {
   return complete("False", reason, message);
 }
 
-/** Returns the status when the Job that was to be made is refused. */
+/** Returns the status after the creation of the trial restore's Job was rejected. */
 export function statusOfRejectedTrial(observation: RestoreObservation, problem: Problem): RestoreStatus {
   return withoutAction(observation, { phase: "Verifying" }, verifyingOf(problem)).status;
 }
 
-/**
- * Finds out how far the logs of the remaining members go, before anything stops. For members that do not answer, their
- * volumes are read.
- */
+/** Finds the members' last Raft log positions before anything is stopped. For unreachable members, their volumes are read. */
 function decideSurvivor(
   observation: RestoreObservation,
   { member }: NonNullable<RestoreSpec["survivor"]>,
@@ -290,7 +287,7 @@ function decideSurvivor(
   const present = cluster?.status?.members ?? [];
   const exists = member === undefined || present.some(({ name }) => name === member);
   if (!exists) return failed(observation, "MemberNotFound", `the cluster has no member ${member}`);
-  // No trial Job proves the image here, so members that serve have to.
+  // No trial restore tests the image here, so the serving members must already run it.
   const updated = conditionOf(cluster, "AllMembersUpdated");
   if (conditionOf(cluster, "Available")?.status === "True" && updated?.status === "False") {
     const message = `waiting for all members to run the current spec, which the new member will use: ${updated.message}`;

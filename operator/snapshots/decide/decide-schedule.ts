@@ -1,7 +1,6 @@
-// Decides from the observation of a schedule its status and the one next thing to do: to start a snapshot that is due,
-// or to delete one that is not kept any longer. The function is pure, because the time is in the observation. The
-// snapshot of a run is named after the time of the run, so none is started twice. After a pause of the operator only
-// the last missed run is made up for.
+// Decides a schedule's status and its single next action: starting a snapshot that is due, or deleting an expired one. The
+// function is pure. A snapshot is named after its scheduled time, so no run starts twice. After operator downtime, only the last
+// missed run is made up.
 import type { Condition } from "../../api/conditions.ts";
 import type { SnapshotReason } from "../../api/reasons.ts";
 import type { ScheduleStatus } from "../../api/snapshot-schedule.ts";
@@ -32,10 +31,10 @@ export interface ScheduleDecision {
 }
 
 const activeMax = 64;
-/** Snapshots get too old without any event, so the schedule is looked at again after this time. */
+/** Snapshots expire without any event, so the schedule is polled at this interval. */
 const pollIntervalMs = 600_000;
 const afterActionMs = 2_000;
-/** The clocks of operators that take turns differ by less than this. */
+/** Clock skew between operators is assumed to be less than this. */
 const skewMaxMs = 600_000;
 
 export function decideSchedule(observation: ScheduleObservation): ScheduleDecision {
@@ -62,7 +61,7 @@ type ConditionUpdate = readonly [Condition["status"], SnapshotReason, string];
 
 interface RunDecision {
   readonly action?: ScheduleAction;
-  /** The run of this time is done or was left out. */
+  /** The scheduled time of a run that was started or skipped. */
   readonly settledMs?: number;
   readonly update: ConditionUpdate | undefined;
 }
@@ -73,7 +72,7 @@ function decideRun(
 ): RunDecision {
   const { spec, status, metadata } = schedule;
   const last = status?.lastScheduleTime;
-  // An operator whose clock was ahead has written such a time. No snapshot would be taken until then.
+  // An operator whose clock was ahead wrote this time. Honoring it would prevent snapshots until then.
   const isAhead = last !== undefined && Date.parse(last) - nowMs > skewMaxMs;
   const sinceMs = Date.parse((isAhead ? undefined : last) ?? metadata.creationTimestamp ?? secondTime(nowMs));
   const dueMs = cron.lastAt(nowMs);
@@ -141,7 +140,7 @@ function statusOf(
     .toSorted((a, b) => Date.parse(b) - Date.parse(a))
     .at(0);
   const generation = schedule.metadata.generation;
-  // The report about a run that was left out stays until the next run.
+  // The report of a skipped run stays until the next run.
   const isUnreported =
     update !== undefined && !(update[1] === "Scheduled" && settledMs === undefined && wasSkipped(before));
   const [status, reason, message] = update ?? ["True", "Scheduled", ""];

@@ -1,5 +1,5 @@
-// Decides from the observation of a snapshot its status and the one next thing to do. The function is pure. A snapshot
-// changes nothing in its cluster, so it does not wait for operations there.
+// Decides a snapshot's status and its single next action. The function is pure. A snapshot changes nothing in its cluster, so it
+// does not wait for the cluster's operations.
 import type { Condition } from "../../api/conditions.ts";
 import { labels, snapshotFinalizer } from "../../api/group.ts";
 import { type SnapshotReason, snapshotReasons } from "../../api/reasons.ts";
@@ -26,12 +26,12 @@ export interface SnapshotObservation {
   readonly cluster: Cluster | undefined;
   /** The Jobs that carry the snapshot's name. They may belong to an earlier snapshot of the same name. */
   readonly jobs: readonly JobFact[];
-  /** Why the Job that is needed could not do its work. */
+  /** Why the required Job could not do its work. */
   readonly obstacle?: Obstacle;
 }
 
 export interface Obstacle extends Problem {
-  /** True when somebody may still create what is missing. The Job's Pod waits for it then. */
+  /** Whether the missing object may still be created. The Job's Pod then waits for it. */
   readonly mayAppear: boolean;
 }
 
@@ -44,7 +44,7 @@ export interface SnapshotDecision {
   /** The new status. It is written before the action, if it differs. */
   readonly status: SnapshotStatus;
   readonly action: SnapshotAction | undefined;
-  /** When to look again if nothing changes; undefined waits for a change. */
+  /** The delay until the next reconcile; undefined waits for a change. */
   readonly requeueAfterMs: number | undefined;
 }
 
@@ -73,7 +73,7 @@ export function decideSnapshot(observation: SnapshotObservation): SnapshotDecisi
   return decideTaking(observation);
 }
 
-/** An object that came back from a backup takes no snapshot. It gets the status of the original, and its file is verified. */
+/** An object that was recreated from a backup takes no snapshot. It gets the original's status, and its file is verified. */
 function decideCopy(observation: SnapshotObservation, original: SnapshotStatus): SnapshotDecision {
   if (needsFinalizer(observation.snapshot)) return decision(observation, {}, { kind: "AddFinalizer" });
   const copy = { ...observation, snapshot: { ...observation.snapshot, status: original } };
@@ -89,12 +89,12 @@ function needsFinalizer(snapshot: Snapshot): boolean {
   return snapshot.spec.deletionPolicy === "Delete" && !hasFinalizer(snapshot);
 }
 
-/** Git creates a cluster and its snapshots within this time of each other. */
+/** A GitOps tool creates a cluster and its snapshots within this time of each other. */
 const gitSyncWindowMs = 5 * 60_000;
 
 /**
- * A snapshot that was created together with its cluster may have come back from Git, without any trace of its past. Returns
- * the time before which a file of its name is then its own; undefined for any other snapshot.
+ * A snapshot that was created together with its cluster may have been recreated from Git, without any trace of its past. Returns
+ * the time before which a file with its name counts as its own; undefined for any other snapshot.
  */
 export function reuseBeforeOf({ snapshot: { metadata }, cluster }: SnapshotObservation): string | undefined {
   const clusterCreatedAt = cluster?.metadata.creationTimestamp ?? "";
@@ -127,14 +127,14 @@ function decideTaking(observation: SnapshotObservation): SnapshotDecision {
       observation,
       { phase: "Running", startedAt },
       { kind: "CreateJob", task: "Take", endpoints },
-      // The next attempt may be refused as well. The status would change at each attempt otherwise.
+      // The last rejection stays in the status, which would otherwise flap with each attempt.
       runningOf(rejectionIn(snapshot.status) ?? obstacle),
     );
   }
   if (job.outcome === "Active") {
     const problem = observation.obstacle ?? job.problem;
     const running = decision(observation, { phase: "Running" }, undefined, runningOf(problem));
-    // Nobody tells when a Pod is refused, or when what it waits for has come.
+    // No watch event signals that a Pod was rejected, or that a missing object has appeared, so this polls.
     return problem === undefined && job.isRunning ? running : { ...running, requeueAfterMs: waitMs };
   }
   if (job.outcome === "Failed") {
@@ -150,7 +150,7 @@ function decideTaking(observation: SnapshotObservation): SnapshotDecision {
   return decision(observation, takenStatus(observation, result), undefined, ...takenConditions(result));
 }
 
-/** The status when the Job that was to be made is refused. */
+/** Returns the status after the creation of a Job was rejected. */
 export function statusOfRejectedJob(
   observation: SnapshotObservation,
   task: Task,
@@ -183,7 +183,7 @@ function takenStatus({ snapshot, nowMs }: SnapshotObservation, result: AgentResu
     ...(member === undefined ? {} : { member }),
     completedAt: secondTime(nowMs),
     verifiedAt: secondTime(nowMs),
-    // A request for a verification that came before there was a file is answered now, too.
+    // This also satisfies a verification that was requested before the file existed.
     ...(request === undefined ? {} : { verifyRequest: request }),
     ...contentOf(verification),
   };
@@ -221,7 +221,7 @@ function reasonOf(text: string): SnapshotReason {
   return snapshotReasons.find((one) => one === text) ?? "NotSound";
 }
 
-/** A file that has no time of verification is that of an object that came back. */
+/** A file without verifiedAt belongs to an object that was recreated from a backup, and is verified again. */
 function needsVerification(snapshot: Snapshot): boolean {
   const { verifyRequest, verifiedAt, artifact } = snapshot.status ?? {};
   const request = verifyRequestOf(snapshot);
@@ -270,10 +270,7 @@ function decideVerification(observation: SnapshotObservation): SnapshotDecision 
   return decision(observation, status, undefined, verifiedOf(verification));
 }
 
-/**
- * Removes the stored file before the object is deleted, if the file is to go. A Job that could still write the file is
- * deleted before that.
- */
+/** Deletes the stored file before the object, if the policy says so. A Job that could still write the file is deleted first. */
 function decideDeletion(observation: SnapshotObservation): SnapshotDecision {
   const { snapshot } = observation;
   if (!hasFinalizer(snapshot)) return decision(observation, {}, undefined);
@@ -314,7 +311,7 @@ function jobOf({ jobs, snapshot }: SnapshotObservation, task: Task): JobFact | "
   return job === undefined || job.ownerUid === snapshot.metadata.uid ? job : "Foreign";
 }
 
-/** Returns the URLs of the voters that were healthy when they were last asked. The agent chooses among them. */
+/** Returns the URLs of the voters that were healthy at the last probe. The agent chooses among them. */
 function endpointsOf(cluster: Cluster): readonly string[] {
   const { members = [], plaintextMembers = [], migration } = cluster.status ?? {};
   if (migration?.phase === "Snapshotting")

@@ -1,12 +1,11 @@
-// Finds out how far the members are when their cluster has lost its quorum. Some members answer, and the volumes of the
-// others are read.
+// Collects the members' Raft log positions after a cluster has lost quorum. For unreachable members, their volumes are read.
 import type { RestoreStatus } from "../../api/restore.ts";
 import { secondTime } from "../../lib/time.ts";
 import type { Cluster } from "../../model/objects.ts";
 import type { JobFact, Restore } from "../../model/snapshot-objects.ts";
 import { inspectJobNameOf, inspectSeconds } from "../../render/inspect-job.ts";
 
-/** The volume of a member that does not answer. */
+/** The volume of an unreachable member. */
 export interface UnreachableVolume {
   readonly member: string;
   readonly volumeName: string;
@@ -50,8 +49,7 @@ export function logPositionsOf(of: {
   const ageMs = nowMs - Date.parse(restore.metadata.creationTimestamp ?? "");
   const awaited = unreachableVolumes.flatMap((volume) => {
     const job = jobOf(volume.member);
-    // The result of the first Pod counts. When the store is damaged, that Pod ends with exit code 1, and Kubernetes
-    // starts another one.
+    // The first Pod's result counts. If the store is damaged, that Pod exits with code 1, and Kubernetes starts another one.
     const isOver = job !== undefined && (job.outcome !== "Active" || job.result !== undefined);
     return isOver || ageMs > 2 * inspectSeconds * 1_000 ? [] : [{ volume, hasJob: job !== undefined }];
   });

@@ -1,4 +1,4 @@
-// What a restore comes to before and after the cluster's own part, and what is refused.
+// Tests the status of a restore before and after the cluster's part in it, and which restores are rejected.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { ClusterStatus, Operation } from "../../api/cluster-status.ts";
@@ -92,7 +92,7 @@ const trialResult: AgentResult = {
   verification: { isSound: true, revision: 7, hash: 9, totalKeys: 1, storageVersion: "3.6.0" },
 };
 
-test("the snapshot is proven by a Job before the cluster is touched", () => {
+test("verifies the snapshot with a Job before the cluster is touched", () => {
   const first = decided({});
   assert.deepEqual(first.action, { kind: "CreateJob", source });
   assert.equal(first.status.phase, "Verifying");
@@ -113,7 +113,7 @@ test("the snapshot is proven by a Job before the cluster is touched", () => {
   });
 });
 
-test("what cannot be restored ends it, and the cluster never hears of it", () => {
+test("a snapshot that cannot be restored fails the restore, and a missing one keeps it pending", () => {
   const verification = { isSound: false, reason: "DigestDiffers", message: "other bytes" } as const;
   const changed = decided({ jobs: [{ result: { verification } }] });
   assert.deepEqual(
@@ -128,7 +128,7 @@ test("what cannot be restored ends it, and the cluster never hears of it", () =>
   assert.deepEqual([missing.status.phase, conditionOf(missing)], ["Pending", "False SnapshotNotUsable"]);
 });
 
-test("a cluster made after the restore is not what it was meant for", () => {
+test("fails a restore that is older than its cluster", () => {
   const old = decided({ createdAt: "2026-01-01T10:00:00Z" });
   assert.deepEqual([old.status.phase, conditionOf(old)], ["Failed", "False ClusterIsNewer"]);
   assert.equal(conditionOf(decided({ withoutCluster: true })), "False ClusterNotFound");
@@ -159,7 +159,7 @@ test("the latest snapshot is chosen once, by the trial restore, and that file is
   assert.match(decided({ spec }).status.conditions?.[0]?.message ?? "", /needs etcdlike 0\.2\.0/);
 });
 
-test("a restore that comes back never runs, and says what became of the original", () => {
+test("a recreated restore never runs, and reports the outcome of the original", () => {
   const original = restoreOf({});
   const annotations = { "etcdlike.io/origin": restoreOriginToWrite(original) ?? "" };
   const copy = { ...original, metadata: { ...original.metadata, uid: "another", annotations } };
@@ -181,7 +181,7 @@ test("a restore that comes back never runs, and says what became of the original
   assert.deepEqual(outcomeOf(original, forming), ["False ClusterIsNewer", false]);
 });
 
-test("it tells what is done to the cluster, and its end", () => {
+test("a restore reports the cluster's progress and its own completion", () => {
   const operation: Operation = {
     ...{ type: "Restore", member: "c-0-n", run: "back", runUid: "uid-r", startedAt: later, holder: "o" },
     ...{ reason: "EtcdLikeRestore back", message: "a Pod is waited for" },
@@ -192,7 +192,7 @@ test("it tells what is done to the cluster, and its end", () => {
   const lastRestore = { name: "back", uid: "uid-r", completedAt: later };
   const after = decided({ cluster: { status: { lastRestore } } });
   assert.deepEqual([after.status.phase, after.status.completedAt], ["Succeeded", later]);
-  // An old definition of clusters drops the reason of a refusal.
+  // An old cluster CRD prunes the reason for a rejection.
   const spec = { survivor: { member: "c-1" } };
   const rejected = decided({ spec, cluster: { status: { lastRestore } } });
   assert.deepEqual([rejected.status.phase, conditionOf(rejected)], ["Failed", "False SurvivorRefused"]);
@@ -203,7 +203,7 @@ test("it tells what is done to the cluster, and its end", () => {
 
 const verifiedRestore = { phase: "Verifying", conditions: [verified("True")] } as const;
 
-test("the cluster begins the oldest proven restore, whatever else is in flight, and none twice", () => {
+test("the cluster starts the oldest verified restore, even during another operation, and none twice", () => {
   const begun = (situation: Situation) => {
     const { step } = decide(observationOf(situation));
     return step.kind === "Begin" ? [step.operation.type, step.operation.runUid] : [step.kind];
@@ -229,7 +229,7 @@ test("the cluster begins the oldest proven restore, whatever else is in flight, 
   assert.deepEqual(begun({ restores: [...restores, wrong] }), ["Restore", "uid-r"], "it may never come");
 });
 
-test("a restore that a newer one has overtaken ends, and the cluster does not begin it", () => {
+test("a restore that a newer one has overtaken fails, and the cluster does not start it", () => {
   const restores = [restoreOf({ status: verifiedRestore })];
   const ended = (lastRestore: NonNullable<ClusterStatus["lastRestore"]>) => {
     const situation = { status: { lastRestore } };
@@ -242,13 +242,13 @@ test("a restore that a newer one has overtaken ends, and the cluster does not be
   const newer = { name: "newer", uid: "uid-n", completedAt: "2026-01-01T11:50:00Z" };
   assert.equal(ended({ ...newer, createdAt: "2026-01-01T11:40:00Z" }), "False Overtaken");
   assert.equal(ended({ ...newer, createdAt: made }), false);
-  // Both were made in one second.
+  // Both restores were created in the same second.
   assert.equal(ended({ ...newer, createdAt: later }), "False Overtaken");
   assert.equal(ended({ ...newer, name: "a", createdAt: later }), false);
   assert.equal(ended({ ...newer, refusal: "it is behind another" }), false);
 });
 
-test("a refused restore overtakes none, even if an old definition dropped the refusal", () => {
+test("a rejected restore overtakes no other, even if an old CRD pruned the rejection", () => {
   const other = restoreOf({ spec: { survivor: { member: "c-1" } }, status: { phase: "Failed" } });
   const rejected = { ...other, metadata: { ...other.metadata, name: "refused", uid: "uid-n" } };
   const lastRestore = { name: "refused", uid: "uid-n", completedAt: later };
@@ -258,7 +258,7 @@ test("a refused restore overtakes none, even if an old definition dropped the re
   assert.deepEqual(last("default-c-uid-uid-n"), { ...lastRestore, createdAt: later });
 });
 
-test("a member that is left is accepted if it is one, and its volume named before anything stops", () => {
+test("accepts an existing member as the survivor, and records its PVC before anything is stopped", () => {
   const spec = { survivor: { member: "c-1" } };
   const accepted = decided({ spec });
   assert.deepEqual([accepted.action, conditionOf(accepted, "Verified")], [undefined, "Unknown Survivor"]);
@@ -281,7 +281,7 @@ test("a member that is left is accepted if it is one, and its volume named befor
   assert.ok(rejected.kind === "Wait" && rejected.reason === "RestoreRefused");
 });
 
-test("volumes of members that do not answer are asked before the cluster may choose", () => {
+test("reads the volumes of unreachable members before a survivor is chosen", () => {
   const member = (name: string, more: object) => ({
     ...{ name, health: "Lagging" as const, since: later, ...more },
   });
@@ -330,7 +330,7 @@ test("a new cluster waits for its snapshot, and says what is wrong with it", () 
   assert.equal(blocked([sound]), "Begin");
 });
 
-test("only the Pod that forms the cluster restores, and no update follows from it", () => {
+test("only the bootstrapping Pod has the restore container, which does not change the template hash", () => {
   const plain = observationOf({});
   const restoreFrom = { source: { ...source, sha256 }, bumpRevision: 1_000 };
   const members = plain.members.map((one) => ({ ...one, spec: { ...one.spec, restoreFrom } }));
@@ -347,7 +347,7 @@ test("only the Pod that forms the cluster restores, and no update follows from i
   assert.equal(templateHashOf(observation, "c-0"), templateHashOf(plain, "c-0"));
 });
 
-test("a restore to a time is proven in the archive, and exactly the proven entry is restored", () => {
+test("a point-in-time restore is verified in the archive, and restores exactly the verified entry", () => {
   const toTime = "2026-01-01T11:15:00Z";
   const cluster = { spec: { version: "0.2.0" } };
   assert.equal(conditionOf(decided({ spec: { toTime }, cluster })), "False SnapshotNotUsable");

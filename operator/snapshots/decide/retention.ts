@@ -1,4 +1,4 @@
-// Decides which snapshots of a schedule are not kept any longer.
+// Decides which snapshots of a schedule have expired.
 import type { ScheduleSpec } from "../../api/snapshot-schedule.ts";
 import { type Snapshot, takenMsOf } from "../../model/snapshot-objects.ts";
 
@@ -8,9 +8,8 @@ export interface Expired {
 }
 
 /**
- * Returns the snapshots to delete, oldest first. The newest verified snapshot and those that are being taken are never
- * among them, nor are newer ones that were verified and have not been verified again yet. A failed snapshot is deleted
- * together with the verified ones of its time.
+ * Returns the snapshots to delete, oldest first. It keeps the newest verified snapshot, running snapshots, and newer ones whose
+ * repeated verification has no result yet. A failed snapshot expires with the verified ones of its age.
  */
 export function expired(
   snapshots: readonly Snapshot[],
@@ -44,7 +43,7 @@ function verifiedStatusOf({ status }: Snapshot): string | undefined {
   return status?.conditions?.find(({ type }) => type === "Verified")?.status;
 }
 
-/** Its content was sound once, and the last attempt to verify it again has come to no result. */
+/** Whether the snapshot was verified once, but its latest verification has no result. */
 function isBeingReverified(snapshot: Snapshot): boolean {
   return verifiedStatusOf(snapshot) === "Unknown" && snapshot.status?.revision !== undefined;
 }

@@ -1,4 +1,4 @@
-// When a schedule begins a snapshot, when it leaves one out, and what it keeps.
+// Tests when a schedule starts a snapshot, when it skips one, and which snapshots it keeps.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { ScheduleSpec, ScheduleStatus } from "../../api/snapshot-schedule.ts";
@@ -56,7 +56,7 @@ function conditionOf({ status }: ScheduleDecision): string | undefined {
   return status.conditions?.find(({ type }) => type === "Scheduled")?.reason;
 }
 
-test("a snapshot named after its time is begun, and its time is recorded once it is there", () => {
+test("creates a snapshot named after its scheduled time, and records the time once it exists", () => {
   const first = decide({});
   assert.deepEqual(first.action, { kind: "CreateSnapshot", name: nameAt("03:00:00") });
   assert.equal(first.status.lastScheduleTime, undefined);
@@ -69,12 +69,12 @@ test("a snapshot named after its time is begun, and its time is recorded once it
   assert.equal(decide({ now: "04:00:00", status: after.status }).action?.kind, "CreateSnapshot");
 });
 
-test("the operator looks again when the next one is due", () => {
+test("requeues for the time of the next run", () => {
   const status = { lastScheduleTime: "2026-03-10T03:00:00Z" };
   assert.equal(decide({ now: "03:58:00", status }).requeueAfterMs, 120_000);
 });
 
-test("of runs that a stop missed only the last is made up for", () => {
+test("makes up only the last of several missed runs", () => {
   const status = { lastScheduleTime: "2026-03-09T20:00:00Z" };
   const created = decide({ now: "03:30:00", status });
   assert.deepEqual(created.action, { kind: "CreateSnapshot", name: nameAt("03:00:00") });
@@ -83,7 +83,7 @@ test("of runs that a stop missed only the last is made up for", () => {
   assert.equal(then.action, undefined);
 });
 
-test("a run that a clock ahead of ours recorded does not keep others from being taken", () => {
+test("a lastScheduleTime in the future does not prevent snapshots", () => {
   const status = { lastScheduleTime: "2031-01-01T00:00:00Z" };
   const next = decide({ status });
   assert.deepEqual(next.action, { kind: "CreateSnapshot", name: nameAt("03:00:00") });
@@ -91,7 +91,7 @@ test("a run that a clock ahead of ours recorded does not keep others from being 
   assert.equal(then.status.lastScheduleTime, "2026-03-10T03:00:00Z");
 });
 
-test("one that is too late is left out, and that is told until the next", () => {
+test("skips a run that missed its starting deadline, and reports that until the next run", () => {
   const spec = { startingDeadlineSeconds: 60 };
   assert.equal(decide({ now: "03:01:00", spec }).action?.kind, "CreateSnapshot");
   const late = decide({ now: "03:01:01", spec });
@@ -100,7 +100,7 @@ test("one that is too late is left out, and that is told until the next", () => 
   assert.equal(conditionOf(decide({ now: "03:20:00", spec, status: late.status })), "TooLate");
 });
 
-test("while one is being taken the policy decides", () => {
+test("applies concurrencyPolicy while a snapshot is running", () => {
   const snapshots = [snapshot("02:00:00", "Running")];
   const forbid = decide({ snapshots });
   assert.deepEqual([forbid.action, conditionOf(forbid)], [undefined, "StillActive"]);
@@ -113,14 +113,14 @@ test("while one is being taken the policy decides", () => {
   assert.equal(allow.action?.kind, "CreateSnapshot");
 });
 
-test("suspended it begins nothing, and afterwards makes up for nothing", () => {
+test("a suspended schedule starts nothing, and does not make up for it afterwards", () => {
   const suspended = decide({ spec: { suspend: true } });
   assert.deepEqual([suspended.action, conditionOf(suspended)], [undefined, "Suspended"]);
   assert.equal(suspended.status.nextScheduleTime, undefined);
   assert.equal(decide({ now: "03:30:00", status: suspended.status }).action, undefined);
 });
 
-test("a schedule or a time zone that is none is said, and begins nothing", () => {
+test("reports an invalid schedule or time zone, and starts nothing", () => {
   for (const spec of [{ schedule: "61 * * * *" }, { timeZone: "Mars/Olympus" }]) {
     const wrong = decide({ spec });
     assert.deepEqual([wrong.action, conditionOf(wrong)], [undefined, "InvalidSchedule"]);
@@ -140,7 +140,7 @@ function deletedBy(retention: ScheduleSpec["retention"], snapshots: readonly Sna
   }
 }
 
-test("the last verified ones are kept, and failures go with those of their time", () => {
+test("keeps the last verified snapshots, and deletes failed ones with the verified ones of their age", () => {
   const hours = ["00:00:00", "01:00:00", "02:00:00", "03:00:00"];
   assert.deepEqual(
     deletedBy(
@@ -159,13 +159,13 @@ test("the last verified ones are kept, and failures go with those of their time"
   assert.deepEqual(deletedBy({ keepLast: 1 }, mixed), [nameAt("00:00:00"), nameAt("01:00:00")]);
 });
 
-test("the newest verified one outlives every rule", () => {
+test("always keeps the newest verified snapshot", () => {
   const snapshots = [snapshot("00:00:00"), snapshot("01:00:00"), snapshot("02:00:00", "Succeeded", false)];
   assert.deepEqual(deletedBy({ maxAgeSeconds: 60 }, snapshots), [nameAt("00:00:00"), nameAt("02:00:00")]);
   assert.deepEqual(deletedBy({}, snapshots), []);
 });
 
-test("one that is verified again is kept until the result is there, and so is what was verified before it", () => {
+test("keeps a snapshot that is being verified again, and the verified one before it, until there is a result", () => {
   const asked = (time: string): Snapshot => {
     const { status = {}, ...rest } = snapshot(time);
     const conditions = status.conditions?.map((condition) => ({ ...condition, status: "Unknown" as const }));

@@ -1,4 +1,4 @@
-// What a snapshot comes to, step by step, and what stops it.
+// Tests each step of a snapshot, and what blocks it.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { annotations, snapshotFinalizer } from "../../api/group.ts";
@@ -78,7 +78,7 @@ function conditionOf({ status }: SnapshotDecision, type: string): string | undef
   return found && `${found.status} ${found.reason}`;
 }
 
-test("a Job is made for the healthy members, and what it is about stands in status first", () => {
+test("creates a Job for the healthy members, and records its start in the status first", () => {
   const { status, action } = decide({ unreachable: ["c-0"] });
   assert.deepEqual(action, {
     kind: "CreateJob",
@@ -90,7 +90,7 @@ test("a Job is made for the healthy members, and what it is about stands in stat
 
 const scheme = observationOf({}).cluster.spec.tls.client.mode === "None" ? "http" : "https";
 
-test("without a cluster, or a healthy member of it, it waits and says for what", () => {
+test("stays Pending with a reason while the cluster is missing or has no healthy member", () => {
   const missing = decide({ withoutCluster: true });
   assert.deepEqual([missing.action, missing.status.phase], [undefined, "Pending"]);
   assert.equal(conditionOf(missing, "Complete"), "False ClusterNotFound");
@@ -101,7 +101,7 @@ test("without a cluster, or a healthy member of it, it waits and says for what",
   );
 });
 
-test("what the agent reported becomes the record", () => {
+test("records the agent's result in the status", () => {
   const running = { phase: "Running", startedAt: now } as const;
   const done = decide({ status: running, jobs: [{ ...ended, result: sound }] });
   const { conditions: _, ...status } = done.status;
@@ -117,7 +117,7 @@ test("what the agent reported becomes the record", () => {
   assert.equal(conditionOf(done, "Verified"), "True Restored");
 });
 
-test("what was stored and cannot be restored is a failure, and not verified", () => {
+test("a stored snapshot that cannot be restored is Failed and not verified", () => {
   const verification = { isSound: false, reason: "NotRestorable", message: "no key bucket" } as const;
   const done = decide({ jobs: [{ ...ended, result: { ...sound, verification } }] });
   assert.deepEqual([done.status.phase, done.status.artifact?.sha256], ["Failed", sha256]);
@@ -125,7 +125,7 @@ test("what was stored and cannot be restored is a failure, and not verified", ()
   assert.equal(conditionOf(done, "Verified"), "False NotRestorable");
 });
 
-test("a Job that failed tells why, and one whose word is lost is run again", () => {
+test("reports the error of a failed Job, and reruns a Job whose result is lost", () => {
   const failed = decide({
     jobs: [{ outcome: "Failed", message: "BackoffLimit", result: { error: "no bucket" } }],
   });
@@ -135,12 +135,12 @@ test("a Job that failed tells why, and one whose word is lost is run again", () 
   assert.deepEqual(lost.action, { kind: "DeleteJob", name: "nightly-take", uid: "job-1" });
 });
 
-test("a Job of an earlier snapshot of this name is not taken for its own", () => {
+test("ignores the Job of an earlier snapshot with the same name", () => {
   const { action, status } = decide({ jobs: [{ ...ended, ownerUid: "uid-0", result: sound }] });
   assert.deepEqual([action, status.phase], [undefined, "Pending"]);
 });
 
-test("a new value of the annotation has it verified again, once", () => {
+test("a new value of the verify annotation triggers one more verification", () => {
   const asked = decide({ status: taken, verify: "1" });
   assert.deepEqual(asked.action, { kind: "CreateJob", task: "Verify", endpoints: [] });
   const job = { ...ended, name: jobNameOf(snapshotOf({ verify: "1" }), "Verify") };
@@ -152,7 +152,7 @@ test("a new value of the annotation has it verified again, once", () => {
   assert.equal(decide({ status: found.status, verify: "2" }).action?.kind, "CreateJob");
 });
 
-test("the stored file goes with the object only if it is to, and before it", () => {
+test("deletes the stored file before the object, and only with deletionPolicy Delete", () => {
   assert.equal(decide({ isDeleted: true, status: taken }).action, undefined);
   assert.deepEqual(decide({ deletionPolicy: "Delete" }).action, { kind: "AddFinalizer" });
   const base: Given = {
@@ -177,7 +177,7 @@ test("the stored file goes with the object only if it is to, and before it", () 
   assert.equal(conditionOf(failed, "Complete"), "True DeletionFailed");
 });
 
-test("last words that are none, or not what they should be, count as not said", () => {
+test("ignores a malformed termination message and invalid fields", () => {
   assert.equal(agentResultOf("segmentation fault"), undefined);
   assert.deepEqual(agentResultOf('log line\n{"artifact":{"sizeBytes":"5","sha256":"zz"},"error":1}\n'), {});
   assert.deepEqual(agentResultOf('{"verification":{"isSound":true,"revision":-1.5}}'), {});

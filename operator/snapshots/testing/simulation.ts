@@ -1,5 +1,5 @@
-// A simulated Kubernetes for tests of snapshots. The agents of its Jobs store, verify and delete artifacts, and its
-// operator can crash at every change. It throws Violation in the very call that does what must never be done.
+// A simulated Kubernetes for snapshot tests. Its agents store, verify and delete files, and its operator can crash at every
+// change. It throws a Violation from any request that breaks an invariant.
 
 import type { ArchiveStatus } from "../../api/backup-spec.ts";
 import { MemoryApi, type StoredObject } from "../../clusters/testing/memory-api.ts";
@@ -20,7 +20,7 @@ class Crash extends Error {
 
 export interface SnapshotSimulationOptions {
   readonly cluster: Cluster;
-  /** The change at which the operator crashes, and whether this change is still made. */
+  /** The change at which the operator crashes, and whether that change is still applied. */
   readonly crashAt?: { readonly change: number; readonly isDone: boolean };
 }
 
@@ -35,11 +35,11 @@ export class SnapshotSimulation {
   nowMs = Date.parse("2026-03-10T02:59:30Z");
   /** The stored artifacts, by the location that the agent is given. */
   readonly artifacts = new Map<string, Artifact>();
-  /** How many changes the operator has asked for. */
+  /** The number of changes that the operator has requested. */
   changes = 0;
   crashes = 0;
   readonly events: string[] = [];
-  /** Called for every change that the operator asks for. */
+  /** Called for every change that the operator requests. */
   onRequest: (request: ApiRequest) => void = () => {};
   cluster: Cluster;
   /** The response of every archiver to /status. */
@@ -77,10 +77,7 @@ export class SnapshotSimulation {
     return (this.api.get(plural, name)?.["status"] ?? {}) as Readonly<Record<string, unknown>>;
   }
 
-  /**
-   * Runs passes over everything, and then lets some seconds pass in which Jobs go on. Repeats this until `done` returns
-   * true, and throws when that takes too long.
-   */
+  /** Alternates between reconciling everything and letting the Jobs progress, until `done` returns true. Throws at the limit. */
   async until(done: () => boolean, ticksMax = 300): Promise<void> {
     for (let tick = 0; tick < ticksMax; tick++) {
       for (let round = 0; round < 2; round++) await this.reconcile();
@@ -91,7 +88,7 @@ export class SnapshotSimulation {
     throw new Error(`not reached: ${JSON.stringify(left)}`);
   }
 
-  /** Runs one pass over every object. */
+  /** Reconciles every object once. */
   async reconcile(): Promise<void> {
     for (const name of this.names(kinds.schedule.plural)) await this.#reconcile(reconcileSchedule, name);
     for (const name of this.names(kinds.snapshot.plural)) await this.#reconcile(reconcileSnapshot, name);
@@ -150,7 +147,7 @@ export class SnapshotSimulation {
     throw new Crash();
   }
 
-  /** Lets twenty seconds pass. An agent begins in one tick and ends in the next. */
+  /** Advances time by twenty seconds. An agent starts in one tick and exits in the next. */
   #tick(): void {
     this.nowMs += 20_000;
     for (const job of this.api.all(kinds.job.plural)) {
@@ -207,7 +204,7 @@ export class SnapshotSimulation {
           verification: isSound ? content : fault,
         };
       case "verify":
-        // The sum is known only for files that were stored here, not for those that a user has declared.
+        // The checksum is only known for files that were stored here, not for those that a user has declared.
         if (location.includes("s3://") && !flags.includes(`--sha256=${sha256(false)}`)) {
           throw new Violation("a known sum is not compared");
         }
