@@ -1,6 +1,5 @@
-// Copies of users and roles. Clusters do without these kinds, so the operator works while their definitions are missing
-// or roles that somebody else wrote do not allow to list them. It looks again now and then, and follows them once it
-// can. Tested in account-copies.test.ts.
+// Caches of EtcdLikeUser and EtcdLikeRole objects. Clusters do not need these kinds, so the operator keeps working while their
+// CRDs are missing or RBAC forbids listing them. It polls, and starts watching once it can. Tested in auth-caches.test.ts.
 import { accountsObstacleOf, isForbiddenOrMissing } from "./clusters/crds.ts";
 import type { KubeClient } from "./kube/client.ts";
 import type { KubeObject } from "./kube/objects.ts";
@@ -8,7 +7,7 @@ import { type Clock, pause } from "./lib/clock.ts";
 import { describeError, type Logger } from "./lib/log.ts";
 import type { Reflector } from "./runtime/reflector.ts";
 
-/** Definitions and roles that are installed together with the operator may be there a moment later. */
+/** CRDs and RBAC roles that are installed with the operator may appear a moment later. */
 const firstPauseMs = 1_000;
 const longestPauseMs = 60_000;
 
@@ -18,7 +17,7 @@ export interface AuthCachesOptions<W extends Cache> {
   readonly log: Logger;
   /** The API paths of the lists. */
   readonly paths: readonly string[];
-  /** Makes empty copies of these lists. */
+  /** Creates empty caches for these lists. */
   readonly createCaches: () => readonly W[];
 }
 
@@ -37,17 +36,17 @@ export class AuthCaches<W extends Cache> {
     this.#options = options;
   }
 
-  /** The copies; none while the lists are out of reach. */
+  /** Empty while the kinds cannot be listed. */
   get watched(): readonly W[] {
     return this.#watched;
   }
 
-  /** Why the copies do not tell which users and roles there are; undefined when they do. */
+  /** Why the caches cannot be trusted to list all users and roles; undefined if they can. */
   get obstacle(): string | undefined {
     return this.#obstacle ?? this.#unsynced;
   }
 
-  /** Names a list that is still to be read. Lists that are out of reach are not waited for. */
+  /** Names the caches that have not synced yet. Kinds that cannot be listed do not count. */
   get missing(): string | undefined {
     return this.#isDecided ? this.#unsynced : "users and roles";
   }
@@ -104,7 +103,7 @@ export class AuthCaches<W extends Cache> {
       for (const path of paths) await client.request({ method: "GET", path, query: { limit: "1" }, signal });
       return { hasResponded: true };
     } catch (error) {
-      // The API server may be away; the copies of all other kinds tell that.
+      // The API server may be unreachable, which the caches of the other kinds already report.
       return isForbiddenOrMissing(error)
         ? { hasResponded: true, obstacle: describeError(error) }
         : { hasResponded: false };

@@ -1,4 +1,4 @@
-// The composition root of the operator: flags, log, signals, exit code.
+// The operator's entry point: flags, logging, signals and the exit code.
 import { destination, pino } from "pino";
 import { defaultAccess } from "./kube/access.ts";
 import { createTransport } from "./kube/transport.ts";
@@ -64,7 +64,7 @@ try {
   }
   const settings = settingsOf(process.argv.slice(2), process.env["KUBERNETES_SERVICE_HOST"]);
   const outcome = await runOperator(settings, await defaultAccess(), log, stop.signal);
-  // A process that lost leadership starts anew, so that nothing it still held in mind can act.
+  // A process that has lost leadership exits, so that it never acts on stale in-memory state.
   endProcess(outcome === "stopped" ? 0 : 1);
 } catch (error) {
   log.error("the operator exited with an error", { error: describeError(error) });

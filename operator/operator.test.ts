@@ -1,4 +1,4 @@
-// The whole operator against an API server that has the CRDs of the first release alone, and forbids one namespace.
+// Runs the whole operator against an API server that has only the first release's CRDs and forbids one namespace.
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { createServer, type IncomingMessage } from "node:http";
@@ -62,7 +62,7 @@ async function portOf(server: ReturnType<typeof createServer>): Promise<number> 
   return (server.address() as AddressInfo).port;
 }
 
-test("without CRDs of users and roles, and with a forbidden namespace, the operator is ready, works, and says so once", async () => {
+test("the operator is ready and works without the user and role CRDs and with a forbidden namespace, and logs that once", async () => {
   const api = new MemoryApi();
   await api.request({
     method: "POST",

@@ -1,4 +1,4 @@
-// Everything put together: reflectors fill copies and a queue, the leader's workers pass over clusters.
+// Wires the operator together: reflectors fill the caches and the work queue, and the leader's workers reconcile clusters.
 
 import { randomBytes, randomUUID } from "node:crypto";
 import { hostname } from "node:os";
@@ -50,7 +50,7 @@ import { type NamespaceCaches, Scope } from "./scope.ts";
 import type { OperatorSettings } from "./settings.ts";
 import { SnapshotController } from "./snapshots/controller.ts";
 
-/** Longer silence of a watch than its watchdog allows means that the process is not well. */
+/** A watch that is silent for this long, far beyond its watchdog's limit, means that the process is unhealthy. */
 const silenceMaxMs = 300_000;
 const responseAgeMaxMs = 60_000;
 const crdPollMs = 5_000;
@@ -139,7 +139,7 @@ export async function runOperator(
     host: settings.listenHost,
     port: settings.listenPort,
     registry: metrics.registry,
-    // While the API server answers nobody, another process would hear no more than this one.
+    // Liveness ignores silent watches while the API server is unreachable, because a restart would not help.
     live: [
       {
         name: "watches",
@@ -183,7 +183,7 @@ export async function runOperator(
         client: fenced,
         members,
         pki: createPki(),
-        // 32 characters, of which none has a meaning in URLs, shells or YAML.
+        // The password has 32 characters, none of which is special in URLs, shells or YAML.
         generatePassword: () => randomBytes(24).toString("base64url"),
         secrets: new SecretReader(client, clock),
         crdRevision: new CrdRevision(client, clock),
@@ -319,7 +319,7 @@ function readyClusters(watched: readonly Watched[]) {
   }));
 }
 
-/** Waits until the API server has definitions that keep what this operator depends on. */
+/** Waits until the installed CRDs have all fields that this operator depends on. */
 async function waitForCrds(client: KubeClient, log: Logger, signal: AbortSignal): Promise<void> {
   while (!signal.aborted) {
     const found = await problemOfCrds(client);

@@ -7,7 +7,7 @@ import { removeAll } from "./remove-all.ts";
 
 const group = "/apis/etcdlike.io/v1alpha1/namespaces/default";
 
-/** A cluster with a member, and a stored snapshot. `onSecond` is the operator, if there is one. */
+/** Runs remove-all on a cluster with a member and a snapshot. `onSecond` simulates the operator, if there is one. */
 async function removed(
   onSecond: (api: MemoryApi) => void,
 ): Promise<{ api: MemoryApi; seconds: number; order: string[] }> {
@@ -46,7 +46,7 @@ async function removed(
   return { api, seconds: nowMs / 1_000, order };
 }
 
-/** As an operator does for what is being deleted. */
+/** Finalizes the objects that are being deleted, as an operator does. */
 function finalizeAll(api: MemoryApi): void {
   for (const plural of ["etcdlikemembers", "etcdlikesnapshots"]) {
     for (const { metadata } of api.all(plural)) {
@@ -55,14 +55,14 @@ function finalizeAll(api: MemoryApi): void {
   }
 }
 
-test("everything declared is deleted, clusters last, and the operator waited for", async () => {
+test("deletes all custom resources, clusters last, and waits for the operator", async () => {
   const { api, seconds, order } = await removed(finalizeAll);
   assert.deepEqual(order, ["etcdlikesnapshotschedules/daily", "etcdlikesnapshots/s", "etcdlikeclusters/c"]);
   assert.equal(api.objects.size, 0);
   assert.ok(seconds < 10);
 });
 
-test("finalizers of others stay, and hold up nothing but their object", async () => {
+test("leaves other controllers' finalizers, which only keep their own object", async () => {
   const finalizers = ["example.com/audit"];
   const { api, seconds } = await removed((there) => {
     finalizeAll(there);
@@ -78,7 +78,7 @@ test("finalizers of others stay, and hold up nothing but their object", async ()
   assert.ok(seconds < 100, `${seconds}`);
 });
 
-test("where no operator runs, the finalizers come off after some minutes", async () => {
+test("removes the finalizers after a few minutes if no operator runs", async () => {
   const { api, seconds } = await removed(() => {});
   assert.equal(api.objects.size, 0);
   assert.ok(seconds >= 240 && seconds < 250, `${seconds}`);

@@ -1,5 +1,5 @@
-// `etcdlike-operator remove-all`: deletes everything that is declared, and waits until the operator has let it go. The
-// chart runs it before it deletes the definitions and the operator itself, after which nobody would take finalizers off.
+// `etcdlike-operator remove-all` deletes all custom resources and waits until the operator has finalized them. The chart runs it
+// before it deletes the CRDs and the operator, after which nothing would remove the finalizers.
 import { archiveFinalizer, memberFinalizer, migrationFinalizer, snapshotFinalizer } from "./api/group.ts";
 import { isGoneOrReplaced, isStatus, type KubeClient, patchTypes } from "./kube/client.ts";
 import { deleteOptionsOf, type KubeObject, kinds, type Resource, resourcePath } from "./kube/objects.ts";
@@ -10,20 +10,20 @@ export interface RemoveAllPorts {
   readonly client: KubeClient;
   readonly clock: Clock;
   readonly log: Logger;
-  /** All of them when empty. */
+  /** Empty means all namespaces. */
   readonly namespaces: readonly string[];
 }
 
 interface Round {
   readonly declared: readonly Resource[];
   readonly owned: readonly Resource[];
-  /** Without any object gone for so long, no operator works on them. */
+  /** If no object disappears for this long, no operator is assumed to be running. */
   readonly timeoutMs: number;
 }
 
-/** Snapshots go while their clusters are there, and after the schedules that make more. Members go with their cluster. */
+/** Snapshots are deleted with their schedules, while their clusters still exist. Members are garbage-collected with their cluster. */
 const rounds: readonly Round[] = [
-  // A Job deletes the file of a snapshot, and its image may have to be fetched.
+  // A Job deletes each snapshot's file, and may have to pull its image first.
   { declared: [kinds.schedule, kinds.restore, kinds.defrag, kinds.snapshot], owned: [], timeoutMs: 180_000 },
   { declared: [kinds.cluster], owned: [kinds.member], timeoutMs: 60_000 },
 ];
@@ -56,7 +56,7 @@ export async function removeAll(ports: RemoveAllPorts, signal: AbortSignal): Pro
       }
       if (ports.clock.nowMs() - movedAtMs >= timeoutMs) {
         for (const one of found) await release(ports, one);
-        // What was made for them goes with them, whenever that is.
+        // Owned objects are garbage-collected whenever their owners are finally deleted.
         const left = found.filter(({ resource }) => declared.includes(resource));
         if (left.length > 0 && left.every(isHeldByOthers)) break;
       }
@@ -65,7 +65,7 @@ export async function removeAll(ports: RemoveAllPorts, signal: AbortSignal): Pro
   }
 }
 
-/** Whoever put these finalizers there takes them off, with or without this release. */
+/** Whether only other controllers' finalizers keep the object. They are removed whether or not this release is installed. */
 function isHeldByOthers({ object: { metadata } }: Found): boolean {
   const { deletionTimestamp, finalizers = [] } = metadata;
   const isOurs = finalizers.some((one) => ownFinalizers.includes(one));
@@ -84,7 +84,7 @@ async function findAll(
         const { items } = (await client.request({ method: "GET", path })) as { items: KubeObject[] };
         found.push(...items.map((object) => ({ resource, object })));
       } catch (error) {
-        // Its CRD is gone, and its objects with it. So is a namespace of the scope, whose role has gone with it.
+        // 404: the CRD is gone with its objects. 403: a namespace in the scope is gone, and its RBAC role with it.
         const isGone = isStatus(error, 404) || (namespace !== undefined && isStatus(error, 403));
         if (!isGone) throw error;
       }
@@ -120,7 +120,7 @@ async function release({ client, log }: RemoveAllPorts, { resource, object }: Fo
   );
 }
 
-/** Ignores an object that is gone or was created again: the next list shows it. */
+/** Ignores the error for an object that was deleted or recreated. The next list shows its current state. */
 async function ignoreGoneOrReplaced(request: () => Promise<unknown>): Promise<void> {
   try {
     await request();

@@ -1,5 +1,5 @@
-// The operator's copies of objects, by namespace. A namespace of --namespaces that is missing or forbidden affects only
-// itself: its objects wait, and the operator stays ready for the others. Tested in operator.test.ts.
+// The operator's caches, by namespace. If a namespace of --namespaces is missing or forbidden, only its own objects wait, and the
+// operator stays ready for the others. Tested in operator.test.ts.
 import type { AuthCaches } from "./auth-caches.ts";
 import { type Clock, pause } from "./lib/clock.ts";
 import type { Logger } from "./lib/log.ts";
@@ -7,10 +7,10 @@ import type { Watched } from "./runtime/watched.ts";
 
 const reportMs = 1_000;
 
-/** One namespace of --namespaces, or all namespaces. */
+/** The caches of one namespace of --namespaces, or of all namespaces. */
 export interface NamespaceCaches {
   readonly namespace: string | undefined;
-  /** The kinds without which nothing can be decided. */
+  /** The caches that every reconcile needs. */
   readonly watched: readonly Watched[];
   readonly accounts: AuthCaches<Watched>;
 }
@@ -22,7 +22,7 @@ export class Scope {
     this.#namespaceCaches = namespaceCaches;
   }
 
-  /** The copies of the places that the operator may read. */
+  /** The caches of the namespaces that the operator may read. */
   get accessible(): readonly Watched[] {
     return this.#namespaceCaches.filter((caches) => rejectionOf(caches) === undefined).flatMap(cachesOf);
   }
@@ -38,7 +38,7 @@ export class Scope {
     });
   }
 
-  /** Why the operator is not ready: a copy is still being read, or it may read no namespace at all. */
+  /** Why the operator is not ready: a cache has not synced yet, or every namespace is forbidden. */
   get problem(): string | undefined {
     const accessible = this.#namespaceCaches.filter((caches) => rejectionOf(caches) === undefined);
     if (accessible.length === 0) return this.#namespaceCaches.map(rejectionOf).join("; ");
@@ -46,7 +46,7 @@ export class Scope {
     return unsynced.length === 0 ? undefined : `caches not synced yet: ${unsynced.join(", ")}`;
   }
 
-  /** Whether the copies of this namespace are complete and current. */
+  /** Whether the caches of this namespace are synced and current. */
   isSynced(namespace: string): boolean {
     const caches = this.#cachesIn(namespace);
     return caches !== undefined && rejectionOf(caches) === undefined && unsyncedOf(caches).length === 0;
@@ -56,7 +56,7 @@ export class Scope {
     return this.#cachesIn(namespace)?.accounts.obstacle;
   }
 
-  /** Fills the copies, and logs when a namespace is lost or comes back, until the signal is aborted. It does not reject. */
+  /** Fills the caches until the signal is aborted, and logs when a namespace is lost or comes back. It does not reject. */
   async run(
     { clock, log }: { readonly clock: Clock; readonly log: Logger },
     signal: AbortSignal,

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { settingsOf } from "./settings.ts";
 
-test("without flags it looks after all namespaces", () => {
+test("watches all namespaces by default", () => {
   assert.deepEqual(settingsOf([]), {
     namespaces: [],
     leaseNamespace: "default",
@@ -20,14 +20,14 @@ test("without flags it looks after all namespaces", () => {
   assert.deepEqual(settingsOf(["--namespaces=a,b"]).namespaces, ["a", "b"]);
 });
 
-test("where the API server has an IPv6 address, everything listens on IPv6", () => {
+test("listens on IPv6 if the API server has an IPv6 address", () => {
   const { isIpv6, listenHost } = settingsOf([], "fd00:10:96::1");
   assert.deepEqual([isIpv6, listenHost], [true, "::"]);
   assert.equal(settingsOf(["--ip-family=ipv4"], "fd00:10:96::1").listenHost, "0.0.0.0");
   assert.throws(() => settingsOf(["--ip-family=both"]), /--ip-family must be ipv4 or ipv6, got "both"/);
 });
 
-test("a wrong flag is named with its value and what was expected", () => {
+test("the error for an invalid flag names the flag, its value and what was expected", () => {
   assert.throws(() => settingsOf(["--workers=0"]), /--workers must be a number from 1 to 64, got "0"/);
   assert.throws(() => settingsOf(["--workers=x"]), /got "x"/);
   assert.throws(() => settingsOf(["--listen=8080"]), /--listen must be HOST:PORT, got "8080"/);

@@ -2,21 +2,21 @@
 import { parseArgs } from "node:util";
 
 export interface OperatorSettings {
-  /** Namespaces whose clusters it looks after; all of them when empty. */
+  /** The watched namespaces; all namespaces if empty. */
   readonly namespaces: readonly string[];
   readonly leaseNamespace: string;
   readonly leaseName: string;
-  /** Image of members whose cluster names none. */
+  /** The image repository for clusters that set none. */
   readonly memberImageRepository: string;
-  /** Clusters may name images below these alone; any when empty. */
+  /** The repositories, or path prefixes of them, that clusters may use. Any is allowed if this is empty. */
   readonly allowedImageRepositories: readonly string[];
-  /** Pods get their first address from IPv6. */
+  /** Whether IPv6 is the Pods' primary IP family. */
   readonly isIpv6: boolean;
-  /** Service accounts that snapshots may name. */
+  /** The ServiceAccounts that snapshots may use. */
   readonly snapshotServiceAccounts: readonly string[];
-  /** Whether clusters may change their Pods by spec.template.pod. */
+  /** Whether clusters may patch their Pods with spec.template.pod. */
   readonly allowsPodTemplates: boolean;
-  /** Pods name no user and group ids, as OpenShift wants it. */
+  /** Whether Pods leave their UID and GID to the platform, as OpenShift requires. */
   readonly leavesIdsToPlatform: boolean;
   readonly listenHost: string;
   readonly listenPort: number;
@@ -43,7 +43,7 @@ etcdlike-operator remove-all [--namespaces A,B]
 /** Throws an Error that names the flag, its value and what was expected. */
 export function settingsOf(
   argv: readonly string[],
-  /** The address of the API server, as Kubernetes tells it to Pods. */
+  /** The API server's address from KUBERNETES_SERVICE_HOST, which gives the default IP family. */
   serverAddress = "",
 ): OperatorSettings {
   const { values } = parseArgs({
