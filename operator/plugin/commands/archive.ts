@@ -57,7 +57,9 @@ has to respond. "delete" needs the cluster's name and --timeline, and cannot be 
 export async function archiveAccessOf({ api, given }: Context, { metadata, spec }: Cluster) {
   const { destination, encryption } = spec.backup?.continuous ?? {};
   if (destination === undefined) throw new Error(`cluster ${metadata.name} has no spec.backup.continuous`);
-  const { s3 } = archiveIn(destination, metadata);
+  const { s3, pvc, sha256, ...otherBackEnds } = archiveIn(destination, metadata);
+  // A back end that is added to the API does not compile until it is handled here. render/artifact.ts has to handle it too.
+  otherBackEnds satisfies Record<string, never>;
   if (s3 === undefined) throw new Error("an archive on a PVC cannot be read from this machine");
   const environment: NodeJS.ProcessEnv = sseVariablesOf(s3);
   if (s3.credentialsSecretRef !== undefined) {
