@@ -180,7 +180,7 @@ test("wrong arguments exit with 2, and an unreachable member with 1", async (t) 
   for (const command of ["usage", "top"]) {
     const { code, stderr } = await runCommand([command, at]);
     assert.equal(code, 1);
-    assert.ok(stderr.includes(`at ${member.clientUrl} failed`), stderr);
+    assert.ok(stderr.includes(`to ${member.clientUrl} failed`), stderr);
   }
 });
 
