@@ -112,7 +112,7 @@ test("Kubernetes objects are decoded as kube-apiserver returns them, and Secrets
   for (const name of ["deployments/", "shop"]) await treeItem(page, name).click();
   await shows(
     card(page, "Value"),
-    /apps\/v1 Deployment\s+apiVersion: apps\/v1\nkind: Deployment[\s\S]*image: shop:1\.5[\s\S]*cpu: 500m/,
+    /apps\/v1 Deployment\s+Copy key\s+Copy value\s+apiVersion: apps\/v1\nkind: Deployment[\s\S]*image: shop:1\.5[\s\S]*cpu: 500m/,
   );
   await screenshot(page, "kubernetes keys");
   await card(page, "Value").getByRole("link", { name: "History" }).click();
