@@ -2,10 +2,11 @@
 // With ETCDLIKE_TEST_MODE=full, it runs the full forms of the tests.
 // As a whole: an older Node does not export globSync, and would exit before the check below.
 import fs from "node:fs";
-import { availableParallelism } from "node:os";
+import { availableParallelism, tmpdir } from "node:os";
+import { join } from "node:path";
 import { run } from "node:test";
 import { spec } from "node:test/reporters";
-import { fileURLToPath } from "node:url";
+import { fileURLToPath, pathToFileURL } from "node:url";
 
 const root = fileURLToPath(new URL("..", import.meta.url));
 const needed = [24, 18, 1];
@@ -20,7 +21,38 @@ if (difference < 0) {
 
 /** These files take longest. They start first, so that no core is left with one of them at the end. */
 const slow =
-  /^(operator\/clusters\/[^/]*|test\/(sim|requests)\/.*|node\/commands\/archive-command.*|node\/storage\/lmdb\/(engine|build-generation).*)$/;
+  /^(operator\/clusters\/[^/]*|test\/(sim|requests)\/.*|.*\/archive-command.*|node\/storage\/lmdb\/(engine|build-generation).*)$/;
+/** A file that measures or changes its process has one to itself. */
+const needsOwnProcess = /process\.(memoryUsage|env)|setFlagsFromString/;
+
+/**
+ * Splits the files into batches of neighbours. The files of a batch run in turn in one process, because they load and
+ * optimize the same modules, which costs more than most tests. The batches do not depend on the number of cores.
+ */
+function batchesOf(files) {
+  const alone = files.filter((file) => needsOwnProcess.test(fs.readFileSync(join(root, file), "utf8")));
+  const shared = files.filter((file) => !alone.includes(file));
+  const batches = [];
+  while (shared.length > 0) batches.push(shared.splice(0, slow.test(shared[0]) ? 6 : 16));
+  return [...batches, ...alone.map((file) => [file])];
+}
+
+/** Writes a module that runs each file as a suite, and returns its path. */
+function writeBatch(path, files) {
+  const suites = files.map(
+    (file) =>
+      `await describe(${JSON.stringify(file)}, () => import(${JSON.stringify(pathToFileURL(join(root, file)))}));`,
+  );
+  const lines = [
+    'import { describe } from "node:test";',
+    'const failEarlyExit = () => { process.exitCode = 1; console.error("exited before the last test"); };',
+    'process.on("exit", failEarlyExit);',
+    ...suites,
+    'process.off("exit", failEarlyExit);',
+  ];
+  fs.writeFileSync(path, lines.join("\n"));
+  return path;
+}
 
 const wanted = process.argv.slice(2);
 const files = fs
@@ -40,11 +72,16 @@ if (files.length === 0) {
   console.error(`no test file matches ${wanted.join(" ")}`);
   process.exit(1);
 }
-// Each test file is a process, and each store has a thread. Without the cache, all of them strip and compile their modules.
+// Each batch is a process, and each store has a thread. Without the cache, all of them strip and compile their modules.
 process.env.NODE_COMPILE_CACHE ??= `${root}node_modules/.cache/etcdlike`;
 process.chdir(root);
-// One more file than cores, because some tests wait for the disk or for a timer.
-run({ files, concurrency: availableParallelism() + 1 })
+const folder = fs.mkdtempSync(join(tmpdir(), "etcdlike-batches-"));
+process.on("exit", () => fs.rmSync(folder, { recursive: true }));
+const batches = batchesOf(files).map((batch, i) =>
+  writeBatch(join(folder, `${String(i).padStart(3, "0")}-from-${batch[0].replaceAll("/", "-")}.mjs`), batch),
+);
+// One more process than cores, because some tests wait for the disk or for a timer.
+run({ files: batches, concurrency: availableParallelism() + 1 })
   .on("test:fail", () => {
     process.exitCode = 1;
   })
