@@ -1,12 +1,10 @@
 // Authentication, users and roles from their objects to a real member: the operator as a process, a real API server, and
 // etcdctl as the client that signs in.
 import assert from "node:assert/strict";
-import { execFile } from "node:child_process";
 import { after, before, test } from "node:test";
-import { promisify } from "node:util";
 import { eventually } from "../../node/lib/testing/eventually.ts";
+import { etcdctl as etcdctlAt } from "../tools/etcdctl.ts";
 import type { Member } from "../tools/member.ts";
-import { toolPath } from "../tools/toolchain.ts";
 import { type ControlPlane, startControlPlane } from "./support/control-plane.ts";
 import { apply, type Cli, installCrds, kubectlFor } from "./support/kubectl.ts";
 import { startFirstMember } from "./support/kubelet.ts";
@@ -48,13 +46,10 @@ async function passwordIn(secret: string): Promise<string> {
   return Buffer.from(data, "base64").toString();
 }
 
-/** What etcdctl says, whatever comes of it. */
-async function etcdctl(login: string | undefined, ...args: readonly string[]): Promise<string> {
+/** Resolves to etcdctl's output, or to its error if it fails. */
+function etcdctl(login: string | undefined, ...args: readonly string[]): Promise<string> {
   const user = login === undefined ? [] : [`--user=${login}`];
-  const flags = [`--endpoints=${member?.endpoint}`, ...user, ...args];
-  const run = promisify(execFile)(await toolPath("etcdctl"), flags);
-  const { stdout, stderr } = await run.catch((error: { stdout: string; stderr: string }) => error);
-  return `${stdout}${stderr}`;
+  return etcdctlAt(`${member?.endpoint}`, ...user, ...args).catch(String);
 }
 
 test("a declared cluster asks for passwords from the start, and for none once spec says so", async () => {

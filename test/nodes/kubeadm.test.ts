@@ -10,6 +10,7 @@ import { parse, stringify } from "yaml";
 import { ApiClient } from "../bench/api-client.ts";
 import { runCommand } from "../e2e/support/command.ts";
 import { type ControlPlane, startControlPlane } from "../k8s/support/control-plane.ts";
+import { etcdctl as etcdctlAt } from "../tools/etcdctl.ts";
 import { kubernetesVersions, toolPath } from "../tools/toolchain.ts";
 import { families } from "./addresses.ts";
 import { read, select } from "./api.ts";
@@ -98,16 +99,9 @@ async function runKubeadm(node: BedNode): Promise<void> {
   await copyFile(originalOf(node), manifestOf(node));
 }
 
-async function etcdctl(...args: readonly string[]): Promise<string> {
+function etcdctl(...args: readonly string[]): Promise<string> {
   const [ca, pair] = [join(pki, "etcd", "ca.crt"), join(pki, "etcd", "healthcheck-client")];
-  return run(
-    await toolPath("etcdctl"),
-    `--endpoints=${endpoints}`,
-    `--cacert=${ca}`,
-    `--cert=${pair}.crt`,
-    `--key=${pair}.key`,
-    ...args,
-  );
+  return etcdctlAt(endpoints, `--cacert=${ca}`, `--cert=${pair}.crt`, `--key=${pair}.key`, ...args);
 }
 
 async function programOn(node: BedNode): Promise<"etcd" | "etcdlike" | "none"> {

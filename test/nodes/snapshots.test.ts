@@ -6,8 +6,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, type TestContext, test } from "node:test";
 import type { Snapshot } from "../../operator/model/snapshot-objects.ts";
+import { etcdctl as etcdctlAt, tool } from "../tools/etcdctl.ts";
 import { type Minio, startMinio } from "../tools/minio.ts";
-import { toolPath } from "../tools/toolchain.ts";
 import { gatewayOf } from "./addresses.ts";
 import { list } from "./api.ts";
 import { bedEtcdUrl } from "./bed.ts";
@@ -29,7 +29,6 @@ import {
 import { installOperator } from "./install.ts";
 import { namespace } from "./namespaces.ts";
 import { poll } from "./poll.ts";
-import { run } from "./shell.ts";
 
 let minio: Minio;
 let folder: string;
@@ -83,9 +82,7 @@ test("a snapshot in S3 comes from a follower, is verified, and etcd's tool reads
   const uri = await get("els/one", ".status.artifact.uri");
   const file = join(folder, "one.db");
   await writeFile(file, await minio.get(uri.replace(`s3://${minio.bucket}/`, "")));
-  const { revision, totalKey } = JSON.parse(
-    await run(await toolPath("etcdutl"), "snapshot", "status", file, "-w", "json"),
-  );
+  const { revision, totalKey } = JSON.parse(await tool("etcdutl", "snapshot", "status", file, "-w", "json"));
   assert.equal(String(revision), await get("els/one", ".status.revision"));
   assert.equal(totalKey, 20);
 });
@@ -172,7 +169,7 @@ test("one byte changed in the store: no cluster begins with it, and none that tr
   await untilRefused("third", "the artifact is refused");
 
   const file = join(folder, "etcd.db");
-  await run(await toolPath("etcdctl"), `--endpoints=${await bedEtcdUrl()}`, "snapshot", "save", file);
+  await etcdctlAt(await bedEtcdUrl(), "snapshot", "save", file);
   await minio.put("etcd.db", await readFile(file));
   const sinceMs = performance.now();
   await make(beginning("third", { source: { s3: { ...s3(), key: "etcd.db" } } }));

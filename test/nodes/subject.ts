@@ -5,15 +5,14 @@ import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { Cluster } from "../../operator/model/objects.ts";
 import { kubectlFor } from "../k8s/support/kubectl.ts";
+import { etcdctl } from "../tools/etcdctl.ts";
 import type { Minio } from "../tools/minio.ts";
-import { toolPath } from "../tools/toolchain.ts";
 import { inUrl } from "./addresses.ts";
 import { list, read } from "./api.ts";
 import { adminKubeconfig, bedFolder } from "./bed.ts";
 import { kubectl, make, type Pod } from "./first-cluster.ts";
 import { operatorNamespace } from "./namespaces.ts";
 import { hangMs, poll } from "./poll.ts";
-import { run } from "./shell.ts";
 
 export type Entries = Readonly<Record<string, string>>;
 
@@ -113,7 +112,7 @@ export class Subject {
         ({ metadata }) => metadata.labels?.["etcdlike.io/role"] === "voter" && !metadata.deletionTimestamp,
       )
       .map(({ status }) => `${scheme}://${inUrl(status.podIP ?? "")}:2379`);
-    const flags = [`--endpoints=${urls.join()}`, "--command-timeout=60s", "--dial-timeout=60s"];
+    const flags = ["--command-timeout=60s", "--dial-timeout=60s"];
     if (entries["password"] !== undefined) flags.push(`--user=${entries["username"]}:${entries["password"]}`);
     // Pods are asked by their addresses, which no certificate carries.
     if (scheme === "https") flags.push("--insecure-skip-tls-verify");
@@ -123,7 +122,7 @@ export class Subject {
       await writeFile(file, entries[key], { mode: 0o600 });
       flags.push(`--${flag}=${file}`);
     }
-    return run(await toolPath("etcdctl"), ...flags, ...args);
+    return etcdctl(urls.join(), ...flags, ...args);
   }
 
   async put(key: string): Promise<void> {

@@ -1,16 +1,14 @@
 // The soak test's cluster: three members with mTLS, authentication and a memory limit, each in a network namespace.
-import { execFile } from "node:child_process";
 import { appendFileSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { promisify } from "node:util";
 import { must } from "../../node/lib/assert.ts";
 import { eventually } from "../../node/lib/testing/eventually.ts";
 import { inspectorEnvironment } from "../e2e/support/live-memory.ts";
 import { bundledProgram } from "../tools/bundle.ts";
+import { etcdctl } from "../tools/etcdctl.ts";
 import { type Member, start } from "../tools/member.ts";
 import { MemoryGroup } from "../tools/memory-group.ts";
 import { type Link, Network } from "../tools/network.ts";
-import { toolPath } from "../tools/toolchain.ts";
 import { Certificates } from "./certificates.ts";
 
 export const memoryLimitMib = 256;
@@ -136,13 +134,10 @@ export class SoakCluster {
   }
 
   /** Runs etcdctl as root, and returns its output. Rejects if it fails. */
-  async etcdctl(members: readonly SoakMember[], args: readonly string[]): Promise<string> {
-    const flags = [
-      `--endpoints=${members.map(({ clientUrl }) => clientUrl).join(",")}`,
-      ...["--dial-timeout=10s", "--command-timeout=60s"],
-      ...this.certificates.clientFlags("root"),
-    ];
-    return (await promisify(execFile)(await toolPath("etcdctl"), [...flags, ...args])).stdout;
+  etcdctl(members: readonly SoakMember[], args: readonly string[]): Promise<string> {
+    const endpoints = members.map(({ clientUrl }) => clientUrl).join();
+    const timeouts = ["--dial-timeout=10s", "--command-timeout=60s"];
+    return etcdctl(endpoints, ...timeouts, ...this.certificates.clientFlags("root"), ...args);
   }
 
   /** Repeats a command that the cluster rejects for a while after a fault, such as a change of its members. */
