@@ -26,7 +26,8 @@ test("every test script runs a suite of the table", () => {
 });
 
 test("the times in the table fit the budgets of the gate and the release tier", () => {
-  const minutesOf = (chosen: readonly Suite[]) => chosen.reduce((sum, { minutes }) => sum + minutes, 0);
+  const minutesOf = (chosen: readonly Suite[]) =>
+    chosen.reduce((sum, { minutes, isLight }) => sum + minutes / (isLight ? 2 : 1), 0);
   assert.ok(minutesOf(suitesOf("gate")) <= 20, `the gate takes ${minutesOf(suitesOf("gate"))} minutes`);
   assert.ok(
     minutesOf(suitesOf("release")) <= 150,
@@ -139,6 +140,26 @@ test("a result is not kept if an input changed while its suite ran", async (t) =
   await run(true);
   write("good/data", "");
   assert.equal((await run(true)).ran, "good\n");
+});
+
+test("two light suites run together, and the next suite waits for both", async (t) => {
+  const { folder, write } = repository(t);
+  // Opening a named pipe blocks until its other end is opened.
+  execFileSync("mkfifo", [join(folder, "ran")]);
+  const scripts = {
+    writer: "timeout 60 sh -c 'echo hello >ran'",
+    reader: "timeout 60 cat ran >/dev/null && sleep 0.2 && touch results/read",
+    last: "test -e results/read",
+  };
+  const three = Object.entries(scripts).map(([name, script]): Suite => {
+    write(`${name}.sh`, script);
+    const command = `sh ${name}.sh`;
+    return { name, tier: "release", checks: "", command, minutes: 1, covers: [], isLight: name !== "last" };
+  });
+  const lines: string[] = [];
+  const print = (line: string) => lines.push(line);
+  await runSuites(three, { checkout: folder, folder: join(folder, "results"), reusesResults: false, print });
+  assert.equal(lines.at(-1), "3 passed, 0 failed", lines.join("\n"));
 });
 
 test("--changed sees edited, new and deleted files", (t) => {

@@ -1,4 +1,4 @@
-// Runs suites one at a time, so that none is slowed down by another. It keeps the log and the result of each.
+// Runs suites one at a time, or two if both are light. It keeps the log and the result of each.
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { closeSync, existsSync, mkdirSync, openSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -43,7 +43,7 @@ export async function runSuites(suites: readonly Suite[], options: RunOptions): 
   const summaries: string[] = [];
   let failedCount = 0;
   let reusedCount = 0;
-  for (const suite of suites) {
+  const settle = async (suite: Suite): Promise<void> => {
     const key = new Checkout(checkout).keyOf(suite);
     const base = join(folder, `${suite.name}-${isFull() ? "full-" : ""}${key}`);
     const [resultFile, logFile] = [`${base}.json`, `${base}.log`];
@@ -65,9 +65,17 @@ export async function runSuites(suites: readonly Suite[], options: RunOptions): 
       ),
     ];
     print(report.join("\n"));
-    if (result.problem === undefined) continue;
+    if (result.problem === undefined) return;
     failedCount++;
     summaries.push(...report.slice(0, 4).map((line) => line.slice(0, 200)), `        log: ${logFile}`);
+  };
+  const waiting = [...suites];
+  const settleLightOnes = async (): Promise<void> => {
+    while (waiting[0]?.isLight) await settle(waiting.shift() as Suite);
+  };
+  while (waiting.length > 0) {
+    if (waiting[0]?.isLight) await Promise.all([settleLightOnes(), settleLightOnes()]);
+    else await settle(waiting.shift() as Suite);
   }
   // A CI service may keep only the end of the output.
   for (const line of summaries) print(line);
@@ -96,13 +104,11 @@ async function run(suite: Suite, logFile: string, { checkout, print }: RunOption
   });
   closeSync(log);
   // `timeout` has a process group of its own, which Ctrl-C does not reach. An interrupted suite gets no result.
-  const interrupt = (): void => {
-    child.kill("SIGTERM");
-    process.exit(130);
-  };
-  process.once("SIGINT", interrupt).once("SIGTERM", interrupt);
+  const stop = () => child.kill("SIGTERM");
+  const interrupt = () => process.exit(130);
+  process.once("SIGINT", interrupt).once("SIGTERM", interrupt).once("exit", stop);
   const [code, signal] = await once(child, "exit");
-  process.off("SIGINT", interrupt).off("SIGTERM", interrupt);
+  process.off("SIGINT", interrupt).off("SIGTERM", interrupt).off("exit", stop);
   const seconds = Math.round((performance.now() - startedMs) / 1000);
   if (code === 0) return { seconds };
   return {

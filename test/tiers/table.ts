@@ -23,6 +23,8 @@ export interface Suite {
   readonly needs?: readonly Need[];
   /** A suite of a later tier that contains this one, and replaces it there. */
   readonly partOf?: string;
+  /** True if it needs about one core. Light suites that follow each other run two at a time. */
+  readonly isLight?: boolean;
 }
 
 const member = ["node/", "proto/"];
@@ -146,14 +148,111 @@ const gate: readonly Omit<Suite, "tier">[] = [
   },
 ];
 
-const release: readonly Omit<Suite, "tier">[] = [
+/** The longest come first, so that both cores stay busy to the end. */
+const light: readonly Omit<Suite, "tier">[] = [
   {
-    name: "tools",
-    checks: "Builds the Go programs that several suites use.",
-    command: "node test/tools/build.ts",
-    minutes: 0,
-    covers: [],
+    name: "etcd-suites",
+    checks: "The `common` and `e2e` suites of etcd 3.6.",
+    command: "node test/suites/main.ts",
+    minutes: 15,
+    covers: [...member, "test/suites/", "docs/compatibility.md"],
+    needs: ["Go", "root"],
+  },
+  {
+    name: "k8s",
+    checks: "The operator, the charts, the plugin and the manual's manifests on a real kube-apiserver.",
+    command: "node test/k8s/main.ts",
+    minutes: 10,
+    covers: [...operator, "docs/", "README.md", "test/k8s/"],
     needs: ["Go"],
+  },
+  {
+    name: "conformance",
+    checks: "The same request sequences get the same responses from etcdlike and etcd, also in clusters.",
+    command: "node test/conformance/main.ts",
+    minutes: 4,
+    covers: [...member, "test/conformance/"],
+    needs: ["Go"],
+  },
+  {
+    name: "soak",
+    checks: "One cluster under load and faults, for 4 minutes or in the full form for 2 hours.",
+    command: "node test/soak/members.ts",
+    minutes: 5,
+    covers: [...member, "test/soak/go/"],
+    needs: ["Go", "root", "cgroup v1"],
+  },
+  {
+    name: "requests",
+    checks: "Each field of each RPC at its limits, over gRPC and JSON, beside etcd and in mixed clusters.",
+    command: "node test/requests/main.ts",
+    minutes: 4,
+    covers: [...member, "test/requests/"],
+    needs: ["Go"],
+  },
+  {
+    name: "robustness",
+    checks: "Linearizability and watch guarantees under failpoints, by etcd's robustness suite.",
+    command: "node test/robustness/main.ts",
+    minutes: 3,
+    covers: member,
+    needs: ["Go", "root"],
+  },
+  {
+    name: "chaos",
+    checks: "Client traffic during kills, pauses, partitions, packet loss, and full or corrupt disks.",
+    command: "node test/chaos/main.ts",
+    minutes: 4,
+    covers: [...member, "test/chaos/"],
+    needs: ["Go", "root"],
+  },
+  {
+    name: "kubernetes-storage",
+    checks: "The storage tests of kube-apiserver.",
+    command: "node test/clients/kubernetes-storage.ts",
+    minutes: 3,
+    covers: member,
+    needs: ["Go", "root"],
+  },
+  {
+    name: "power",
+    checks: "Recovery from power failures at random points of a member's recorded disk writes.",
+    command: "node test/power/main.ts",
+    minutes: 3,
+    covers: [...member, "test/power/"],
+  },
+  {
+    name: "network",
+    checks: "Clients and members over links with latency, packet loss and low bandwidth.",
+    command: "node test/network/main.ts",
+    minutes: 3,
+    covers: [...member, "test/network/"],
+    needs: ["Go", "root"],
+  },
+  {
+    name: "etcd-3.7-suites",
+    checks: "The suites of etcd 3.7, against members with `--compatible-version=3.7`.",
+    command: "node test/suites/main.ts --release 3.7",
+    minutes: 2,
+    covers: [...member, "test/suites/", "docs/compatibility.md"],
+    needs: ["Go", "root"],
+  },
+  {
+    name: "operator-soak",
+    checks:
+      "The operator under continuous changes, for a minute or in the full form with 50 clusters for 30 minutes.",
+    command: "node test/soak/operator.ts",
+    minutes: 2,
+    covers: operator,
+    needs: ["Go", "root"],
+  },
+  {
+    name: "rust-client",
+    checks: "The tests of the Rust crate `etcd-client`.",
+    command: "node test/clients/rust-client.ts",
+    minutes: 1,
+    covers: member,
+    needs: ["Go", "Rust", "root"],
   },
   {
     name: "h2",
@@ -171,6 +270,18 @@ const release: readonly Omit<Suite, "tier">[] = [
     minutes: 1,
     covers: [...core, "test/sim/"],
   },
+];
+
+const release: readonly Omit<Suite, "tier">[] = [
+  {
+    name: "tools",
+    checks: "Builds the Go programs that several suites use.",
+    command: "node test/tools/build.ts",
+    minutes: 0,
+    covers: [],
+    needs: ["Go"],
+  },
+  ...light.map((suite) => ({ ...suite, isLight: true })),
   {
     name: "archive-sim-slice",
     checks: "The first 2,000 seeds of the archive simulator, which also finds every injected bug.",
@@ -178,22 +289,6 @@ const release: readonly Omit<Suite, "tier">[] = [
     minutes: 2,
     covers: ["node/tools/archive/", "node/tools/object-store/", "node/tools/snapshot/", "test/sim/"],
     partOf: "archive-sim",
-  },
-  {
-    name: "conformance",
-    checks: "The same request sequences get the same responses from etcdlike and etcd, also in clusters.",
-    command: "node test/conformance/main.ts",
-    minutes: 4,
-    covers: [...member, "test/conformance/"],
-    needs: ["Go"],
-  },
-  {
-    name: "requests",
-    checks: "Each field of each RPC at its limits, over gRPC and JSON, beside etcd and in mixed clusters.",
-    command: "node test/requests/main.ts",
-    minutes: 4,
-    covers: [...member, "test/requests/"],
-    needs: ["Go"],
   },
   {
     name: "e2e",
@@ -205,100 +300,12 @@ const release: readonly Omit<Suite, "tier">[] = [
     needs: ["Go", "root", "cgroup v1", "Chromium"],
   },
   {
-    name: "network",
-    checks: "Clients and members over links with latency, packet loss and low bandwidth.",
-    command: "node test/network/main.ts",
-    minutes: 3,
-    covers: [...member, "test/network/"],
-    needs: ["Go", "root"],
-  },
-  {
-    name: "power",
-    checks: "Recovery from power failures at random points of a member's recorded disk writes.",
-    command: "node test/power/main.ts",
-    minutes: 3,
-    covers: [...member, "test/power/"],
-  },
-  {
-    name: "chaos",
-    checks: "Client traffic during kills, pauses, partitions, packet loss, and full or corrupt disks.",
-    command: "node test/chaos/main.ts",
-    minutes: 4,
-    covers: [...member, "test/chaos/"],
-    needs: ["Go", "root"],
-  },
-  {
     name: "memory-limit",
     checks: "Three members stay within a memory limit of 128 MiB under load.",
     command: "node test/bench/memory-limit.ts",
     minutes: 3,
     covers: member,
     needs: ["Go", "root", "cgroup v1"],
-  },
-  {
-    name: "soak",
-    checks: "One cluster under load and faults, for 4 minutes or in the full form for 2 hours.",
-    command: "node test/soak/members.ts",
-    minutes: 5,
-    covers: [...member, "test/soak/go/"],
-    needs: ["Go", "root", "cgroup v1"],
-  },
-  {
-    name: "operator-soak",
-    checks:
-      "The operator under continuous changes, for a minute or in the full form with 50 clusters for 30 minutes.",
-    command: "node test/soak/operator.ts",
-    minutes: 2,
-    covers: operator,
-    needs: ["Go", "root"],
-  },
-  {
-    name: "k8s",
-    checks: "The operator, the charts, the plugin and the manual's manifests on a real kube-apiserver.",
-    command: "node test/k8s/main.ts",
-    minutes: 10,
-    covers: [...operator, "docs/", "README.md", "test/k8s/"],
-    needs: ["Go"],
-  },
-  {
-    name: "rust-client",
-    checks: "The tests of the Rust crate `etcd-client`.",
-    command: "node test/clients/rust-client.ts",
-    minutes: 1,
-    covers: member,
-    needs: ["Go", "Rust", "root"],
-  },
-  {
-    name: "kubernetes-storage",
-    checks: "The storage tests of kube-apiserver.",
-    command: "node test/clients/kubernetes-storage.ts",
-    minutes: 3,
-    covers: member,
-    needs: ["Go", "root"],
-  },
-  {
-    name: "etcd-suites",
-    checks: "The `common` and `e2e` suites of etcd 3.6.",
-    command: "node test/suites/main.ts",
-    minutes: 15,
-    covers: [...member, "test/suites/", "docs/compatibility.md"],
-    needs: ["Go", "root"],
-  },
-  {
-    name: "etcd-3.7-suites",
-    checks: "The suites of etcd 3.7, against members with `--compatible-version=3.7`.",
-    command: "node test/suites/main.ts --release 3.7",
-    minutes: 2,
-    covers: [...member, "test/suites/", "docs/compatibility.md"],
-    needs: ["Go", "root"],
-  },
-  {
-    name: "robustness",
-    checks: "Linearizability and watch guarantees under failpoints, by etcd's robustness suite.",
-    command: "node test/robustness/main.ts",
-    minutes: 3,
-    covers: member,
-    needs: ["Go", "root"],
   },
   {
     name: "nodes",
@@ -394,7 +401,7 @@ const nightly: readonly Omit<Suite, "tier">[] = [
   },
 ];
 
-/** In the order in which they run. */
+/** In the order in which they start. */
 export const suites: readonly Suite[] = tiers.flatMap((tier) =>
   ({ gate, release, nightly })[tier].map((suite) => ({ ...suite, tier })),
 );

@@ -94,7 +94,8 @@ export async function start(options: MemberOptions): Promise<Member> {
   });
   if (child.pid !== undefined) options.onSpawned?.(child.pid);
   const stopWithParent = () => child.kill("SIGKILL");
-  process.once("exit", stopWithParent);
+  // There is one listener for each running member.
+  process.setMaxListeners(0).once("exit", stopWithParent);
   void exited.finally(() => process.off("exit", stopWithParent));
 
   try {
