@@ -18,6 +18,9 @@ export interface Access {
   readonly identity: Pick<k8s.PodSpec, "serviceAccountName">;
 }
 
+/** A back end that is added to the API does not compile until each function that uses this type handles it. */
+export type NoBackEnd = Record<string, never>;
+
 export const identityKey = "identity";
 const volumeFolder = "/artifacts";
 const caFolder = "/etc/etcdlike/s3-ca";
@@ -33,7 +36,8 @@ function pathOf({ metadata, spec, status }: Snapshot): string {
 }
 
 /** Returns the file or folder at `path` below a destination. */
-export function sourceIn({ s3, pvc }: Destination, path: string): ArtifactSource {
+export function sourceIn({ s3, pvc, ...others }: Destination, path: string): ArtifactSource {
+  others satisfies NoBackEnd;
   const below = (folder: string | undefined) => (folder === undefined ? path : `${folder}/${path}`);
   if (s3 === undefined) return { pvc: { claimName: pvc?.claimName ?? "", path: below(pvc?.subPath) } };
   const { prefix, ...server } = s3;
@@ -81,7 +85,8 @@ export function uriOf(snapshot: Snapshot): string {
   return uriOfSource(sourceOf(snapshot));
 }
 
-export function uriOfSource({ s3, pvc }: ArtifactSource): string {
+export function uriOfSource({ s3, pvc, sha256, ...others }: ArtifactSource): string {
+  others satisfies NoBackEnd;
   return s3 === undefined ? `pvc://${pvc?.claimName}/${pvc?.path}` : `s3://${s3.bucket}/${s3.key}`;
 }
 
@@ -118,7 +123,11 @@ export function problemOfIdentity(
 }
 
 /** Returns the Secrets and PVCs that must exist before a Pod can access the file. */
-export function referencesOf({ s3, pvc }: ArtifactSource, identity?: SecretRef): References {
+export function referencesOf(
+  { s3, pvc, sha256, ...others }: ArtifactSource,
+  identity?: SecretRef,
+): References {
+  others satisfies NoBackEnd;
   const keys = identity === undefined ? [] : [{ name: identity.name, keys: [identityKey] }];
   if (s3 === undefined) {
     return { secrets: keys, pvcs: [{ name: pvc?.claimName ?? "", foreignLabel: labels.member }] };
@@ -140,7 +149,9 @@ export function sseVariablesOf({ serverSideEncryption: sse }: NonNullable<Artifa
   return { ETCDLIKE_S3_SSE: sse?.algorithm, ETCDLIKE_S3_SSE_KMS_KEY_ID: sse?.kmsKeyId };
 }
 
-export function accessTo({ s3, pvc }: ArtifactSource, options: { readonly isReadOnly: boolean }): Access {
+export function accessTo(source: ArtifactSource, options: { readonly isReadOnly: boolean }): Access {
+  const { s3, pvc, sha256, ...others } = source;
+  others satisfies NoBackEnd;
   if (s3 === undefined) {
     const { claimName, path } = pvc ?? { claimName: "", path: "" };
     const { isReadOnly } = options;

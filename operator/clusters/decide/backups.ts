@@ -1,4 +1,5 @@
 // Computes the parts of a cluster's status that describe its snapshots and its archive.
+import { alerts } from "../../../node/common/alerts.ts";
 import type { ClusterStatus } from "../../api/cluster-status.ts";
 import { archiveConditionRevision } from "../../api/group.ts";
 import type { ClusterConditionOf } from "../../api/reasons.ts";
@@ -39,8 +40,8 @@ export function backupStatusOf({
   };
 }
 
-/** The limits of the alerts EtcdlikeArchiveLagging and EtcdlikeArchiveDamaged. */
-const lagMsMax = 120_000;
+const lagMsMax = alerts.ArchiveLagging.threshold * 1000;
+/** The limit of the alert EtcdlikeArchiveDamaged. */
 const recentDamageMs = 6 * 3_600_000;
 
 export function archiveConditionOf(

@@ -3,7 +3,7 @@
 import { type Flags, UsageError } from "../../../node/common/cli/flags.ts";
 import type { Cluster } from "../../model/objects.ts";
 import { archiveIn } from "../../render/archive.ts";
-import { identityKey, sseVariablesOf } from "../../render/artifact.ts";
+import { identityKey, type NoBackEnd, sseVariablesOf } from "../../render/artifact.ts";
 import { explain } from "../api.ts";
 import type { Command, Context } from "../command.ts";
 import { privateFile, runChild } from "../connect/child.ts";
@@ -57,9 +57,8 @@ has to respond. "delete" needs the cluster's name and --timeline, and cannot be 
 export async function archiveAccessOf({ api, given }: Context, { metadata, spec }: Cluster) {
   const { destination, encryption } = spec.backup?.continuous ?? {};
   if (destination === undefined) throw new Error(`cluster ${metadata.name} has no spec.backup.continuous`);
-  const { s3, pvc, sha256, ...otherBackEnds } = archiveIn(destination, metadata);
-  // A back end that is added to the API does not compile until it is handled here. render/artifact.ts has to handle it too.
-  otherBackEnds satisfies Record<string, never>;
+  const { s3, pvc, sha256, ...others } = archiveIn(destination, metadata);
+  others satisfies NoBackEnd;
   if (s3 === undefined) throw new Error("an archive on a PVC cannot be read from this machine");
   const environment: NodeJS.ProcessEnv = sseVariablesOf(s3);
   if (s3.credentialsSecretRef !== undefined) {
