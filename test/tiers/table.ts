@@ -191,14 +191,6 @@ const light: readonly Omit<Suite, "tier">[] = [
     needs: ["Go"],
   },
   {
-    name: "robustness",
-    checks: "Linearizability and watch guarantees under failpoints, by etcd's robustness suite.",
-    command: "node test/robustness/main.ts",
-    minutes: 3,
-    covers: member,
-    needs: ["Go", "root"],
-  },
-  {
     name: "chaos",
     checks: "Client traffic during kills, pauses, partitions, packet loss, and full or corrupt disks.",
     command: "node test/chaos/main.ts",
@@ -298,6 +290,15 @@ const release: readonly Omit<Suite, "tier">[] = [
     minutes: 20,
     covers: [...operator, "Dockerfile", "test/e2e/"],
     needs: ["Go", "root", "cgroup v1", "Chromium"],
+  },
+  // It is not light, because it needs a minimum request rate, and its failpoints have a fixed timeout of 1 s.
+  {
+    name: "robustness",
+    checks: "Linearizability and watch guarantees under failpoints, by etcd's robustness suite.",
+    command: "node test/robustness/main.ts",
+    minutes: 3,
+    covers: member,
+    needs: ["Go", "root"],
   },
   {
     name: "memory-limit",
