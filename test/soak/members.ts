@@ -23,7 +23,8 @@ const panels = {
   store: { title: "Store, MiB", tolerance: { share: 0.15, amount: 0 } },
   // It is a sawtooth, whose peaks matter.
   wal: { title: "WAL, MiB", tolerance: { share: 0.15, amount: 0 }, quantile: 0.95 },
-  archive: { title: "Archive, MiB", tolerance: { share: 0.15, amount: 0 }, quantile: 0.95 },
+  // Its peaks last less than a minute, from a new base snapshot until the oldest one is deleted.
+  archive: { title: "Archive, MiB", tolerance: { share: 0.15, amount: 0 }, quantile: 0.99 },
   // Other work on the machine only ever adds latency, so the quieter intervals stand for a period.
   latency: { title: "p99 between faults, ms", tolerance: { share: 0.5, amount: 0 }, quantile: 0.1 },
   rate: { title: "Requests per second" },
