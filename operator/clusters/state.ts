@@ -172,7 +172,7 @@ export function volumeFactOf({ metadata, spec, status }: Pvc): VolumeFact {
     ...pick("bound", bound),
     ...pick("storageClassName", spec?.storageClassName),
     ...pick("record", parseVolumeRecord(annotationSet[annotations.record])),
-    ...pick("resizeRefusal", resizeRejectionOf(annotationSet[annotations.resizeRejection])),
+    ...pick("resizeRejection", resizeRejectionOf(annotationSet[annotations.resizeRejection])),
   };
 }
 
@@ -201,6 +201,9 @@ export function objectFactOf(object: KubeObject, { metadata: cluster }: Cluster)
   };
 }
 
-function pick<K extends string, V>(name: K, value: V | undefined): { readonly [key in K]?: V } {
+function pick<K extends keyof PodFact | keyof VolumeFact | "reason", V>(
+  name: K,
+  value: V | undefined,
+): { readonly [key in K]?: V } {
   return value === undefined ? {} : ({ [name]: value } as { [key in K]: V });
 }
