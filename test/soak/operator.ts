@@ -75,8 +75,12 @@ const soak: Soak = {
         deletedUid: undefined,
       }),
     );
-    for (const slot of slots) await bed.createCluster(slot.name, specOf(slot));
-    for (const slot of slots) await convergence(bed, slot);
+    // Clusters form in parallel, so the first of 50 would converge only when all do.
+    for (let first = 0; first < slots.length; first += 10) {
+      const group = slots.slice(first, first + 10);
+      for (const slot of group) await bed.createCluster(slot.name, specOf(slot));
+      for (const slot of group) await convergence(bed, slot);
+    }
 
     const recording = startRecording();
     let step = 0;
