@@ -21,7 +21,7 @@ if (difference < 0) {
 
 /** These files take longest. They start first, so that no core is left with one of them at the end. */
 const slow =
-  /^(operator\/clusters\/[^/]*|test\/(sim|requests)\/.*|.*\/archive-command.*|node\/storage\/lmdb\/(engine|build-generation).*)$/;
+  /^(operator\/clusters\/[^/]*|test\/sim\/.*|node\/tools\/archive\/commands.*|node\/storage\/lmdb\/(engine|build-generation).*)$/;
 /** A file that measures or changes its process has one to itself. */
 const needsOwnProcess = /process\.(memoryUsage|env)|setFlagsFromString/;
 
@@ -41,9 +41,11 @@ function batchesOf(files) {
 function writeBatch(path, files) {
   const suites = files.map(
     (file) =>
-      `await describe(${JSON.stringify(file)}, () => import(${JSON.stringify(pathToFileURL(join(root, file)))}));`,
+      `await describe(${JSON.stringify(file)}, () => import(${JSON.stringify(pathToFileURL(join(root, file)))}).then(flush));`,
   );
   const lines = [
+    // Node would write the compile cache only at the end, too late for the other processes.
+    'import { flushCompileCache as flush } from "node:module";',
     'import { describe } from "node:test";',
     'const failEarlyExit = () => { process.exitCode = 1; console.error("exited before the last test"); };',
     'process.on("exit", failEarlyExit);',
@@ -57,12 +59,7 @@ function writeBatch(path, files) {
 const wanted = process.argv.slice(2);
 const files = fs
   .globSync(
-    [
-      "node/**/*.test.ts",
-      "operator/**/*.test.ts",
-      "test/*.test.ts",
-      "test/{sim,chaos,requests}/**/*.test.ts",
-    ],
+    ["node/**/*.test.ts", "operator/**/*.test.ts", "test/*.test.ts", "test/{sim,chaos}/**/*.test.ts"],
     { cwd: root },
   )
   .filter((file) => wanted.length === 0 || wanted.some((part) => file.includes(part)))

@@ -401,7 +401,7 @@ async function play(scenario: Scenario, options: Partial<RunOptions> = {}): Prom
 for (const scenario of scenarios) {
   test(`${scenario.name}: survives repeated crashes before and after changes`, async () => {
     // The first changes of a scenario are those of the bootstrap, which has a scenario of its own.
-    for (const offset of isFull ? [0, 1, 2, 3, 4] : [0, 2]) {
+    for (const offset of isFull ? [0, 1, 2, 3, 4] : [2]) {
       let change = 0;
       let count = 0;
       const crash = () => {

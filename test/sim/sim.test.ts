@@ -20,7 +20,7 @@ function seedsThatFailed(): { readonly seed: number; readonly events: number }[]
     });
 }
 
-const seeds = isFull ? seedsDefault : 20;
+const seeds = isFull ? seedsDefault : 5;
 
 // From 200 seeds on, a run also fails unless every fault has happened and every checker was asked.
 test(`${seeds} seeds break no promise`, () => {

@@ -85,6 +85,13 @@ const gate: readonly Omit<Suite, "tier">[] = [
     partOf: "sim",
   },
   {
+    name: "requests-slice",
+    checks: "A member responds to generated requests of every RPC, and survives extreme tokens and headers.",
+    command: "node --test test/requests/requests.test.ts",
+    minutes: 0.5,
+    covers: member,
+  },
+  {
     name: "gate-tools",
     checks: "Builds etcd, Kubernetes and actionlint, so that no test waits for a build.",
     command: "node test/tools/build.ts etcd etcd-3.5 etcd-3.7 kubernetes actionlint",
