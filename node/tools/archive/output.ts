@@ -1,12 +1,12 @@
 // Formats the output of `etcdlike archive status` and `etcdlike archive log`.
 
+import { tableText } from "../../common/cli/table.ts";
 import { keyText } from "../../lib/text/key-text.ts";
 import { plainLine } from "../../lib/text/plain-text.ts";
 import type { Change } from "./changes.ts";
 import { lineOf } from "./lineage.ts";
 import { type Overview, parentTimelineOf, type Row, rowsOf, timeText } from "./overview.ts";
 import type { Moment } from "./spans.ts";
-import { tableText } from "../../common/cli/table.ts";
 
 /** Returns the table of what can be restored, and then a line for each gap, wrong clock and timeline that retention keeps. */
 export function statusText({ ranges }: Overview): string {

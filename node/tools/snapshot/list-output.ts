@@ -1,8 +1,8 @@
 // Formats the output of `etcdlike snapshot list`.
 
+import { tableText } from "../../common/cli/table.ts";
 import { plainText } from "../../lib/text/plain-text.ts";
 import { type ListedSnapshot, takenMsOf } from "./catalog.ts";
-import { tableText } from "../../common/cli/table.ts";
 
 const headings = ["TAKEN", "CLUSTER", "REVISION", "BYTES", "VERSION", "VERIFIED", "SHA256", "FILE"];
 
