@@ -21,6 +21,7 @@ export function pictureOf(heading: string, lines: readonly Line[], minutes: numb
   });
   return [
     `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 ${width} ${height}" font-family="sans-serif" font-size="11">`,
+    `<title>${heading}</title>`,
     `<rect width="${width}" height="${height}" fill="white"/>`,
     `<text x="${plot.left}" y="22" font-size="14">${heading}</text>`,
     ...charts,
