@@ -41,7 +41,7 @@ function batchesOf(files) {
 function writeBatch(path, files) {
   const suites = files.map(
     (file) =>
-      `await describe(${JSON.stringify(file)}, () => import(${JSON.stringify(pathToFileURL(join(root, file)))}).then(flush));`,
+      `await describe(${JSON.stringify(file)}, () => import(${JSON.stringify(pathToFileURL(join(root, file)))}).then(() => flush()));`,
   );
   const lines = [
     // Node would write the compile cache only at the end, too late for the other processes.
