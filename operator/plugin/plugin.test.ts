@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Arguments } from "../../node/common/cli/flags.ts";
-import { findCommand } from "../../node/common/cli/program.ts";
+import { findCommand, readArguments } from "../../node/common/cli/program.ts";
 import type { ArchiveStatus } from "../api/backup-spec.ts";
 import { labels } from "../api/group.ts";
 import { nowMs, type Situation } from "../clusters/decide/testing/situation.ts";
@@ -415,4 +415,12 @@ test("--latest with --timeline restores the end of that timeline, even if a snap
   assert.deepEqual(source, { timeline: 1 });
   assert.match(restores, /timeline 1 .* revision 9 at \S+ \(20m ago\)/);
   assert.throws(() => planOf(wish, { ...present, cluster: healthy }), /no spec.backup.continuous/);
+});
+
+test("a command gets the arguments after --, whatever they look like", async () => {
+  const argv = ["etcdctl", "first", "--member=a", "--", "get", "--prefix", "--help", "--", "-k"];
+  const found = await findCommand(program, argv);
+  assert.ok(found !== undefined && !found.wantsHelp);
+  const { given, words } = readArguments(found, argv, {});
+  assert.deepEqual([words, given.text("member"), given.rest], [["first"], "a", argv.slice(4)]);
 });

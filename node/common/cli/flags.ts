@@ -151,7 +151,12 @@ export class Arguments {
   /** Returns the flags as if these were not on the command line. */
   without(names: readonly string[]): Arguments {
     const kept = [...this.#values.keys()].filter((name) => !names.includes(name));
-    return new Arguments(this.passedOn(kept), this.#flags, this.#environment);
+    const rest = this.rest === undefined ? [] : ["--", ...this.rest];
+    return new Arguments(
+      [...this.positionals, ...this.passedOn(kept), ...rest],
+      this.#flags,
+      this.#environment,
+    );
   }
 }
 
