@@ -111,7 +111,13 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   "operator/model": ["operator/lib", "operator/api", "operator/kube"],
   "operator/render": ["operator/lib", "operator/api", "operator/model"],
   "operator/member": ["operator/lib", "operator/model", "proto", "node/common/etcd-client"],
-  "operator/clusters/decide": ["operator/lib", "operator/api", "operator/model", "operator/render"],
+  "operator/clusters/decide": [
+    "node/common",
+    "operator/lib",
+    "operator/api",
+    "operator/model",
+    "operator/render",
+  ],
   "operator/clusters": [
     "operator/lib",
     "operator/api",
