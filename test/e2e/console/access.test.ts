@@ -211,7 +211,7 @@ for (const kind of ["etcdlike", "etcd"] as const) {
       },
     );
     const logIn = async (name: string, password: string) => {
-      await page.getByLabel("User").fill(name);
+      await page.getByLabel("User", { exact: true }).fill(name);
       await page.getByLabel("Password").fill(password);
       await button(page, "Log in").click();
     };
