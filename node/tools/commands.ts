@@ -30,7 +30,6 @@ export const program: Program<Command> = {
   synopsis: "COMMAND [flags]",
   summary: 'Without a command, etcdlike starts a member. "etcdlike --help" lists the flags of a member.',
   flags: {},
-  // biome-ignore format: one line for each command
   commands: {
     "snapshot status": async () => (await import("./snapshot/file-commands.ts")).status,
     "snapshot restore": async () => (await import("./snapshot/file-commands.ts")).restore,

@@ -61,10 +61,13 @@ export function targetOf(given: Arguments): Target {
   return { kind: "position", range: Number(range), index: Number(index), timeline };
 }
 
-// biome-ignore format: one line for each flag
 export const checkFlags: Flags = {
   check: { help: "exit with 1 for any damage, a negative verdict or a stale archive" },
-  "max-lag": { value: "DURATION", default: "5m", help: "with --check, the age at which the archive's end counts as stale" },
+  "max-lag": {
+    value: "DURATION",
+    default: "5m",
+    help: "with --check, the age at which the archive's end counts as stale",
+  },
 };
 
 /** With --check, returns why the end of the archive is not known to be recent. */

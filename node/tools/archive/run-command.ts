@@ -23,13 +23,20 @@ export const run = onArchive({
   synopsis: "LOCATION --endpoints URL,... [flags]",
   summary: "Archives base snapshots and all committed Raft entries, until SIGTERM or SIGINT.",
   details: "Requires the root role.",
-  // biome-ignore format: one line for each flag
   flags: {
     window: { value: "DURATION", default: "7d", help: "recovery window; older data is deleted" },
     "base-interval": { value: "DURATION", default: "24h", help: "time between base snapshots" },
-    "segment-interval": { value: "DURATION", default: "3s", help: "longest time that an entry waits for its upload" },
+    "segment-interval": {
+      value: "DURATION",
+      default: "3s",
+      help: "longest time that an entry waits for its upload",
+    },
     listen: { value: "[HOST]:PORT", help: "serve /metrics and /status over HTTP" },
-    "adopt-cluster": { value: "ID", variable: "ETCDLIKE_ADOPT_CLUSTER", help: "archive this cluster although the location belongs to another" },
+    "adopt-cluster": {
+      value: "ID",
+      variable: "ETCDLIKE_ADOPT_CLUSTER",
+      help: "archive this cluster although the location belongs to another",
+    },
     ...packingFlags,
     ...fixedConnectionFlags,
   },

@@ -26,11 +26,16 @@ export const consoleCommand: Command = {
   details: `Prints its URL on standard output, and runs until SIGTERM or SIGINT. On a loopback address, the URL has a random token that
 gives access. Any other address requires --listen-cert and --listen-key, and then each user logs in with an etcd account.`,
   wordCount: [0, 0],
-  // biome-ignore format: one line for each flag
   flags: {
-    listen: { value: "HOST:PORT", help: "address to listen on (default: 127.0.0.1:2390, or a free port if that one is in use)" },
+    listen: {
+      value: "HOST:PORT",
+      help: "address to listen on (default: 127.0.0.1:2390, or a free port if that one is in use)",
+    },
     "allow-writes": { help: "allow users to edit, delete and undo" },
-    "listen-cert": { value: "FILE", help: "serve HTTPS with this certificate, and require a login instead of the token" },
+    "listen-cert": {
+      value: "FILE",
+      help: "serve HTTPS with this certificate, and require a login instead of the token",
+    },
     "listen-key": { value: "FILE", help: "private key of that certificate" },
     snapshot: { value: "FILE", help: "show a snapshot file, read-only" },
     ...workspaceFlags,

@@ -7,13 +7,20 @@ import type { S3Server } from "./store.ts";
 export const storageHelp = `S3 credentials are looked up as in the AWS CLI, for example in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
 Requests to S3 use the proxy in HTTPS_PROXY or HTTP_PROXY, except for the hosts in NO_PROXY.`;
 
-// biome-ignore format: one line for each flag
 export const storageFlags: Flags = {
   "s3-endpoint": { value: "URL", help: "URL of the S3 server (default: AWS S3)" },
   "s3-region": { value: "REGION", default: "us-east-1", help: "region of the bucket" },
   "s3-path-style": { help: "put the bucket name in the URL's path instead of the host name" },
-  "s3-sse": { value: "AES256|aws:kms", variable: "ETCDLIKE_S3_SSE", help: "server-side encryption of new files" },
-  "s3-sse-kms-key-id": { value: "ID", variable: "ETCDLIKE_S3_SSE_KMS_KEY_ID", help: "the KMS key for aws:kms" },
+  "s3-sse": {
+    value: "AES256|aws:kms",
+    variable: "ETCDLIKE_S3_SSE",
+    help: "server-side encryption of new files",
+  },
+  "s3-sse-kms-key-id": {
+    value: "ID",
+    variable: "ETCDLIKE_S3_SSE_KMS_KEY_ID",
+    help: "the KMS key for aws:kms",
+  },
 };
 
 /** Throws UsageError. */

@@ -46,7 +46,6 @@ export const loginCheckFlag: Flags = {
 
 const passwordHelp = "file with a new password for the root user";
 
-// biome-ignore format: one line for each flag
 const memberFlags = {
   "data-dir": { value: "DIR", help: "data directory to create" },
   name: { value: "NAME", help: "name of this member" },
@@ -64,15 +63,22 @@ export const defaultMemberFlags: Flags = {
   },
 };
 
-// biome-ignore format: one line for each flag
 export const restoreFlags: Flags = {
   ...memberFlags,
   ...defaultMemberFlags,
   "data-dir": { value: "DIR", help: "data directory to create (default: NAME.etcd)" },
   "wal-dir": { value: "DIR", help: "WAL directory (default: member/wal in the data directory)" },
-  "initial-cluster": { value: "NAME=URL,...", default: "default=http://localhost:2380", help: "all members of the new cluster" },
-  "mark-compacted": { help: "mark all revisions before the new one as compacted; required with --bump-revision" },
-  "skip-hash-check": { help: "skip the integrity hash check; required for a file copied from a data directory" },
+  "initial-cluster": {
+    value: "NAME=URL,...",
+    default: "default=http://localhost:2380",
+    help: "all members of the new cluster",
+  },
+  "mark-compacted": {
+    help: "mark all revisions before the new one as compacted; required with --bump-revision",
+  },
+  "skip-hash-check": {
+    help: "skip the integrity hash check; required for a file copied from a data directory",
+  },
   "root-password-file": { value: "FILE", help: `${passwordHelp}; the old password is not required` },
 };
 
@@ -104,11 +110,13 @@ export function restoreOptionsOf(
   };
 }
 
-// biome-ignore format: one line for each flag
 export const firstMemberFlags: Flags = {
   ...memberFlags,
   "initial-cluster-state": { value: "new|existing", default: "new", help: "with existing, do nothing" },
-  "root-password-file": { value: "FILE", help: `${passwordHelp} (env: ETCDLIKE_ROOT_PASSWORD, which holds the password itself)` },
+  "root-password-file": {
+    value: "FILE",
+    help: `${passwordHelp} (env: ETCDLIKE_ROOT_PASSWORD, which holds the password itself)`,
+  },
 };
 
 export function firstMemberOf({ given, environment, log }: Context) {

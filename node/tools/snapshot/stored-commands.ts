@@ -41,12 +41,18 @@ export const sharedInRelease: Flags = {
   ...{ ...loginCheckFlag, record: { help: "" } },
 };
 
-// biome-ignore format: one line for each flag
 export const choiceFlags: Flags = {
   sha256: { value: "HEX", help: "expected SHA-256 checksum of the snapshot file" },
   latest: { help: "treat LOCATION as a folder, and use its newest verified snapshot" },
-  before: { value: "TIME", help: "with --latest, only snapshots taken before TIME, such as 2026-03-10T02:00:00Z" },
-  cluster: { value: "NAME", variable: "ETCDLIKE_CLUSTER", help: "cluster name that manifests record and --latest filters by" },
+  before: {
+    value: "TIME",
+    help: "with --latest, only snapshots taken before TIME, such as 2026-03-10T02:00:00Z",
+  },
+  cluster: {
+    value: "NAME",
+    variable: "ETCDLIKE_CLUSTER",
+    help: "cluster name that manifests record and --latest filters by",
+  },
 };
 
 export const list: Command = {

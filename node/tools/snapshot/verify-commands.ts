@@ -18,9 +18,11 @@ import { type Verdict, verify } from "./verify.ts";
 
 const warningCharsMax = 500;
 
-// biome-ignore format: one line for each flag
 const verifyingFlags: Flags = {
-  "scratch-dir": { value: "DIR", help: "directory for temporary files: the snapshot and the store restored from it" },
+  "scratch-dir": {
+    value: "DIR",
+    help: "directory for temporary files: the snapshot and the store restored from it",
+  },
   revision: { value: "N", help: "expected revision of the restored store" },
   hash: { value: "N", help: "expected KV hash of the restored store" },
   ...{ ...loginCheckFlag, ...identityFlag, ...resultFlag, ...storageFlags, ...connectionFlags },

@@ -39,13 +39,22 @@ export const usage: Command = {
   details: `The member does the work, and covers only the keys that the user may read. etcd does not support this.
 Keys are printed with backslashes, control characters and invalid UTF-8 escaped. PREFIX, CHAR and TEXT accept these escapes.`,
   wordCount: [0, 1],
-  // biome-ignore format: one line for each flag
   flags: {
-    sort: { value: "size|key", default: "size", help: "largest first, with a total and the largest keys at any depth; or in key order" },
+    sort: {
+      value: "size|key",
+      default: "size",
+      help: "largest first, with a total and the largest keys at any depth; or in key order",
+    },
     separator: { value: "CHAR", default: "/", help: "the byte that ends a prefix" },
     search: { value: "TEXT", help: "list the keys that contain TEXT" },
-    glob: { value: "PATTERN", help: "list the keys that match: * matches any bytes, ? matches one, and \\ escapes the next" },
-    limit: { value: "N", help: "the most rows: up to 1000 by size, and otherwise up to 100000 (default: 20)" },
+    glob: {
+      value: "PATTERN",
+      help: "list the keys that match: * matches any bytes, ? matches one, and \\ escapes the next",
+    },
+    limit: {
+      value: "N",
+      help: "the most rows: up to 1000 by size, and otherwise up to 100000 (default: 20)",
+    },
     ...formatFlag,
     ...localConnectionFlags,
   },
