@@ -201,7 +201,7 @@ test("descriptions are escaped for Markdown, except in code spans", () => {
 });
 
 test("the page of exit codes has them all", () => {
-  const page = pages.get("docs/exit-codes.md") ?? "";
+  const page = pages.get("docs/reference/exit-codes.md") ?? "";
   const listed = [...page.matchAll(/^\| (\d+) \| ([A-Z_]+) \|/gm)].map(([, code, reason]) => [
     reason,
     Number(code),
@@ -213,7 +213,7 @@ test("every metric that is said to be there is there", async () => {
   const metrics = createMetrics({ isExtensive: true, features: [] });
   metrics.attachPeers(nodeId(1n));
   const exposed = `${await metrics.scrape()}\n${readFileSync(join(root, "node", "observe", "status.ts"), "utf8")}`;
-  const [watched = ""] = (pages.get("docs/metrics.md") ?? "").split("## What differs");
+  const [watched = ""] = (pages.get("docs/reference/metrics.md") ?? "").split("## What differs");
   const named = [...watched.matchAll(/`((?:etcd|etcdlike|os|process)_\w+)`/g)].map(([, name = ""]) => name);
   assert.ok(named.length > 10);
   assert.deepEqual(

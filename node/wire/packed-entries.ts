@@ -1,5 +1,5 @@
 // The form in which Raft entries are streamed to an archive and stored there: consecutive raftpb.Entry messages, each after
-// its length as a little-endian 32-bit integer. This is a stored format: docs/archive-format.md defines it.
+// its length as a little-endian 32-bit integer. This is a stored format: docs/reference/archive-format.md defines it.
 
 import { WireError } from "./error.ts";
 import { sizedFieldSize, writeFieldStart } from "./fields.ts";

@@ -8,7 +8,7 @@ import { code, prose, table } from "./markdown.ts";
 import { type Page, page } from "./page.ts";
 
 const introduction = `The operator serves these Prometheus metrics at \`/metrics\`, along with the standard \`process_*\` and \`nodejs_*\` metrics
-of a Node.js process. Members have [their own metrics](../metrics.md).`;
+of a Node.js process. Members have [their own metrics](metrics.md).`;
 
 /** A registered metric. prom-client's declarations omit `labelNames`, and give `type` as a number. */
 interface Metric {

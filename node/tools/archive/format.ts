@@ -1,5 +1,5 @@
 // The files of a continuous archive: their names, their fields and their checks. This is a stored format:
-// docs/archive-format.md defines it.
+// docs/reference/archive-format.md defines it.
 
 import { createHash } from "node:crypto";
 import { concatBytes, equalBytes, textOf, utf8 } from "../../lib/bytes.ts";

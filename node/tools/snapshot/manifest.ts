@@ -1,5 +1,5 @@
 // The manifest is a small JSON file beside a snapshot. With it, a snapshot can be chosen from the bucket alone, after
-// the Kubernetes objects that described it are gone. This is a stored format: docs/snapshots.md defines it.
+// the Kubernetes objects that described it are gone. This is a stored format: docs/operations/snapshots.md defines it.
 
 import { concatBytes, utf8 } from "../../lib/bytes.ts";
 import { ArchivedArtifact, type ArtifactStore, MissingArtifact } from "../object-store/store.ts";

@@ -177,7 +177,7 @@ test("upload takes the server-side encryption of a snapshot and its manifest fro
 });
 
 test("MinIO accepts the documented lifecycle rule for a locked bucket, and schedules the expiry", async () => {
-  const page = readFileSync(new URL("../../../docs/object-storage.md", import.meta.url), "utf8");
+  const page = readFileSync(new URL("../../../docs/operations/object-storage.md", import.meta.url), "utf8");
   const LifecycleConfiguration = JSON.parse(/```json\n([^`]+)```/.exec(page)?.[1] ?? "");
   const { bucket: Bucket, put } = await minio.createBucket("lifecycle", { lockDays: 1 });
   await minio.client.send(new PutBucketLifecycleConfigurationCommand({ Bucket, LifecycleConfiguration }));

@@ -1,4 +1,4 @@
-// `--membership-manager`, with real members, etcdctl, and the curl commands of docs/clustering.md.
+// `--membership-manager`, with real members, etcdctl, and the curl commands of docs/hosts/clustering.md.
 
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
@@ -24,7 +24,7 @@ const timeout = 300_000;
 
 /** Runs the shell block with this index in the manual's section, and returns its output. */
 async function runDocumented(index: number, env: Readonly<Record<string, string>>): Promise<string> {
-  const page = await readFile(join(import.meta.dirname, "../../../docs/clustering.md"), "utf8");
+  const page = await readFile(join(import.meta.dirname, "../../../docs/hosts/clustering.md"), "utf8");
   const section = page.split(/^## /m).find((part) => part.startsWith("Managed membership")) ?? "";
   const script = [...section.matchAll(/^```sh\n([^`]*)^```$/gm)][index]?.[1];
   assert.ok(script);

@@ -1,5 +1,5 @@
 // Patroni keeps a PostgreSQL cluster together through a member with authentication enabled, as a user that may do no more
-// than docs/authentication.md says.
+// than docs/operations/authentication.md says.
 import assert from "node:assert/strict";
 import { chmod, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
