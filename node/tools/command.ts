@@ -1,4 +1,4 @@
-// The shape of a command of `etcdlike`, and the flags that several tools share. The functions throw UsageError.
+// The interface of an `etcdlike` command, and the flags that several tools share. The functions throw UsageError.
 
 import { type Arguments, type Environment, type Flags, UsageError } from "../common/cli/flags.ts";
 import type { Declaration } from "../common/cli/program.ts";
@@ -8,7 +8,7 @@ import type { Logger } from "../lib/log.ts";
 export interface Terminal {
   readonly log: Logger;
   readonly environment: Environment;
-  /** Writes to standard output (1) or standard error (2) at once. */
+  /** Writes immediately to standard output (1) or standard error (2). */
   readonly write: (descriptor: 1 | 2, text: string) => void;
 }
 
@@ -25,7 +25,7 @@ export interface CommandResult {
 }
 
 export interface Command extends Declaration {
-  /** The exit codes for a wrong flag and for wrong positional arguments. The default is 2; a failure has 1. */
+  /** The exit codes for an invalid flag and for invalid positional arguments; both default to 2. A failure exits with 1. */
   readonly exitCodes?: { readonly flags: number; readonly words: number };
   /** Rejects with UsageError for wrong arguments, and with an Error for a failure. */
   run(context: Context): Promise<CommandResult>;
@@ -50,12 +50,12 @@ export function fail(text: string): never {
   throw new UsageError(text);
 }
 
-/** Declares flags with a value, by their names, for `ignores`. */
+/** Declares flags that take a value, from space-separated names, for a command's `ignores`. */
 export function ignoredFlags(names: string): Flags {
   return Object.fromEntries(names.split(" ").map((name) => [name, { value: "VALUE", help: "" }]));
 }
 
-/** Reads a number as etcdutl does, with Go's prefixes. Returns 0 for an absent flag. */
+/** Parses a number as etcdutl does, accepting Go's base prefixes such as 0x. Returns 0 for an absent flag. */
 export function uintOf(given: Arguments, name: string): number {
   const text = given.text(name) ?? "0";
   const parsed = parseInteger(text, uint64);

@@ -13,7 +13,7 @@ import { program, runTool } from "./commands.ts";
 import { releasedFlags } from "./testing/released-flags.ts";
 import { runInProcess } from "./testing/run.ts";
 
-test("the version is that of etcd and its API, then our own", async () => {
+test("version prints the etcd, API and etcdlike versions", async () => {
   const { stdout, exitCode } = await runInProcess(["version"]);
   assert.match(stdout, /^etcd version: 3\.6\.\d+\nAPI version: 3\.6\n/);
   assert.ok(stdout.endsWith(`etcdlike version: ${buildVersion}\n`));
@@ -21,7 +21,7 @@ test("the version is that of etcd and its API, then our own", async () => {
   assert.equal((await runInProcess(["version", "more"])).exitCode, 1);
 });
 
-test("bash completes commands, their flags and those of a member", async () => {
+test("the bash script completes commands, their flags and the member's flags", async () => {
   const { stdout: script } = await runInProcess(["completion", "bash"]);
   const complete = (...words: readonly string[]): string => {
     const typed = ["etcdlike", ...words].map((word) => `'${word}'`).join(" ");
@@ -40,28 +40,28 @@ test("bash completes commands, their flags and those of a member", async () => {
   assert.match((await runInProcess(["completion", "sh"])).stderr, /invalid argument "sh"/);
 });
 
-test("who looks for etcd's file in a data directory of ours is told how to get one", async (t) => {
-  const folder = scratchFolder(t);
-  mkdirSync(join(folder, "member"));
-  writeFileSync(join(folder, "member", "CURRENT"), "store-1\n");
-  const path = join(folder, "member", "snap", "db");
-  const advice = `etcdlike export-datadir --data-dir ${folder} --out NEW-DIR`;
-  const answers = [
+test("a command on the missing member/snap/db of an etcdlike data directory suggests export-datadir", async (t) => {
+  const dir = scratchFolder(t);
+  mkdirSync(join(dir, "member"));
+  writeFileSync(join(dir, "member", "CURRENT"), "store-1\n");
+  const path = join(dir, "member", "snap", "db");
+  const advice = `etcdlike export-datadir --data-dir ${dir} --out NEW-DIR`;
+  const results = [
     await runInProcess(["hashkv", path]),
     await runInProcess(["snapshot", "status", path]),
     await runInProcess(["snapshot", "restore", path, "--skip-hash-check"]),
   ];
-  for (const { stderr, exitCode } of answers) {
+  for (const { stderr, exitCode } of results) {
     assert.ok(stderr.includes(advice), stderr);
     assert.equal(exitCode, 1);
   }
   assert.match((await runInProcess(["migrate", "--data-dir", "d"])).stderr, /export-datadir/);
-  assert.match((await runInProcess(["hashkv", join(folder, "none")])).stderr, /no such file/);
+  assert.match((await runInProcess(["hashkv", join(dir, "none")])).stderr, /no such file/);
 });
 
 const run = (line: string, environment = {}) => runInProcess(line.split(" "), { environment });
 
-test("help lists every command, and so does an unknown command, with the nearest", async () => {
+test("help lists every command, and an unknown command lists them and suggests the closest", async () => {
   const help = await run("help");
   for (const name of Object.keys(program.commands))
     assert.match(help.stdout, new RegExp(`^  ${name}  +[A-Z]`, "m"));
@@ -91,7 +91,7 @@ test("help lists every command, and so does an unknown command, with the nearest
   }
 });
 
-test("a command's flags may precede its name, and a member's arguments are no command", async () => {
+test("a command's flags may precede its name, and a member's flag values are not mistaken for commands", async () => {
   for (const [line, name] of [
     ["--write-out table snapshot status F", "snapshot status"],
     ["-wjson snapshot status F", "snapshot status"],
@@ -135,24 +135,18 @@ test("each command accepts every flag that it accepted in release 0.2.0", async 
 });
 
 test("every command that connects to a cluster reads the same flags and variables", async (t) => {
-  const folder = scratchFolder(t);
+  const dir = scratchFolder(t);
   const silent = createServer((socket) => t.after(() => socket.destroy())).listen(0, "127.0.0.1");
   await once(silent, "listening");
   t.after(() => silent.close());
   const address = `127.0.0.1:${(silent.address() as AddressInfo).port}`;
-  const upload = `snapshot upload ${folder}/a.db`;
+  const upload = `snapshot upload ${dir}/a.db`;
   const errorOf = async (line: string, environment = {}) => {
     const { exitCode, stdout, stderr } = await run(line, environment);
     assert.equal(exitCode, 1, stderr);
     return stdout + stderr;
   };
-  for (const command of [
-    upload,
-    `archive run ${folder}`,
-    "undo --prefix a --to-revision 1",
-    "usage",
-    "top",
-  ]) {
+  for (const command of [upload, `archive run ${dir}`, "undo --prefix a --to-revision 1", "usage", "top"]) {
     const line = `${command} --endpoints ${address} --dial-timeout 10ms --command-timeout 20ms`;
     assert.match(await errorOf(`${line} --cacert none.crt`), /--cacert: none\.crt does not exist/);
     assert.match(await errorOf(line, { ETCDCTL_CACERT: "none.crt" }), /--cacert: none\.crt does not exist/);
@@ -164,7 +158,7 @@ test("every command that connects to a cluster reads the same flags and variable
       await errorOf(`${line} --cert-file none.crt`),
       /--cert-file and --key-file must be set together/,
     );
-    // The archiver waits for a member instead.
+    // The archiver keeps retrying instead of timing out.
     if (!command.startsWith("archive"))
       assert.match(await errorOf(line), /failed: no response within 0\.03 s/);
   }

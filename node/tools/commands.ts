@@ -1,14 +1,14 @@
-// The list of the commands of `etcdlike`, and how one is run. A new command is one file and one line here. Each is loaded
-// only when it is named, and a member loads nothing of this folder.
+// Lists and dispatches the commands of `etcdlike`. A new command is one file and one line here. Each command is loaded
+// only when it is named, and a member loads nothing from this directory.
 
 import { completionScript, shells } from "../common/cli/completion.ts";
 import { UsageError } from "../common/cli/flags.ts";
 import { commandsText, helpText } from "../common/cli/help.ts";
 import {
   ArgumentsError,
-  type Found,
   findCommand,
   helpTopicOf,
+  type Match,
   type Program,
   readArguments,
 } from "../common/cli/program.ts";
@@ -76,7 +76,7 @@ const missingCommands = new Map([
   ],
 ]);
 
-/** Runs the command in `argv`, the arguments after the program's name. Resolves with undefined if they are a member's. */
+/** Runs the command in `argv` (without the program name). Resolves with undefined if `argv` should start a member. */
 export async function runTool(
   argv: readonly string[],
   terminal: Terminal,
@@ -84,7 +84,7 @@ export async function runTool(
   const [first = "-"] = argv;
   if (first === "--help" || first === "-h") return printed(usage(await commandsText(program, "")));
   const found = await findCommand(program, argv);
-  // A member has flags with the same names as a command's, and its name may be "defrag".
+  // Members and commands share some flag names, and a member's --name may be a command name such as "defrag".
   if (first.startsWith("-") && (found === undefined || found.followsUnknownFlag)) return undefined;
   try {
     if (missingCommands.has(first)) throw new Error(missingCommands.get(first));
@@ -99,16 +99,16 @@ export async function runTool(
   }
 }
 
-function failureOf(error: Error, found: Found<Command> | undefined, first: string): CommandResult {
+function failureOf(error: Error, found: Match<Command> | undefined, first: string): CommandResult {
   const reason = `Error: ${plainLine(error.message)}\n`;
   if (!(error instanceof UsageError)) return { exitCode: 1, stdout: "", stderr: reason };
-  // An unknown command exits with 1, as in etcd and etcdutl. The archive's commands are our own.
+  // An unknown command exits with 1, as in etcd and etcdutl. `archive` has no etcd equivalent, and uses 2.
   if (found === undefined) return { exitCode: first === "archive" ? 2 : 1, stdout: "", stderr: reason };
   const { name, command } = found;
   return {
     exitCode: command.exitCodes?.[error instanceof ArgumentsError ? "words" : "flags"] ?? 2,
     stdout: "",
-    // The reason comes last, because people look at the end first.
+    // The error comes last, because users look at the end of the output first.
     stderr: `Usage:\n  etcdlike ${name} ${command.synopsis}\n\nSee "etcdlike ${name} --help".\n${reason}`,
   };
 }

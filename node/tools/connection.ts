@@ -1,4 +1,4 @@
-// The only reader of connection flags. They and their variables are etcdctl's. The functions throw UsageError for a wrong value.
+// The only parser of connection flags, which match etcdctl's flags and variables. Invalid values throw UsageError.
 
 import type { Arguments, Flag, Flags } from "../common/cli/flags.ts";
 import { type ClusterAccess, firstResponding, type Login } from "../common/etcd-client/member-client.ts";
@@ -21,7 +21,7 @@ const etcdctlFlags = {
   cluster: { help: "use the client URLs of all members in the member list" },
 } satisfies Flags;
 
-/** The names that a member has for the same files. */
+/** The etcd server's flag names for the same files. */
 const aliases = { cacert: "trusted-ca-file", cert: "cert-file", key: "key-file" };
 
 const withVariable = (name: string, flag: Flag): Flag => ({
@@ -37,7 +37,7 @@ export const connectionFlags: Flags = Object.fromEntries([
   ]),
 ]);
 
-/** For commands that change nothing by default, and so may assume the member on this host. */
+/** For commands that are read-only by default, and so can safely default to the member on localhost. */
 export const localConnectionFlags: Flags = {
   ...connectionFlags,
   endpoints: withVariable("endpoints", { ...etcdctlFlags.endpoints, default: "127.0.0.1:2379" }),
@@ -50,7 +50,7 @@ export interface Connection extends ClusterAccess {
 
 /** An endpoint without a scheme uses TLS if any TLS flag is set. */
 export function connectionOf(given: Arguments): Connection {
-  // Errors name the files by the kind of flag that the user has chosen.
+  // Error messages use the flag names that the user typed: etcdctl's or the aliases.
   const usesAliases = Object.values(aliases).some((alias) => given.has(alias));
   const flagOf = (name: keyof typeof aliases) =>
     given.value(aliases[name]) || (usesAliases && !given.value(name)) ? aliases[name] : name;
@@ -70,19 +70,19 @@ export function connectionOf(given: Arguments): Connection {
     commandTimeoutMs: durationMs("command-timeout"),
     dialTimeoutMs: durationMs("dial-timeout"),
   };
-  const isUsual = (name: "dial-timeout" | "command-timeout") =>
+  const isUnset = (name: "dial-timeout" | "command-timeout") =>
     given.text(name) === etcdctlFlags[name].default;
   const access = {
     tls: hasTls ? { caFile, certFile, keyFile, flags, skipsVerification } : undefined,
     login: loginOf(given),
     keepalive: { timeMs: durationMs("keepalive-time"), timeoutMs: durationMs("keepalive-timeout") },
-    // The client's own deadline is a little longer than the sum of the defaults, for a login on a busy member.
-    timeoutMs: isUsual("dial-timeout") && isUsual("command-timeout") ? undefined : shortTimeoutMs(timeouts),
+    // With default flags, use the client's timeout. It exceeds their sum, to allow for a login on a busy member.
+    timeoutMs: isUnset("dial-timeout") && isUnset("command-timeout") ? undefined : shortTimeoutMs(timeouts),
   };
   return { endpoints, access, ...timeouts };
 }
 
-/** As in etcdctl, a separate password leaves colons to the name. */
+/** As in etcdctl, --user is not split at a colon if --password is set. */
 export function loginOf(given: Arguments): Login | undefined {
   const [user, password] = [given.value("user"), given.value("password")];
   if (user === undefined) return undefined;

@@ -28,12 +28,12 @@ export class Api {
     return new Api(this.server, namespace, this.timeoutMs);
   }
 
-  /** Rejects with ApiError when the API server does, and with an Error when it cannot be reached. */
+  /** Rejects with ApiError if the API server rejects the request, and with an Error if it cannot be reached. */
   async request<T>(request: ApiRequest): Promise<T> {
     try {
       return (await this.server.send((to) => to.request({ ...request, timeoutMs: this.timeoutMs }))) as T;
     } catch (error) {
-      // The error for a missing object names it. A path that the API server does not serve gets a general one.
+      // The 404 for a missing object names the object. The 404 for an unknown resource type does not.
       const isUnserved = isStatus(error, 404) && !/" not found/.test(error.message);
       if (!isUnserved || !request.path.startsWith(`/apis/${group}/`)) throw error;
       throw new Error(
@@ -95,7 +95,7 @@ export class Api {
     });
   }
 
-  /** Returns the named cluster, or the only one of the namespace. The error for a wrong name lists the right ones. */
+  /** Returns the named cluster, or the namespace's only cluster. The error for an unknown name lists the clusters. */
   async cluster(name: string | undefined): Promise<Cluster> {
     if (name === undefined) {
       const [only, ...more] = await this.list<Cluster>(kinds.cluster);

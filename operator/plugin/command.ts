@@ -1,4 +1,4 @@
-// The shape of a command, and the wait for work that the operator does.
+// The interface of a plugin command, and a helper that waits for the operator to finish its work.
 
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Arguments, Flags } from "../../node/common/cli/flags.ts";
@@ -38,17 +38,17 @@ const pollMs = 1_000;
 const repeatMs = 30_000;
 
 /** Returns how long to wait in milliseconds; undefined with `--wait=false`. Call it before anything is changed. */
-export function patienceMsOf(given: Arguments): number | undefined {
+export function waitMsOf(given: Arguments): number | undefined {
   const timeoutMs = timeLimitMsOf(given, "timeout") ?? 3_600_000;
   return given.isSet("wait") ? timeoutMs : undefined;
 }
 
 /**
- * Reads an object every second until `progressOf` returns undefined, and prints each new text of it. An API server that is
- * away for a while does not end the wait. Rejects with an Error after `patienceMs`.
+ * Reads an object every second until `progressOf` returns undefined, and prints each new progress message. Keeps
+ * waiting while the API server is temporarily unavailable. Rejects with an Error after `waitMs`.
  */
 export async function waitFor<T>(
-  patienceMs: number,
+  waitMs: number,
   read: () => Promise<T>,
   progressOf: (value: T) => string | undefined,
 ): Promise<T> {
@@ -64,7 +64,7 @@ export async function waitFor<T>(
     const text = "value" in result ? progressOf(result.value) : result.failure;
     if (text === undefined && "value" in result) return result.value;
     const atMs = performance.now() - startedMs;
-    if (atMs >= patienceMs)
+    if (atMs >= waitMs)
       throw new Error(
         `stopped waiting after ${durationText(atMs)} (--timeout), but the operator continues: ${text}`,
       );

@@ -1,9 +1,9 @@
-// kubectl's own flags, and its way of writing time limits.
+// kubectl's global flags, and its syntax for timeouts.
 
 import type { Arguments, Flags } from "../../node/common/cli/flags.ts";
 import { parseDurationMs } from "../../node/common/cli/times.ts";
 
-/** The flags of every command. They mean what they mean to kubectl. */
+/** Flags that every command accepts, with the same meaning as in kubectl. */
 export const globalFlags: Flags = {
   namespace: { value: "NAME", short: "n", help: "namespace of the cluster (default: that of the context)" },
   output: { value: "json", short: "o", help: "print the result as JSON" },
@@ -24,7 +24,7 @@ export const globalFlags: Flags = {
   "request-timeout": { value: "DURATION", help: "time limit of one request; 0 means none (default: 30s)" },
 };
 
-/** Node's timers do not hold more than 24.8 days. */
+/** Node's timers support at most 24.8 days. */
 const durationMsMax = 24 * 86_400_000;
 
 /** Returns milliseconds. A bare number means seconds, and 0 means the longest duration. Throws UsageError. */

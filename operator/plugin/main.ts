@@ -1,14 +1,14 @@
-// The kubectl plugin, `kubectl etcdlike`. It reads and writes the custom resources as the user, and needs no help from the
-// operator. To reach the data, it forwards ports and starts etcdctl or the `etcdlike` command, so it has no etcd client of its
-// own. Its decisions are pure functions with unit tests; test/nodes/plugin.test.ts runs every command through kubectl.
+// The kubectl plugin, `kubectl etcdlike`. It reads and writes the custom resources with the user's permissions, and
+// never contacts the operator. It has no etcd client: it forwards ports and runs etcdctl or the `etcdlike` command. Its
+// decisions are pure functions with unit tests; test/nodes/plugin.test.ts runs every command through kubectl.
 
 import { constants } from "node:os";
 import { UsageError } from "../../node/common/cli/flags.ts";
 import { helpText } from "../../node/common/cli/help.ts";
 import {
-  type Found,
   findCommand,
   helpTopicOf,
+  type Match,
   type Program,
   readArguments,
 } from "../../node/common/cli/program.ts";
@@ -44,9 +44,9 @@ export const program: Program<Command> = {
 const exitCodes = { failed: 1, wrongUsage: 2 } as const;
 const requestTimeoutMs = 30_000;
 
-/** Runs one command and ends the process. `argv` holds the arguments after `kubectl etcdlike`. */
+/** Runs one command and exits. `argv` holds the arguments after `kubectl etcdlike`. */
 export async function main(argv: readonly string[], environment: NodeJS.ProcessEnv): Promise<never> {
-  // Without these, a signal would skip the exit handlers, which remove the files with credentials.
+  // Without these handlers, a signal would skip the exit handlers that remove the credential files.
   for (const signal of ["SIGINT", "SIGTERM", "SIGHUP", "SIGQUIT"] as const)
     process.on(signal, () => passToChild(signal) || endProcess(128 + constants.signals[signal]));
   for (const stream of [process.stdout, process.stderr]) {
@@ -68,7 +68,7 @@ export async function main(argv: readonly string[], environment: NodeJS.ProcessE
 }
 
 async function run(
-  found: Found<Command> | undefined,
+  found: Match<Command> | undefined,
   argv: readonly string[],
   environment: NodeJS.ProcessEnv,
 ): Promise<number> {

@@ -1,4 +1,4 @@
-// The plugin's decisions. They share one file, because loading the operator's modules takes longer than the tests.
+// Unit tests of the plugin. They share one file, because loading the operator's modules takes longer than the tests.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -14,9 +14,9 @@ import { fencedMembersAfter } from "./commands/members.ts";
 import { restore } from "./commands/restore.ts";
 import { globalFlags, timeLimitMsOf } from "./flags.ts";
 import { program } from "./main.ts";
-import { concerns, logLineOf } from "./pods.ts";
+import { isAbout, logLineOf } from "./pods.ts";
 import { redactedLine, redactedObject } from "./redact.ts";
-import { type Present, planOf, wishOf } from "./restore-plan.ts";
+import { type CurrentState, planOf, targetOf } from "./restore-plan.ts";
 import type { Facts } from "./status/facts.ts";
 import { pageLines, pageOf } from "./status/page.ts";
 import { clusterIn, scheduleNamed, snapshotNamed } from "./testing/objects.ts";
@@ -25,7 +25,7 @@ const flags = { ...globalFlags, ...restore.flags };
 const read = (...argv: readonly string[]) => new Arguments(argv, flags);
 const healthy = clusterIn({});
 
-test("flags have kubectl's forms, and the words after -- stay as they are", async () => {
+test("parses flags in kubectl's syntax, and leaves the arguments after -- unchanged", async () => {
   for (const form of [["-n", "a"], ["-na"], ["-n=a"], ["--namespace=a"], ["--namespace", "b", "-n", "a"]])
     assert.equal(read("status", ...form).text("namespace"), "a");
   const given = read("etcdctl", "--user", "a", "c", "--", "get", "--user", "b");
@@ -38,7 +38,7 @@ test("flags have kubectl's forms, and the words after -- stay as they are", asyn
   assert.equal(timeLimitMsOf(read("--request-timeout=90"), "request-timeout"), 90_000);
 });
 
-test("a wrong argument is rejected with its value", () => {
+test("restore rejects invalid arguments with a specific message", () => {
   const wrong: readonly (readonly [readonly string[], RegExp])[] = [
     [[], /choose what to restore/],
     [["--constructor"], /unknown flag: --constructor/],
@@ -54,16 +54,16 @@ test("a wrong argument is rejected with its value", () => {
     [["--survivor", "--accept-behind"], /needs --survivor and --member/],
   ];
   for (const [argv, message] of wrong)
-    assert.throws(() => wishOf(read(...argv), nowMs), { name: "UsageError", message });
+    assert.throws(() => targetOf(read(...argv), nowMs), { name: "UsageError", message });
 });
 
 test("restore accepts the times that undo accepts", () => {
-  const wish = { kind: "time", timeMs: nowMs - 600_000, timeline: undefined };
+  const target = { kind: "time", timeMs: nowMs - 600_000, timeline: undefined };
   for (const time of ["10 minutes ago", "10m ago", "2026-01-01 12:50:00 +01:00"])
-    assert.deepEqual(wishOf(read("--to-time", time), nowMs), wish);
+    assert.deepEqual(targetOf(read("--to-time", time), nowMs), target);
 });
 
-test("NO_PROXY has Go's rules for domains, ports and IPv6", () => {
+test("NO_PROXY follows Go's rules for domains, ports and IPv6", () => {
   const isDirect = (host: string, NO_PROXY: string) =>
     proxyOf(new URL(`https://${host}`), undefined, { HTTPS_PROXY: "proxy.invalid", NO_PROXY }) === undefined;
   for (const entry of ["a.b.test", "B.test", ".b.test", "*.b.test", "x, b.test:443"])
@@ -76,15 +76,15 @@ test("NO_PROXY has Go's rules for domains, ports and IPv6", () => {
     assert.ok(!isDirect("[fd00::1]", entry), entry);
 });
 
-test("a restore counts lost revisions only within one history, and rejects what cannot work", () => {
+test("a restore preview counts lost revisions only for the same cluster ID, and rejects impossible sources", () => {
   const snapshots = [
     snapshotNamed("own", { ageMinutes: 30, clusterId: healthy.status?.clusterId ?? "" }),
     snapshotNamed("older-history", { ageMinutes: 40 }),
     snapshotNamed("foreign", { ageMinutes: 1, cluster: "other" }),
     snapshotNamed("bad", { ageMinutes: 2, failure: "no space" }),
   ];
-  const plan = (flag: string, more: Partial<Present> = {}) =>
-    planOf(wishOf(read(flag), nowMs), { nowMs, cluster: healthy, snapshots, revision: 25, ...more });
+  const plan = (flag: string, more: Partial<CurrentState> = {}) =>
+    planOf(targetOf(read(flag), nowMs), { nowMs, cluster: healthy, snapshots, revision: 25, ...more });
   assert.match(plan("--snapshot=own").loses, /\(30m ago\): 15 revisions so far/);
   assert.match(plan("--snapshot=own", { revision: undefined }).loses, /\(30m ago\)$/);
   assert.match(plan("--snapshot=older-history").loses, /\(40m ago\)$/);
@@ -112,28 +112,28 @@ test("a restore counts lost revisions only within one history, and rejects what 
   assert.throws(() => plan("--to-revision=26", archivedUntil(1)), /only at revision 25/);
 });
 
-test("a backup goes where the cluster's backups go, and never guesses between schedules", () => {
+test("backup uses the cluster's existing destination, and requires --schedule if there are several schedules", () => {
   const [a, b] = [scheduleNamed("a"), scheduleNamed("b")];
   const snapshots = [
     snapshotNamed("good", { ageMinutes: 9 }),
     snapshotNamed("bad", { ageMinutes: 1, failure: "x" }),
   ];
-  const claimOf = (schedules: (typeof a)[], wanted?: string) =>
+  const pvcOf = (schedules: (typeof a)[], wanted?: string) =>
     storageOf(healthy, { wanted, schedules, snapshots }).destination.pvc?.claimName;
-  assert.deepEqual([claimOf([a]), claimOf([a, b], "b"), claimOf([])], ["a", "b", "good"]);
-  assert.throws(() => claimOf([a, b]), /--schedule: a, b/);
-  assert.throws(() => claimOf([a], "c"), /no schedule "c"; it has: a/);
+  assert.deepEqual([pvcOf([a]), pvcOf([a, b], "b"), pvcOf([])], ["a", "b", "good"]);
+  assert.throws(() => pvcOf([a, b]), /--schedule: a, b/);
+  assert.throws(() => pvcOf([a], "c"), /no schedule "c"; it has: a/);
   assert.throws(
     () => storageOf(healthy, { wanted: undefined, schedules: [], snapshots: [] }),
     /no backup destination/,
   );
 });
 
-test("a fence that would break quorum is rejected", () => {
-  const ill = clusterIn({ unreachable: ["c-2"] });
-  assert.deepEqual(fencedMembersAfter(ill, "c-2", true), ["c-2"]);
+test("fence rejects a request that would break quorum", () => {
+  const unhealthy = clusterIn({ unreachable: ["c-2"] });
+  assert.deepEqual(fencedMembersAfter(unhealthy, "c-2", true), ["c-2"]);
   assert.throws(
-    () => fencedMembersAfter(ill, "c-1", true),
+    () => fencedMembersAfter(unhealthy, "c-1", true),
     /would leave 1 healthy voter, and quorum needs 2/,
   );
   // The operator has not stopped the listed member yet.
@@ -143,7 +143,7 @@ test("a fence that would break quorum is rejected", () => {
   assert.throws(() => fencedMembersAfter(healthy, "c-9", false), /no member "c-9"; it has: c-0, c-1, c-2/);
 });
 
-test("a report keeps no text that could be a secret or a key", () => {
+test("report redacts all text that could contain a secret or a key", () => {
   const sidecar = {
     name: "side",
     args: ["SECRET"],
@@ -172,7 +172,7 @@ test("a report keeps no text that could be a secret or a key", () => {
     assert.deepEqual(redactedLine(one).match(/SECRET|kept/g), ["kept"]);
 });
 
-test("log lines sort by time in any zone, and the operator's are filtered by cluster", () => {
+test("log timestamps are normalized to UTC, and the operator's log is filtered by cluster", () => {
   assert.deepEqual(logLineOf("p", "2026-01-01T01:00:00.5+02:00 a b"), {
     pod: "p",
     time: "2025-12-31T23:00:00.500000000Z",
@@ -186,7 +186,7 @@ test("log lines sort by time in any zone, and the operator's are filtered by clu
     { namespace: "other", cluster: "c" },
   ];
   assert.deepEqual(
-    lines.map((fields) => concerns(healthy, JSON.stringify(fields))),
+    lines.map((fields) => isAbout(healthy, JSON.stringify(fields))),
     [true, true, false, false],
   );
 });
@@ -194,7 +194,7 @@ test("log lines sort by time in any zone, and the operator's are filtered by clu
 function statusIn(situation: Situation, more: Partial<Facts> = {}) {
   const cluster = clusterIn(situation);
   const lists = { snapshots: [], schedules: [scheduleNamed("nightly")], restores: [] };
-  const page = pageOf({ nowMs, cluster, ...lists, nodeProblems: new Map(), unread: new Map(), ...more });
+  const page = pageOf({ nowMs, cluster, ...lists, nodeProblems: new Map(), listErrors: new Map(), ...more });
   return {
     state: page.state,
     codes: page.problems.map(({ code }) => code),
@@ -209,7 +209,7 @@ const all = ["c-0", "c-1", "c-2"];
 const rows: readonly (readonly [string, Situation, string, readonly string[], RegExp])[] = [
   ["a healthy cluster", {}, "Healthy", [], /Operator: +Idle\n.*No problems found/s],
   [
-    "a silent member",
+    "an unreachable member",
     { unreachable: ["c-2"], unhealthySeconds: 180 },
     "Degraded",
     ["MemberDown"],
@@ -238,7 +238,7 @@ const rows: readonly (readonly [string, Situation, string, readonly string[], Re
   ],
   ["a rolling update", { outdated: all }, "Progressing", [], /Operator: +Updating: Update c-/],
   [
-    "an update behind a silent member",
+    "a rolling update blocked by an unreachable member",
     { outdated: ["c-0", "c-1"], unreachable: ["c-2"] },
     "Degraded",
     ["MemberDown", "UpdateWaiting"],
@@ -266,7 +266,7 @@ const rows: readonly (readonly [string, Situation, string, readonly string[], Re
     /kubectl etcdlike unfence c -n \S+ c-2/,
   ],
   [
-    "a fence for no member",
+    "a fencedMembers entry that names no member",
     { spec: { fencedMembers: ["x"] } },
     "Degraded",
     ["Blocked"],
@@ -322,7 +322,7 @@ for (const [name, situation, state, codes, pattern] of rows) {
   });
 }
 
-test("a status that no operator refreshes is not called healthy", () => {
+test("status reports Unknown when the operator has stopped probing the cluster", () => {
   const { state, codes } = statusIn({}, { nowMs: nowMs + 4 * 60_000 });
   assert.deepEqual([state, codes], ["Unknown", ["OperatorSilent"]]);
 });
@@ -342,11 +342,11 @@ test("a schedule counts as failing until one of its own snapshots succeeds", () 
   assert.deepEqual(codesWith({ ageMinutes: 1, failure: "Access Denied", ...scheduled }), ["BackupFailing"]);
 });
 
-test("backups are called missing only if the schedules could be read", () => {
+test("status reports NoBackup only if it could list the schedules", () => {
   assert.deepEqual(statusIn({}, { schedules: [] }).codes, ["NoBackup"]);
   const { codes, text } = statusIn(
     {},
-    { schedules: [], unread: new Map([["etcdlikesnapshotschedules", "forbidden"]]) },
+    { schedules: [], listErrors: new Map([["etcdlikesnapshotschedules", "forbidden"]]) },
   );
   assert.deepEqual(codes, []);
   assert.match(text, /Not checked: etcdlikesnapshotschedules: forbidden/);
@@ -394,7 +394,7 @@ test("status lists the timelines and the gaps between their ranges", () => {
   );
 });
 
-test("status names lost files, a wrong key and a location that is in use", () => {
+test("status reports missing archive files, a wrong decryption key and a location that another cluster uses", () => {
   const otherCluster = { isLive: true, unchangedSince: secondTime(nowMs) };
   for (const [change, code, cause] of [
     [{ isRestorable: false, damage: ["a is missing"] }, "NotRestorable", /cannot be restored; a is missing/],
@@ -409,15 +409,15 @@ test("status names lost files, a wrong key and a location that is in use", () =>
 });
 
 test("--latest with --timeline restores the end of that timeline, even if a snapshot is newer", () => {
-  const wish = wishOf(read("--latest", "--timeline=1"), nowMs);
-  const present = { nowMs, snapshots: [snapshotNamed("new", { ageMinutes: 1 })], revision: 107 };
-  const { source, restores } = planOf(wish, { ...present, cluster: clusterIn(archived(branched)) });
+  const target = targetOf(read("--latest", "--timeline=1"), nowMs);
+  const current = { nowMs, snapshots: [snapshotNamed("new", { ageMinutes: 1 })], revision: 107 };
+  const { source, restores } = planOf(target, { ...current, cluster: clusterIn(archived(branched)) });
   assert.deepEqual(source, { timeline: 1 });
   assert.match(restores, /timeline 1 .* revision 9 at \S+ \(20m ago\)/);
-  assert.throws(() => planOf(wish, { ...present, cluster: healthy }), /no spec.backup.continuous/);
+  assert.throws(() => planOf(target, { ...current, cluster: healthy }), /no spec.backup.continuous/);
 });
 
-test("a command gets the arguments after --, whatever they look like", async () => {
+test("a command receives the arguments after --, even those that look like flags", async () => {
   const argv = ["etcdctl", "first", "--member=a", "--", "get", "--prefix", "--help", "--", "-k"];
   const found = await findCommand(program, argv);
   assert.ok(found !== undefined && !found.wantsHelp);

@@ -61,14 +61,14 @@ export async function operatorPods(api: Api, { metadata, status }: Cluster): Pro
 }
 
 /** Returns whether a line of the operator's log is about this cluster, or about none in particular. */
-export function concerns({ metadata }: Cluster, line: string): boolean {
+export function isAbout({ metadata }: Cluster, line: string): boolean {
   const { namespace = metadata.namespace, cluster = metadata.name } = fieldsOf(line) ?? {};
   return namespace === metadata.namespace && cluster === metadata.name;
 }
 
 /**
- * Yields the log of a Pod's own container, or of the one in `query.container`. `query` has the API's parameters, such as
- * `follow` and `tailLines`. Unless it follows, it rejects when no data arrives within the request timeout.
+ * Yields the log of a Pod's main container, or of `query.container`. `query` holds API parameters such as `follow` and
+ * `tailLines`. Without `follow`, rejects if no data arrives within the request timeout.
  */
 export async function* logOf(
   api: Api,
@@ -83,12 +83,12 @@ export async function* logOf(
     timeoutMs: api.timeoutMs,
   };
   const response = await api.server.send((to) => to.stream(request));
-  const pieces = response.setEncoding("utf8")[Symbol.asyncIterator]();
+  const chunks = response.setEncoding("utf8")[Symbol.asyncIterator]();
   const stall = () => response.destroy(new Error(`no data arrived within ${api.timeoutMs} ms`));
   try {
     for (let rest = "", isDone = false; !isDone; ) {
       const timer = query["follow"] === "true" ? undefined : setTimeout(stall, api.timeoutMs);
-      const { done = false, value = "" } = await pieces.next().finally(() => clearTimeout(timer));
+      const { done = false, value = "" } = await chunks.next().finally(() => clearTimeout(timer));
       const lines = `${rest}${value}`.split("\n");
       isDone = done;
       rest = isDone || (lines.at(-1)?.length ?? 0) > lineLengthMax ? "" : (lines.pop() ?? "");

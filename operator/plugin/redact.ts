@@ -1,5 +1,5 @@
-// Removes from a report what could be a secret or the cluster's data. The report never reads a Secret or a key, so this
-// concerns what users write into other objects, and the requests that members quote in their logs. Pure.
+// Redacts possible secrets and user data from a report. The report never reads a Secret or a key, so the remaining
+// risks are text that users write into other objects, and requests that members quote in their logs. Pure.
 
 import { group } from "../api/group.ts";
 import { fieldsOf } from "./text.ts";
@@ -7,14 +7,14 @@ import { fieldsOf } from "./text.ts";
 const removed = "[removed]";
 /** The operator writes the arguments of these containers, and `spec.template.pod` cannot change them. */
 const ownContainers: readonly unknown[] = ["etcdlike", "restore", "agent", "operator"];
-/** Free text that goes to a program. */
+/** Fields with arbitrary text that is passed to a program. */
 const freeFields = ["command", "args", "httpHeaders", "options", "volumeAttributes"];
 /** A slow or failed request is logged with its keys. */
 const requestFields = ["request", "request content"];
 
-/** Returns a copy of a Kubernetes object without literal variables, foreign annotations and foreign command lines. */
+/** Returns a copy of a Kubernetes object without env values, third-party annotations and sidecar command lines. */
 export function redactedObject(value: unknown, parent = ""): unknown {
-  if (typeof value === "string") return withoutLogins(value);
+  if (typeof value === "string") return redactUrls(value);
   if (Array.isArray(value)) return value.map((item) => redactedObject(item, parent));
   if (typeof value !== "object" || value === null) return value;
   const isOwn = "name" in value && ownContainers.includes(value.name);
@@ -32,16 +32,15 @@ export function redactedObject(value: unknown, parent = ""): unknown {
 /** Returns a log line without the request that it quotes. */
 export function redactedLine(line: string): string {
   const fields = fieldsOf(line);
-  // A line that the container runtime has cut is not JSON any more.
-  if (fields === undefined)
-    return withoutLogins(line.replace(/("request(?: content)?":).*/s, `$1"${removed}"`));
+  // A line that the container runtime has truncated is no longer valid JSON.
+  if (fields === undefined) return redactUrls(line.replace(/("request(?: content)?":).*/s, `$1"${removed}"`));
   const quoting = requestFields.filter((name) => name in fields).map((name) => [name, removed]);
-  return withoutLogins(
+  return redactUrls(
     quoting.length === 0 ? line : JSON.stringify({ ...fields, ...Object.fromEntries(quoting) }),
   );
 }
 
 /** Removes the user and password from URLs. */
-export function withoutLogins(text: string): string {
+export function redactUrls(text: string): string {
   return text.replace(/:\/\/[^/\s"]+@/g, `://${removed}@`);
 }

@@ -1,4 +1,4 @@
-// Decides what a restore asks of the operator, and says what it would discard. Pure.
+// Builds the spec of an EtcdLikeRestore, and describes the data that the restore would discard. Pure.
 
 import { type Arguments, UsageError } from "../../node/common/cli/flags.ts";
 import type { RestoreSpec } from "../api/restore.ts";
@@ -9,19 +9,19 @@ import { namesOf } from "./api.ts";
 import { conditionOf, failureOf, newestFirst } from "./status/facts.ts";
 import { countText, timeText } from "./text.ts";
 
-export type Wish =
+export type Target =
   | { readonly kind: "snapshot"; readonly name: string }
   | { readonly kind: "latest"; readonly timeline: number | undefined }
   | { readonly kind: "time"; readonly timeMs: number; readonly timeline: number | undefined }
   | { readonly kind: "revision"; readonly revision: number; readonly timeline: number | undefined }
   | { readonly kind: "survivor"; readonly member: string | undefined; readonly acceptsBehind: boolean };
 
-export interface Present {
+export interface CurrentState {
   readonly nowMs: number;
   readonly cluster: Cluster;
   /** All snapshots of the namespace: one cluster can be restored from another's. */
   readonly snapshots: readonly Snapshot[];
-  /** The current revision; undefined if no member told it. */
+  /** The current revision; undefined if no member responded. */
   readonly revision: number | undefined;
 }
 
@@ -32,7 +32,7 @@ export interface Plan {
 }
 
 /** Reads the source of the restore from the flags. Throws UsageError. */
-export function wishOf(given: Arguments, nowMs: number): Wish {
+export function targetOf(given: Arguments, nowMs: number): Target {
   const chosen = given.oneOf("snapshot", "latest", "to-time", "to-revision", "survivor");
   const [timeMs, revision] = [given.timeMs("to-time", nowMs), given.integer("to-revision", 1)];
   const [timeline, member, name] = [
@@ -59,17 +59,17 @@ export function wishOf(given: Arguments, nowMs: number): Wish {
 }
 
 /** Throws an Error if the cluster's status already shows that the restore cannot work. */
-export function planOf(wish: Wish, present: Present): Plan {
-  switch (wish.kind) {
+export function planOf(target: Target, current: CurrentState): Plan {
+  switch (target.kind) {
     case "snapshot":
-      return snapshotPlan(wish.name, present);
+      return snapshotPlan(target.name, current);
     case "latest":
-      return wish.timeline === undefined ? latestPlan(present) : timelinePlan(wish.timeline, present);
+      return target.timeline === undefined ? latestPlan(current) : timelinePlan(target.timeline, current);
     case "time":
     case "revision":
-      return archivePlan(wish, present);
+      return archivePlan(target, current);
     case "survivor": {
-      const { member, acceptsBehind } = wish;
+      const { member, acceptsBehind } = target;
       return {
         source: {
           survivor: { ...(member && { member }), ...(member && acceptsBehind && { acceptBehind: member }) },
@@ -83,7 +83,7 @@ export function planOf(wish: Wish, present: Present): Plan {
   }
 }
 
-function snapshotPlan(name: string, { cluster, snapshots, revision, nowMs }: Present): Plan {
+function snapshotPlan(name: string, { cluster, snapshots, revision, nowMs }: CurrentState): Plan {
   const snapshot = snapshots.find(({ metadata }) => metadata.name === name);
   if (snapshot === undefined)
     throw new Error(
@@ -106,8 +106,8 @@ function snapshotPlan(name: string, { cluster, snapshots, revision, nowMs }: Pre
   };
 }
 
-function latestPlan(present: Present): Plan {
-  const { cluster, snapshots, revision, nowMs } = present;
+function latestPlan(current: CurrentState): Plan {
+  const { cluster, snapshots, revision, nowMs } = current;
   const { lastRecoverableTime: last, lastRecoverableRevision } = cluster.status?.archive ?? {};
   const destination = cluster.spec.backup?.continuous?.destination;
   const snapshot = newestFirst(snapshots).find(
@@ -126,11 +126,11 @@ function latestPlan(present: Present): Plan {
       loses: `at most the writes since ${timeText(last, nowMs)}${revisionsText(lastRecoverableRevision, revision)}`,
     };
   }
-  if (snapshot !== undefined) return snapshotPlan(snapshot.metadata.name, present);
+  if (snapshot !== undefined) return snapshotPlan(snapshot.metadata.name, current);
   throw new Error(`cluster ${cluster.metadata.name} has neither a verified snapshot nor a recovery window`);
 }
 
-function timelinePlan(timeline: number, { cluster, nowMs }: Present): Plan {
+function timelinePlan(timeline: number, { cluster, nowMs }: CurrentState): Plan {
   const { metadata, spec, status } = cluster;
   if (spec.backup?.continuous === undefined)
     throw new Error(
@@ -146,32 +146,32 @@ function timelinePlan(timeline: number, { cluster, nowMs }: Present): Plan {
 }
 
 function archivePlan(
-  wish: Wish & { readonly kind: "time" | "revision" },
-  { cluster, revision, nowMs }: Present,
+  target: Target & { readonly kind: "time" | "revision" },
+  { cluster, revision, nowMs }: CurrentState,
 ): Plan {
   const { metadata, spec, status: { archive } = {} } = cluster;
   if (spec.backup?.continuous === undefined)
     throw new Error(
-      `--to-${wish.kind} needs a continuous archive, but cluster ${metadata.name} has no spec.backup.continuous`,
+      `--to-${target.kind} needs a continuous archive, but cluster ${metadata.name} has no spec.backup.continuous`,
     );
-  const timeline = wish.timeline && { timeline: wish.timeline };
+  const timeline = target.timeline && { timeline: target.timeline };
   const where =
-    wish.timeline === undefined
+    target.timeline === undefined
       ? "the continuous archive"
-      : `timeline ${wish.timeline} of the continuous archive`;
-  if (wish.kind === "revision") {
+      : `timeline ${target.timeline} of the continuous archive`;
+  if (target.kind === "revision") {
     const isSameHistory = archive?.timeline === 1;
-    if (isSameHistory && revision !== undefined && wish.revision > revision)
-      throw new Error(`--to-revision is ${wish.revision}, but the cluster is only at revision ${revision}`);
+    if (isSameHistory && revision !== undefined && target.revision > revision)
+      throw new Error(`--to-revision is ${target.revision}, but the cluster is only at revision ${revision}`);
     return {
-      source: { toRevision: wish.revision, ...timeline },
-      restores: `revision ${wish.revision} from ${where}`,
-      loses: `every write after that revision${isSameHistory ? revisionsText(wish.revision, revision) : ""}`,
+      source: { toRevision: target.revision, ...timeline },
+      restores: `revision ${target.revision} from ${where}`,
+      loses: `every write after that revision${isSameHistory ? revisionsText(target.revision, revision) : ""}`,
     };
   }
-  const toTime = new Date(wish.timeMs).toISOString().replace(".000Z", "Z");
+  const toTime = new Date(target.timeMs).toISOString().replace(".000Z", "Z");
   const first = archive?.firstRecoverableTime;
-  if (first !== undefined && wish.timeMs < Date.parse(first))
+  if (first !== undefined && target.timeMs < Date.parse(first))
     throw new Error(`--to-time is ${toTime}, but the recovery window begins at ${timeText(first, nowMs)}`);
   return {
     source: { toTime, ...timeline },

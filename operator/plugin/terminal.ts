@@ -1,11 +1,11 @@
-// All output of the plugin goes through these functions, which escape the characters that a terminal would obey.
+// All output of the plugin goes through these functions, which escape terminal control characters.
 
 import { once } from "node:events";
 import { createInterface } from "node:readline";
 import type { Readable } from "node:stream";
 import { plainLine } from "../lib/plain-text.ts";
 
-/** Prints lines on standard output, and resolves when it can take more. A line end within a line is escaped. */
+/** Prints lines on standard output, and respects backpressure. A newline within a line is escaped. */
 export async function print(lines: readonly string[]): Promise<void> {
   if (!process.stdout.write(lines.map((line) => `${plainLine(line)}\n`).join("")))
     await once(process.stdout, "drain");
@@ -24,16 +24,16 @@ export function note(...lines: readonly string[]): void {
 /** Resolves with the next line of standard input; undefined at its end. */
 export async function ask(question: string): Promise<string | undefined> {
   process.stderr.write(plainLine(question));
-  let answer: string | undefined;
+  let reply: string | undefined;
   for await (const line of createInterface({ input: process.stdin, terminal: false })) {
-    answer = line.trim();
+    reply = line.trim();
     break;
   }
-  if (answer === undefined || !process.stdin.isTTY) note("");
-  return answer;
+  if (reply === undefined || !process.stdin.isTTY) note("");
+  return reply;
 }
 
-/** Copies another program's output as it comes, with everything escaped but line feeds and tabs. */
+/** Streams another program's output, and escapes all control characters except line feeds and tabs. */
 export async function copyAsText(from: Readable, to: NodeJS.WriteStream): Promise<void> {
   for await (const text of from.setEncoding("utf8")) {
     if (!to.write((text as string).replace(/[^\n\t]+/g, plainLine))) await once(to, "drain");

@@ -1,4 +1,4 @@
-// Formats tables, sizes and times for people, and reads JSON that may be other text.
+// Formats tables, sizes and times for display, and parses log lines that may be JSON.
 
 export { tableLines } from "../../node/common/cli/table.ts";
 
@@ -26,7 +26,7 @@ export function countText(count: number, noun: string): string {
   return `${count.toLocaleString("en-US")} ${noun}${count === 1 ? "" : "s"}`;
 }
 
-/** Names up to ten things. */
+/** Lists up to 10 names, and counts the rest. */
 export function namesText(names: readonly string[]): string {
   const more = names.length > 10 ? ` and ${names.length - 10} more` : "";
   return names.length === 0 ? "none" : `${names.slice(0, 10).join(", ")}${more}`;

@@ -1,11 +1,11 @@
-// Writes the scripts by which shells complete a command line. Each holds, for every command, the words that may follow.
+// Generates shell completion scripts. Each script lists, for every command, the words that may follow it.
 
 import { type Program, wordsAfter } from "./program.ts";
 
 export const shells = ["bash", "zsh", "fish", "powershell"] as const;
 export type Shell = (typeof shells)[number];
 
-/** `more` has further words that may follow a command, or the program's name for "". */
+/** `more` lists extra completions by command name. The key "" means the program itself. */
 export async function completionScript(
   program: Program,
   shell: Shell,
@@ -13,11 +13,11 @@ export async function completionScript(
 ): Promise<string> {
   const { name, commands } = program;
   const topics = ["", ...new Set([...wordsAfter(program, ""), ...Object.keys(commands)])];
-  const followers = topics.map(async (topic) => {
+  const entries = topics.map(async (topic) => {
     const flags = Object.keys((await commands[topic]?.())?.flags ?? {}).map((flag) => `--${flag}`);
     return [topic, [...wordsAfter(program, topic), ...flags, ...(more[topic] ?? [])].join(" ")] as const;
   });
-  const cases = await Promise.all(followers);
+  const cases = await Promise.all(entries);
   switch (shell) {
     case "bash":
       return `# Completes the command line of ${name} in bash.

@@ -1,4 +1,4 @@
-// Reads flags as etcdctl and kubectl do: they may stand anywhere before `--`. The methods throw UsageError for a wrong value.
+// Parses flags as etcdctl and kubectl do: they may appear anywhere before `--`. Methods throw UsageError on bad values.
 
 import { parseArgs } from "node:util";
 import { closest } from "../../lib/text/closest.ts";
@@ -9,7 +9,7 @@ export class UsageError extends Error {
 }
 
 export interface Flag {
-  /** The placeholder of its value in the help. A flag without one is a switch. */
+  /** The placeholder for the flag's value in the help. A flag without a placeholder is boolean. */
   readonly value?: string;
   readonly short?: string;
   readonly help: string;
@@ -21,12 +21,12 @@ export interface Flag {
 export type Flags = Readonly<Record<string, Flag>>;
 export type Environment = Readonly<Record<string, string | undefined>>;
 
-/** The spellings that Go accepts. */
+/** The spellings that Go's strconv.ParseBool accepts. */
 const booleanPattern = /^(?:(1|t|T|true|True|TRUE)|0|f|F|false|False|FALSE)$/;
 
 export class Arguments {
   readonly positionals: readonly string[];
-  /** The words after `--`; undefined without it. */
+  /** The arguments after `--`; undefined if there is no `--`. */
   readonly rest: readonly string[] | undefined;
   readonly #values = new Map<string, readonly string[]>();
   readonly #flags: Flags;
@@ -46,14 +46,14 @@ export class Arguments {
       const { name, rawName, inlineValue } = token;
       const isShort = !rawName.startsWith("--");
       if (!Object.hasOwn(flags, name)) {
-        const meant = name.length > 3 ? closest(name, Object.keys(flags)) : undefined;
+        const nearest = name.length > 3 ? closest(name, Object.keys(flags)) : undefined;
         throw new UsageError(
-          `unknown flag: ${rawName}${meant === undefined ? "" : `; did you mean --${meant}?`}`,
+          `unknown flag: ${rawName}${nearest === undefined ? "" : `; did you mean --${nearest}?`}`,
         );
       }
       const value = isShort && inlineValue ? token.value?.replace(/^=/, "") : token.value;
       const placeholder = flags[name]?.value;
-      // Otherwise `--prefix --dry-run` would swallow the flag that keeps the command from changing anything.
+      // Without this check, `--prefix --dry-run` would take "--dry-run" as the prefix and run for real.
       const isNextFlag = !inlineValue && Object.hasOwn(flags, /^--([^=]+)/.exec(value ?? "")?.[1] ?? "");
       if (placeholder !== undefined && (value === undefined || isNextFlag))
         throw new UsageError(`flag needs an argument: ${rawName} ${placeholder}`);
@@ -80,7 +80,7 @@ export class Arguments {
     return last || (flag?.variable && this.#environment[flag.variable]) || (last ?? flag?.default);
   }
 
-  /** Like `text`, but an empty value counts as absent. So it does for the methods below. */
+  /** Like `text`, but an empty value counts as absent. The methods below treat empty values the same way. */
   value(name: string): string | undefined {
     return this.text(name) || undefined;
   }
@@ -91,7 +91,7 @@ export class Arguments {
     return text;
   }
 
-  /** Returns what `parse` makes of the value. If that is undefined, the error says that the value must be `expected`. */
+  /** Returns the value parsed by `parse`. If `parse` returns undefined, throws "--NAME must be `expected`". */
   parsed<T>(name: string, expected: string, parse: (text: string) => T | undefined): T | undefined {
     const text = this.value(name);
     if (text === undefined) return undefined;
@@ -111,16 +111,16 @@ export class Arguments {
     return this.parsed(name, choices.join(" or "), (text) => choices.find((one) => one === text));
   }
 
-  integer(name: string, least: number, most = 999_999_999_999_999): number | undefined {
-    return this.parsed(name, `a whole number from ${least} to ${most}`, (text) =>
-      /^-?\d+$/.test(text) && Number(text) >= least && Number(text) <= most ? Number(text) : undefined,
+  integer(name: string, min: number, max = 999_999_999_999_999): number | undefined {
+    return this.parsed(name, `a whole number from ${min} to ${max}`, (text) =>
+      /^-?\d+$/.test(text) && Number(text) >= min && Number(text) <= max ? Number(text) : undefined,
     );
   }
 
   /** For a flag with a default. The bounds are durations such as "1s". */
-  durationMs(name: string, least: string, most?: string): number {
-    const [leastMs = 0, mostMs = Number.POSITIVE_INFINITY] = [least, most ?? ""].map(parseDurationMs);
-    const range = most === undefined ? `of at least ${least}` : `from ${least} to ${most}`;
+  durationMs(name: string, min: string, max?: string): number {
+    const [leastMs = 0, mostMs = Number.POSITIVE_INFINITY] = [min, max ?? ""].map(parseDurationMs);
+    const range = max === undefined ? `of at least ${min}` : `from ${min} to ${max}`;
     const ms = this.parsed(name, `a duration ${range}, such as 90s or "12 hours"`, (text) => {
       const parsed = parseDurationMs(text) ?? -1;
       return parsed >= leastMs && parsed <= mostMs ? parsed : undefined;
@@ -136,7 +136,7 @@ export class Arguments {
     return this.parsed(name, expected, (text) => parseTimeMs(text, nowMs));
   }
 
-  /** Returns the one of these flags that is on the command line, if any. A switch that is set to false does not count. */
+  /** Returns which of these mutually exclusive flags is given, if any. A boolean flag set to false does not count. */
   oneOf(...names: readonly string[]): string | undefined {
     const given = names.filter((name) => this.has(name) && (this.#flags[name]?.value || this.isSet(name)));
     if (given.length > 1) throw new UsageError(`--${given[0]} and --${given[1]} exclude each other`);
@@ -144,23 +144,23 @@ export class Arguments {
   }
 
   /** Returns these flags as arguments for another program. */
-  passedOn(names: readonly string[]): readonly string[] {
+  toArgv(names: readonly string[]): readonly string[] {
     return names.flatMap((name) => this.list(name).map((value) => `--${name}=${value}`));
   }
 
-  /** Returns the flags as if these were not on the command line. */
+  /** Returns a copy from which the named flags are removed. */
   without(names: readonly string[]): Arguments {
     const kept = [...this.#values.keys()].filter((name) => !names.includes(name));
     const rest = this.rest === undefined ? [] : ["--", ...this.rest];
     return new Arguments(
-      [...this.positionals, ...this.passedOn(kept), ...rest],
+      [...this.positionals, ...this.toArgv(kept), ...rest],
       this.#flags,
       this.#environment,
     );
   }
 }
 
-/** Splits a command line into flags and other words, and rejects nothing. An unknown flag counts as a switch. */
+/** Splits a command line into flags and other words without validating. An unknown flag counts as boolean. */
 export function tokensOf(argv: readonly string[], flags: Flags) {
   const options = Object.fromEntries(
     Object.entries(flags).map(([name, { value, short }]) => [

@@ -1,4 +1,4 @@
-// Writes the help of a program, of a group of commands, and of one command.
+// Generates the help text for a program, a command group or a single command.
 
 import type { Flags } from "./flags.ts";
 import { namesIn, type Program } from "./program.ts";
@@ -33,8 +33,8 @@ export async function commandsText(program: Program, group: string): Promise<str
 }
 
 function flagsText(title: string, flags: Flags): string {
-  const rows = Object.entries(flags).map(([name, { value = "", short, help, variable, default: usual }]) => {
-    const notes = [usual && `default: ${usual}`, variable && `env: ${variable}`].filter(Boolean).join("; ");
+  const rows = Object.entries(flags).map(([name, { value = "", short, help, variable, default: preset }]) => {
+    const notes = [preset && `default: ${preset}`, variable && `env: ${variable}`].filter(Boolean).join("; ");
     return [
       `  ${short ? `-${short},` : "   "} --${name} ${value}`,
       notes === "" ? help : `${help} (${notes})`,

@@ -6,13 +6,13 @@ import { closest } from "../../lib/text/closest.ts";
 import { Arguments, type Environment, type Flags, tokensOf, UsageError } from "./flags.ts";
 
 export interface Declaration {
-  /** The arguments in its usage line. */
+  /** The arguments shown in the command's usage line. */
   readonly synopsis: string;
   readonly summary: string;
   readonly details?: string;
-  /** The least and the most positional arguments. */
+  /** The minimum and maximum number of positional arguments. */
   readonly wordCount: readonly [number, number];
-  /** It needs the arguments of another program after `--`. */
+  /** The command requires `--`, followed by the arguments for another program. */
   readonly takesRest?: true;
   readonly flags: Flags;
   /** Flags that earlier releases accepted, and that have no effect on this command. They cause a warning. */
@@ -23,13 +23,13 @@ export interface Program<Command extends Declaration = Declaration> {
   readonly name: string;
   readonly synopsis: string;
   readonly summary: string;
-  /** The flags of every command. */
+  /** Global flags, which every command accepts. */
   readonly flags: Flags;
   /** Loaders by the command's name, which is one word, or a group and a word such as "snapshot status". */
   readonly commands: Readonly<Record<string, () => Command | Promise<Command>>>;
 }
 
-export interface Found<Command extends Declaration = Declaration> {
+export interface Match<Command extends Declaration = Declaration> {
   readonly name: string;
   readonly command: Command;
   readonly flags: Flags;
@@ -42,11 +42,11 @@ export class ArgumentsError extends UsageError {}
 
 const helpFlag: Flags = { help: { short: "h", help: "print the help of a command" } };
 
-/** Returns the command whose name is the first words that are neither flags nor their values. Loads only candidates. */
+/** Returns the command named by the first positional arguments. Loads only the commands that could match. */
 export async function findCommand<Command extends Declaration>(
   program: Program<Command>,
   argv: readonly string[],
-): Promise<Found<Command> | undefined> {
+): Promise<Match<Command> | undefined> {
   for (const [name, load] of Object.entries(program.commands)) {
     const parts = name.split(" ");
     if (!parts.every((part) => argv.includes(part))) continue;
@@ -68,7 +68,7 @@ export async function findCommand<Command extends Declaration>(
 
 /** Returns the flags, the positional arguments after the command's name, and warnings to print. Throws UsageError. */
 export function readArguments(
-  { name, command, flags }: Found,
+  { name, command, flags }: Match,
   argv: readonly string[],
   environment: Environment,
 ) {
@@ -79,12 +79,11 @@ export function readArguments(
     ...given.positionals.slice(name.split(" ").length),
     ...(command.takesRest ? [] : (given.rest ?? [])),
   ];
-  const [least, most] = command.wordCount;
-  if (words.length < least || words.length > most) {
+  const [min, max] = command.wordCount;
+  if (words.length < min || words.length > max) {
     const count = (n: number) => (n === 1 ? "one argument" : `${n} arguments`);
-    const bound = words.length < least ? `requires at least ${count(least)}` : `takes at most ${count(most)}`;
-    const rule =
-      most === 0 ? "takes no arguments" : least === most ? `requires exactly ${count(least)}` : bound;
+    const bound = words.length < min ? `requires at least ${count(min)}` : `takes at most ${count(max)}`;
+    const rule = max === 0 ? "takes no arguments" : min === max ? `requires exactly ${count(min)}` : bound;
     throw new ArgumentsError(`${name} ${rule}, got ${words.map((word) => `"${word}"`).join(" ") || "none"}`);
   }
   const ignored = Object.keys(command.ignores ?? {}).filter(
@@ -105,8 +104,8 @@ export function wordsAfter(program: Program, group: string): readonly string[] {
 }
 
 /**
- * For a command line without a command, returns the command or group whose help it asks for, or "" for the program's. Throws
- * a UsageError that lists the commands if it has an unknown one.
+ * Returns the help topic for a command line that names no command: a command, a group, or "" for the program. If the
+ * command line names an unknown command, throws a UsageError that lists the valid commands.
  */
 export function helpTopicOf(program: Program, argv: readonly string[]): string {
   const tokens = tokensOf(argv, program.flags);
@@ -117,15 +116,15 @@ export function helpTopicOf(program: Program, argv: readonly string[]): string {
     const known = wordsAfter(program, topic);
     if (wantsHelp && !known.includes(word) && tokens.some(({ kind }) => kind === "option")) break;
     if (!known.includes(word)) {
-      const meant = closest(word, known);
+      const nearest = closest(word, known);
       throw new UsageError(
-        `unknown command "${word}" for "${`${program.name} ${topic}`.trim()}"${meant ? `; did you mean "${meant}"?` : "."} The commands are ${known.join(", ")}.`,
+        `unknown command "${word}" for "${`${program.name} ${topic}`.trim()}"${nearest ? `; did you mean "${nearest}"?` : "."} The commands are ${known.join(", ")}.`,
       );
     }
     topic = `${topic} ${word}`.trim();
     if (Object.hasOwn(program.commands, topic)) break;
   }
-  // This rejects a flag that is unknown without a command.
+  // Parsing throws for any flag that is not a global flag.
   if (!wantsHelp) new Arguments(argv, { ...helpFlag, ...program.flags });
   return topic;
 }

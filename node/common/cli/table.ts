@@ -4,11 +4,11 @@ import { plainLine } from "../../lib/text/plain-text.ts";
 
 type Cells = readonly (readonly (string | number | undefined)[])[];
 
-/** `-` stands for an undefined cell. */
+/** An undefined cell is printed as `-`. */
 export function tableLines(cells: Cells): readonly string[] {
   const rows = cells.map((row) => row.map((cell) => plainLine(String(cell ?? "-"))));
   const widths = (rows[0] ?? []).map((_, i) =>
-    rows.reduce((most, row) => Math.max(most, row[i]?.length ?? 0), 0),
+    rows.reduce((max, row) => Math.max(max, row[i]?.length ?? 0), 0),
   );
   const lineOf = (row: readonly string[]) => row.map((cell, i) => cell.padEnd(widths[i] ?? 0)).join("  ");
   return rows.map((row) => lineOf(row).trimEnd());

@@ -6,7 +6,7 @@ const nowMs = Date.parse("2026-03-10T02:10:00Z");
 const read = (text: string) => new Arguments([`--flag=${text}`], { flag: { value: "X", help: "" } });
 const time = (text: string) => read(text).timeMs("flag", nowMs);
 
-test("times are read as people and programs write them", () => {
+test("parses RFC 3339, Go-formatted and relative times", () => {
   for (const text of [
     ...["2026-03-10T02:00:00Z", "2026-03-10t02:00z", "2026-03-10 02:00:00 UTC", "2026-03-10 03:00:00+01:00"],
     ...["2026-03-10 03:00:00 +0100", "2026-03-09 21:00:00-05", "2026-03-10T07:30:00,000000000+05:30"],
@@ -17,7 +17,7 @@ test("times are read as people and programs write them", () => {
   assert.equal(time("2026-03-10T02:10:00.25Z"), nowMs + 250);
 });
 
-test("a time without a zone is ambiguous, and an impossible one is rejected", () => {
+test("rejects a time without a zone as ambiguous, and rejects impossible times", () => {
   for (const text of ["2026-03-10T02:00:00", "2026-03-10 02:00", "2026-03-10", "14:30"]) {
     assert.throws(() => time(text), /must be a time with a zone.*ambiguous/, text);
   }
@@ -35,7 +35,7 @@ test("a time without a zone is ambiguous, and an impossible one is rejected", ()
   }
 });
 
-test("a duration has a unit and a lower bound", () => {
+test("requires a duration to have a unit and to meet the lower bound", () => {
   const duration = (text: string) => read(text).durationMs("flag", "1s");
   for (const text of ["7d", "7 days", "168h", "1w", "6d 24h"])
     assert.equal(duration(text), 604_800_000, text);

@@ -10,7 +10,7 @@ const units: readonly (readonly [pattern: RegExp, ms: number])[] = [
   [/^(d|days?)$/, 86_400_000],
   [/^(w|weeks?)$/, 604_800_000],
 ];
-/** A hundred years, which keeps every result within the range of a Date. */
+/** 100 years, which keeps every result within the range of a Date. */
 const durationMsMax = 36_500 * 86_400_000;
 /** Go prints the name of the zone after the offset. */
 const moment =
@@ -27,7 +27,7 @@ function momentMs(text: string): number {
   const [, date, minute, seconds = "00", fraction = "", hours = "+00", minutes = "00"] =
     moment.exec(text) ?? [];
   const local = `${date}T${minute}:${seconds}.${fraction.padEnd(3, "0").slice(0, 3)}`;
-  // Date.parse takes February 30 for a day in March.
+  // Date.parse would roll February 30 over into March.
   const isReal = new Date(`${local}Z`).toJSON()?.startsWith(local) === true;
   return isReal ? Date.parse(`${local}${hours}:${minutes}`) : Number.NaN;
 }

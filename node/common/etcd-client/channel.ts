@@ -1,6 +1,6 @@
-// The one etcd client of the project: the tools, discovery and the operator all connect through this channel. It sends
-// requests to one member, of etcdlike or of etcd, and knows no messages. session.ts adds the login, and member-client.ts
-// combines both with the member's codecs. Tested here against a small gRPC server, and in test/e2e against real members.
+// The project's only etcd client: the tools, discovery and the operator all use this gRPC channel. It sends requests to
+// one etcdlike or etcd member, and is independent of message types. session.ts adds authentication, and
+// member-client.ts adds the protobuf codecs. Tested here against a stub server, and in test/e2e against real members.
 
 import { isIP } from "node:net";
 import { Readable, type Writable } from "node:stream";
@@ -15,7 +15,7 @@ export interface MemberTls {
   /** The files of a client certificate and its key. Set both or neither. */
   readonly certFile?: string | undefined;
   readonly keyFile?: string | undefined;
-  /** The flags by which errors name the three files. */
+  /** The names of the flags for the three files, for use in error messages. */
   readonly flags?: readonly [ca: string, cert: string, key: string];
   /** Certificates that are already in memory. The files take precedence. */
   readonly pem?: Pick<SecureContextOptions, "ca" | "cert" | "key">;
@@ -65,7 +65,7 @@ export class Channel {
       ...(scheme === "https" && sentName !== undefined && { "grpc.ssl_target_name_override": sentName }),
       "grpc.keepalive_time_ms": keepalive?.timeMs ?? 30_000,
       "grpc.keepalive_timeout_ms": keepalive?.timeoutMs ?? 20_000,
-      // A member that is back is noticed soon, however long it was away.
+      // Reconnect soon after a member recovers, however long it was down.
       "grpc.max_reconnect_backoff_ms": 3_000,
       // A message can hold a request of any size that the member accepts.
       "grpc.max_receive_message_length": -1,
@@ -75,7 +75,7 @@ export class Channel {
     });
   }
 
-  /** Rejects with a RequestError, also when `stop` is aborted. */
+  /** Rejects with a RequestError if the request fails or `stop` is aborted. */
   unary<Request, Response>(
     method: MethodOf<Request, Response>,
     request: Request,
@@ -106,7 +106,7 @@ export class Channel {
     });
   }
 
-  /** Yields the responses until the stream ends. `more` has the further requests. Rejects as `unary` does. */
+  /** Yields responses until the stream ends. `more` supplies the requests after the first. Rejects as `unary` does. */
   async *stream<Request, Response>(
     method: MethodOf<Request, Response>,
     request: Request,
@@ -158,7 +158,7 @@ export function contextOf(tls: MemberTls = {}): SecureContext {
   return secureContextOf(pair, { ...pem, ca: trusted, allowPartialTrustChain: true });
 }
 
-/** Returns the function that removes the listener. */
+/** Cancels the gRPC call when `stop` is aborted. Returns a function that removes the listener. */
 function cancelOn(stop: AbortSignal | undefined, call: { cancel(): void }): () => void {
   const cancel = () => call.cancel();
   if (stop?.aborted === true) queueMicrotask(cancel);

@@ -25,7 +25,7 @@ export function spanOfPrefix(prefix: Uint8Array): Span {
   return { start: prefix, end: prefixEnd(prefix) };
 }
 
-/** Returns a span as etcd's requests name it. A single zero byte stands for the first key, and for no end. */
+/** Converts a span to etcd's key and range_end. A single zero byte means the first key, or an open end. */
 export function rangeOf({ start, end }: Span): Pick<RangeRequest, "key" | "rangeEnd"> {
   return { key: start.length === 0 ? Uint8Array.of(0) : start, rangeEnd: end ?? Uint8Array.of(0) };
 }

@@ -22,10 +22,10 @@ import { Session } from "./session.ts";
 
 const asBytes = (bytes: Uint8Array): Buffer => Buffer.from(bytes);
 const method = { requestSerialize: asBytes, requestDeserialize: asBytes };
-const answer = { responseSerialize: asBytes, responseDeserialize: asBytes };
-const unary = { ...method, ...answer, requestStream: false, responseStream: false };
+const response = { responseSerialize: asBytes, responseDeserialize: asBytes };
+const unary = { ...method, ...response, requestStream: false, responseStream: false };
 
-/** Starts a member that knows one user, or has no authentication. It keeps the tokens that it is sent. */
+/** Starts a stub member with one user, or with authentication disabled. It records the tokens that it receives. */
 async function startMember(t: TestContext, user: Login | undefined) {
   const tokens: string[] = [];
   let logins = 0;
@@ -34,7 +34,7 @@ async function startMember(t: TestContext, user: Login | undefined) {
     tokens.push(token);
     return user === undefined || token === "a-token";
   };
-  const refusal = { code: status.INVALID_ARGUMENT, details: "etcdserver: user name is empty" };
+  const rejection = { code: status.INVALID_ARGUMENT, details: "etcdserver: user name is empty" };
   const authenticate: handleUnaryCall<Buffer, Uint8Array> = ({ request }, done) => {
     logins++;
     const { name, password } = codecs.AuthenticateRequest.decode(request);
@@ -46,13 +46,13 @@ async function startMember(t: TestContext, user: Login | undefined) {
       done({ code: status.FAILED_PRECONDITION, details });
     else done(null, codecs.AuthenticateResponse.encode({ header: undefined, token: "a-token" }));
   };
-  const askStatus: handleUnaryCall<Buffer, Uint8Array> = ({ metadata }, done) => {
+  const handleStatus: handleUnaryCall<Buffer, Uint8Array> = ({ metadata }, done) => {
     if (isKnown(metadata)) done(null, codecs.StatusResponse.encode(codecs.StatusResponse.create()));
-    else done(refusal);
+    else done(rejection);
   };
   const snapshot: handleServerStreamingCall<Buffer, Uint8Array> = (call) => {
     if (!isKnown(call.metadata)) {
-      call.emit("error", refusal);
+      call.emit("error", rejection);
       return;
     }
     call.write(codecs.SnapshotResponse.encode(codecs.SnapshotResponse.create({ blob: Uint8Array.of(7) })));
@@ -66,7 +66,7 @@ async function startMember(t: TestContext, user: Login | undefined) {
       status: { ...unary, path: `${path}Maintenance/Status` },
       snapshot: { ...unary, path: `${path}Maintenance/Snapshot`, responseStream: true },
     },
-    { authenticate, status: askStatus, snapshot },
+    { authenticate, status: handleStatus, snapshot },
   );
   const port = await new Promise<number>((resolve, reject) => {
     server.bindAsync("127.0.0.1:0", ServerCredentials.createInsecure(), (error, bound) =>
@@ -84,7 +84,7 @@ async function startMember(t: TestContext, user: Login | undefined) {
 
 const root = { name: "root", password: "secret" };
 
-test("a client with a login signs in once and shows its token with every call", async (t) => {
+test("a client with credentials authenticates once and sends its token with every request", async (t) => {
   const member = await startMember(t, root);
   const client = member.clientOf(root);
   await client.status();
@@ -96,13 +96,13 @@ test("a client with a login signs in once and shows its token with every call", 
   await assert.rejects(member.clientOf(wrong).status(), /authentication at .* invalid user ID or password$/);
 });
 
-test("a login does no harm where authentication is not enabled", async (t) => {
+test("a client with credentials works when authentication is disabled", async (t) => {
   const member = await startMember(t, undefined);
   await member.clientOf(root).status();
   assert.deepEqual(member.tokens, [""]);
 });
 
-test("a TLS file that cannot be used is named with its flag", () => {
+test("the error for an unusable TLS file names its flag", () => {
   const tls = { caFile: import.meta.filename, certFile: undefined, keyFile: undefined };
   assert.throws(
     () => new MemberClient("https://127.0.0.1:1", { tls, login: undefined }),
@@ -118,10 +118,10 @@ async function listening(t: TestContext, server: NetServer): Promise<string> {
 }
 
 async function serverCertificate(t: TestContext) {
-  const authority = await Authority.create(scratchFolder(t));
-  const { certFile, keyFile } = await authority.issue({ name: "server", hosts: ["127.0.0.1"] });
+  const ca = await Authority.create(scratchFolder(t));
+  const { certFile, keyFile } = await ca.issue({ name: "server", hosts: ["127.0.0.1"] });
   const options = { cert: readFileSync(certFile), key: readFileSync(keyFile), ALPNProtocols: ["h2"] };
-  return { caFile: authority.caFile, options };
+  return { caFile: ca.caFile, options };
 }
 
 test("a failed connection is reported in plain words, not in those of the gRPC library", async (t) => {
@@ -178,65 +178,65 @@ test("discovery checks an IP address against the certificate, and does not send 
   assert.equal(await Promise.race([sentName.promise, failure]), "address.invalid");
 });
 
-const refusal = (text: string) => new RequestError("x", "member", { details: `etcdserver: ${text}` });
+const rejection = (text: string) => new RequestError("x", "member", { details: `etcdserver: ${text}` });
 const tokenOf = (headers: Headers) => headers["token"] ?? "";
 
-/** A member that accepts one token, or everybody while there is none. `anonymousText` is its error without a token. */
+/** A stub that accepts only `token`, or any request if it is undefined. `anonymousText` is its error without a token. */
 function memberOf(token: string | undefined, anonymousText = "user name is empty", fallsBack = true) {
   const member = { token, logins: 0, isWithoutQuorum: false };
   const session = new Session([root], { fallsBack });
   const authenticate = async () => {
     member.logins++;
-    if (member.isWithoutQuorum) throw refusal("request timed out");
-    if (member.token === undefined) throw refusal("authentication is not enabled");
+    if (member.isWithoutQuorum) throw rejection("request timed out");
+    if (member.token === undefined) throw rejection("authentication is not enabled");
     return { token: member.token };
   };
-  const ask = (): Promise<string> =>
+  const send = (): Promise<string> =>
     session.call(async (headers) => {
       const shown = tokenOf(headers);
       if (member.token === undefined || shown === member.token) return shown;
-      throw refusal(shown === "" ? anonymousText : "invalid auth token");
+      throw rejection(shown === "" ? anonymousText : "invalid auth token");
     }, authenticate);
-  return { member, ask };
+  return { member, ask: send };
 }
 
-test("a token is kept until the member does not accept it any more", async () => {
-  const { member, ask } = memberOf("one");
-  assert.deepEqual([await ask(), await ask(), member.logins], ["one", "one", 1]);
+test("a session reuses its token until the member rejects it", async () => {
+  const { member, ask: send } = memberOf("one");
+  assert.deepEqual([await send(), await send(), member.logins], ["one", "one", 1]);
   member.token = "two";
-  assert.deepEqual([await ask(), await ask(), member.logins], ["two", "two", 2]);
+  assert.deepEqual([await send(), await send(), member.logins], ["two", "two", 2]);
 });
 
-test("authentication may be enabled and disabled meanwhile", async () => {
-  const { member, ask } = memberOf(undefined);
-  assert.deepEqual([await ask(), await ask(), member.logins], ["", "", 1]);
+test("a session keeps working when authentication is enabled and then disabled", async () => {
+  const { member, ask: send } = memberOf(undefined);
+  assert.deepEqual([await send(), await send(), member.logins], ["", "", 1]);
   member.token = "one";
-  assert.equal(await ask(), "one");
+  assert.equal(await send(), "one");
   member.token = undefined;
-  await ask();
+  await send();
   assert.equal(member.logins, 2);
 });
 
 for (const text of ["user name not found", "permission denied"]) {
-  test(`a client certificate that stands in for the token and gets "${text}" leads to a login`, async () => {
-    const { member, ask } = memberOf(undefined, text);
-    await ask();
+  test(`a session authenticates when a request without a token fails with "${text}"`, async () => {
+    const { member, ask: send } = memberOf(undefined, text);
+    await send();
     Object.assign(member, { token: "one", isWithoutQuorum: true });
-    await assert.rejects(ask(), /request timed out/);
+    await assert.rejects(send(), /request timed out/);
     member.isWithoutQuorum = false;
-    assert.equal(await ask(), "one");
+    assert.equal(await send(), "one");
   });
 
-  test(`"${text}" with a token is the response itself`, async () => {
+  test(`a session does not retry a request with a token that fails with "${text}"`, async () => {
     const session = new Session([root]);
     let calls = 0;
-    const ask = async () => {
+    const send = async () => {
       calls++;
-      throw refusal(text);
+      throw rejection(text);
     };
     for (const expected of [1, 2]) {
       await assert.rejects(
-        session.call(ask, async () => ({ token: "one" })),
+        session.call(send, async () => ({ token: "one" })),
         new RegExp(text),
       );
       assert.equal(calls, expected);
@@ -245,20 +245,20 @@ for (const text of ["user name not found", "permission denied"]) {
 }
 
 test("sends requests without a token when the login fails, and reports why it failed", async () => {
-  const { member, ask } = memberOf("one");
+  const { member, ask: send } = memberOf("one");
   member.isWithoutQuorum = true;
-  await assert.rejects(ask(), /request timed out/);
+  await assert.rejects(send(), /request timed out/);
   member.token = undefined;
-  assert.equal(await ask(), "");
+  assert.equal(await send(), "");
 });
 
-test("without the fallback, a failed login never lets a client certificate stand in for the user", async () => {
-  const { member, ask } = memberOf(undefined, "user name is empty", false);
+test("without the fallback, a session never sends a request without a token after a failed login", async () => {
+  const { member, ask: send } = memberOf(undefined, "user name is empty", false);
   member.isWithoutQuorum = true;
-  await assert.rejects(ask(), /request timed out/);
+  await assert.rejects(send(), /request timed out/);
 });
 
-test("the first login that a member accepts counts, and other errors end the search", async () => {
+test("a session tries its credentials in order, and stops at any error other than a wrong password", async () => {
   const logins = ["a", "b", "c"].map((name) => ({ name, password: name }));
   const tried: string[] = [];
   const accept = (error: RequestError) =>
@@ -267,8 +267,8 @@ test("the first login that a member accepts counts, and other errors end the sea
       if (name === "a") throw error;
       return { token: `token of ${name}` };
     });
-  const wrong = refusal("authentication failed, invalid user ID or password");
+  const wrong = rejection("authentication failed, invalid user ID or password");
   assert.deepEqual(await accept(wrong), { token: "token of b" });
-  await assert.rejects(accept(refusal("request timed out")), /request timed out/);
+  await assert.rejects(accept(rejection("request timed out")), /request timed out/);
   assert.deepEqual(tried, ["a", "b", "a"]);
 });

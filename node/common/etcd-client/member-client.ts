@@ -1,4 +1,4 @@
-// The client with which the tools and discovery talk to one member: a channel, a login, and the member's codecs.
+// The client that the tools and discovery use for one member. It combines a channel, a session and the protobuf codecs.
 
 import { hexId } from "../../lib/ids.ts";
 import { services } from "../../wire/services.ts";
@@ -12,7 +12,7 @@ export { type Login, type MethodOf, RequestError };
 export interface MemberAccess extends ChannelSettings {
   /** Hashes and snapshots require the root role. */
   readonly login: Login | undefined;
-  /** The deadline of the login, and of requests that name none (default 10 s). */
+  /** The timeout for authentication, and for requests without an explicit timeout (default 10 s). */
   readonly timeoutMs?: number | undefined;
 }
 
@@ -31,13 +31,13 @@ export interface MemberStatus {
   readonly raftIndex: number;
 }
 
-export interface HashAnswer {
+export interface KvHash {
   readonly hash: number;
   /** The last compacted revision; -1 before the first compaction. */
   readonly compactRevision: number;
 }
 
-/** Hashes and snapshots take as long as the store is large. The caller's own deadline usually ends them first. */
+/** Hashes and snapshots take time proportional to the store's size. The caller's deadline is usually shorter. */
 export const wholeStoreTimeoutMs = 24 * 3_600_000;
 
 export class MemberClient {
@@ -68,7 +68,7 @@ export class MemberClient {
     };
   }
 
-  async hashKv(revision: number): Promise<HashAnswer> {
+  async hashKv(revision: number): Promise<KvHash> {
     const { hash, compactRevision } = await this.call(
       services.maintenance.hashKV,
       { revision },
@@ -77,12 +77,12 @@ export class MemberClient {
     return { hash, compactRevision };
   }
 
-  /** Returns the bytes of the file, followed by its checksum. Rejects with an Error when the stream breaks off. */
+  /** Yields the bytes of the snapshot, followed by its checksum. Rejects with an Error if the stream ends early. */
   async *snapshot(): AsyncGenerator<Uint8Array> {
     await this.#session.headers(this.#authenticate());
-    const pieces = this.stream(services.maintenance.snapshot, {}, AbortSignal.timeout(wholeStoreTimeoutMs));
+    const chunks = this.stream(services.maintenance.snapshot, {}, AbortSignal.timeout(wholeStoreTimeoutMs));
     try {
-      for await (const { blob } of pieces) yield blob;
+      for await (const { blob } of chunks) yield blob;
     } catch (cause) {
       if (!(cause instanceof RequestError)) throw cause;
       throw new Error(`the snapshot from ${this.endpoint} ended before it was complete: ${cause.details}`, {
@@ -103,8 +103,8 @@ export class MemberClient {
   }
 
   /**
-   * Yields the responses of a stream until it ends. `more` has the further requests of a bidirectional stream. Rejects with a
-   * RequestError, also when `stop` is aborted.
+   * Yields the responses of a stream until it ends. For a bidirectional stream, `more` supplies the requests after the
+   * first. Rejects with a RequestError if the stream fails or `stop` is aborted.
    */
   async *stream<Request, Response>(
     method: MethodOf<Request, Response>,
@@ -126,7 +126,7 @@ export class MemberClient {
   }
 }
 
-/** Returns a client of the first endpoint whose member responds to `probe`, with the result. Rejects with all reasons. */
+/** Returns a client for the first endpoint where `probe` succeeds, and its result. Rejects with all errors otherwise. */
 export async function firstResponding<T>(
   { endpoints, access }: ClusterAccess,
   probe: (client: MemberClient) => Promise<T>,

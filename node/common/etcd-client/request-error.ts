@@ -1,4 +1,4 @@
-// The error of a failed request. A member's own error text is kept, and that of the gRPC library is translated.
+// The error for a failed request. It keeps a member's error text, and rewords the gRPC library's connection errors.
 
 import { status } from "@grpc/grpc-js";
 
@@ -20,13 +20,13 @@ const connectionProblems: readonly (readonly [RegExp, string])[] = [
   ],
 ];
 
-/** A request failed, at the member or on the way. */
+/** A request failed, either at the member or in transport. */
 export class RequestError extends Error {
   override readonly name = "RequestError";
   /** The path of the RPC, such as "/etcdserverpb.KV/Range". */
   readonly method: string;
   readonly code: number;
-  /** The name of the gRPC status, such as "OUT_OF_RANGE"; "UNKNOWN" if the request was given up. */
+  /** The name of the gRPC status, such as "OUT_OF_RANGE"; "UNKNOWN" if the caller aborted the request. */
   readonly status: string;
   /** The member's own error text, or the reason why there was no response. */
   readonly details: string;
@@ -47,7 +47,7 @@ export class RequestError extends Error {
   }
 }
 
-/** Returns undefined for a text that does not come from the library. */
+/** Rewords a connection error of the gRPC library. Returns undefined for any other text. */
 function connectionProblemOf(text: string): string | undefined {
   const lastError =
     /^No connection established\. Last error: (?:Error(?: \[\w+\])?: )?(.*?)\. Resolution note/s.exec(

@@ -1,4 +1,4 @@
-// Authenticates at a member, and keeps the token as long as the member accepts it.
+// Authenticates with a member, and reuses the token as long as the member accepts it.
 
 import type { Headers } from "./channel.ts";
 import { RequestError } from "./request-error.ts";
@@ -11,7 +11,7 @@ const staleTokenTexts = [
   "etcdserver: invalid auth token",
   "etcdserver: revision of auth store is old",
 ];
-/** Without a token, a member takes the common name of the client certificate for the user, and may reject that one. */
+/** Without a token, a member uses the client certificate's common name as the user, and may reject that user. */
 const wrongCertificateTexts = ["etcdserver: user name not found", "etcdserver: permission denied"];
 
 export interface Login {
@@ -25,20 +25,20 @@ export type Authenticate = (login: Login) => Promise<{ readonly token: string }>
 export class Session {
   readonly #logins: readonly Login[];
   readonly #fallsBack: boolean;
-  /** Undefined until the member has responded to a login. It has no token while authentication is not enabled. */
+  /** Undefined until the member has responded to Authenticate. Contains no token while authentication is disabled. */
   #headers: Headers | undefined;
   #user: string | undefined;
 
   /**
-   * The first of `logins` that the member accepts counts. With `fallsBack`, a request is sent without a token when the login
-   * fails: nobody can authenticate without a quorum, but a client certificate may be enough for the request.
+   * Uses the first of `logins` that the member accepts. With `fallsBack`, a request is sent without a token if the
+   * login fails: Authenticate needs a quorum, but a client certificate may be enough for the request.
    */
   constructor(logins: readonly Login[], { fallsBack = false } = {}) {
     this.#logins = logins;
     this.#fallsBack = fallsBack;
   }
 
-  /** The user whose token is kept; undefined while none is needed. */
+  /** The user that the cached token belongs to; undefined while no token is needed. */
   get user(): string | undefined {
     return this.#user;
   }
@@ -53,7 +53,7 @@ export class Session {
     this.#user = undefined;
   }
 
-  /** Calls `send` with the token. If the member no longer accepts that, it authenticates again and repeats the call once. */
+  /** Calls `send` with the token. If the member rejects the token, authenticates again and retries once. */
   async call<T>(send: (headers: Headers) => Promise<T>, authenticate: Authenticate): Promise<T> {
     if (this.#logins.length === 0) return send({});
     let headers: Headers;
@@ -72,7 +72,7 @@ export class Session {
     return this.headers(authenticate).then(send, (failure) => this.#withoutToken(send, failure));
   }
 
-  /** Authenticates unless that was done before. Rejects with the last login's error if the member accepts none. */
+  /** Authenticates unless already authenticated. If the member rejects all credentials, rejects with the last error. */
   async headers(authenticate: Authenticate): Promise<Headers> {
     for (const login of this.#logins) {
       if (this.#headers !== undefined) break;

@@ -1,8 +1,8 @@
-// A continuous archive holds base snapshots and every Raft entry that was committed since, so that a cluster can be restored
-// to any revision or time. archiver.ts writes one, and replay.ts restores from one. This folder knows nothing of Kubernetes.
-// It is tested by the simulator in test/sim/archive, and in test/e2e/archive with real members and a real S3 server.
+// A continuous archive holds base snapshots and every Raft entry committed since, so that a cluster can be restored to
+// any revision or time. archiver.ts writes an archive, and replay.ts restores from it. This directory is independent of
+// Kubernetes. It is tested by the simulator in test/sim/archive, and in test/e2e/archive with real members and S3.
 //
-// This file reads single files, and checks that they belong together. None of that needs the private key.
+// This file reads single files, and checks that they belong together. Neither needs the private key.
 
 import {
   ArchivedArtifact,
@@ -11,7 +11,7 @@ import {
   type StoredFile,
   StoreError,
 } from "../object-store/store.ts";
-import { DigestOf } from "../snapshot/digest.ts";
+import { Digester } from "../snapshot/digest.ts";
 import { unpack } from "../snapshot/packing.ts";
 import {
   ArchiveError,
@@ -27,37 +27,37 @@ import {
 
 /** A segment is closed at 8 MiB, but holds at least one request of any size. */
 const fileBytesMax = 1 << 30;
-/** So many segments are downloaded ahead, which hides the latency of object storage. */
+/** The number of segments to prefetch, which hides the latency of object storage. */
 const readAheadCount = 4;
 
-/** The end of a range. */
+/** The state of an archived range after its last segment. */
 export interface Tail
   extends LogPosition,
     Pick<SegmentHeader, "totalBytes" | "lastMark" | "completeMs" | "coveredMs" | "keyCount"> {
-  /** Of the last segment, or 0. */
+  /** The sequence number of the last segment, or 0 if there is none. */
   readonly sequence: number;
-  /** The `previous` of the next segment. */
+  /** The checksum that the next segment stores in `previous`. */
   readonly checksum: string;
   /** Undefined before the first segment. */
   readonly period: Period | undefined;
 }
 
-/** The methods reject with an ArchiveError for a fault of the archive, and with the store's error if it cannot be reached. */
+/** The methods reject with an ArchiveError if the archive is damaged, and with the storage's error if it is unreachable. */
 export class Archive {
-  readonly #folder: ArtifactStore;
+  readonly #root: ArtifactStore;
 
-  constructor(folder: ArtifactStore) {
-    this.#folder = folder;
+  constructor(dir: ArtifactStore) {
+    this.#root = dir;
   }
 
   at(name: string): ArtifactStore {
-    return this.#folder.extendedBy(name);
+    return this.#root.extendedBy(name);
   }
 
-  /** Yields the files below a folder, with names relative to the archive. A missing folder is empty. */
-  async *files(folder: string): AsyncGenerator<StoredFile> {
+  /** Yields the files under a directory, with names relative to the archive. A missing directory counts as empty. */
+  async *files(dir: string): AsyncGenerator<StoredFile> {
     try {
-      for await (const file of this.at(folder).list()) yield { ...file, name: folder + file.name };
+      for await (const file of this.at(dir).list()) yield { ...file, name: dir + file.name };
     } catch (error) {
       if (!(error instanceof StoreError && error.reason === "missing")) throw error;
     }
@@ -74,7 +74,7 @@ export class Archive {
     return segment;
   }
 
-  /** Yields the snapshot of a base, or without `identities` the stored bytes. The checksum is compared after the last piece. */
+  /** Yields a base snapshot, or its stored bytes without `identities`. The checksum is verified after the last chunk. */
   async *snapshot(
     range: RangeRecord,
     base: BaseRecord,
@@ -82,7 +82,7 @@ export class Archive {
   ): AsyncGenerator<Uint8Array> {
     const name = names.snapshot(range.number, base);
     const file = this.at(name);
-    const digest = new DigestOf();
+    const digest = new Digester();
     let storageError: unknown;
     const stored = async function* () {
       try {
@@ -106,14 +106,14 @@ export class Archive {
     }
   }
 
-  /** Yields the segments from a base up to `lastSequence`, each after checking that it follows the one before. */
+  /** Yields the segments from a base snapshot up to `lastSequence`, and verifies their hash chain. */
   async *segmentsAfter(range: RangeRecord, base: BaseRecord, lastSequence: number): AsyncGenerator<Segment> {
     const reads: Promise<Segment>[] = [];
     let { previous } = base;
     for (let sequence = base.sequence; sequence <= lastSequence; sequence++) {
       while (reads.length < readAheadCount && sequence + reads.length <= lastSequence) {
         const read = this.segment(range, sequence + reads.length);
-        // The reader may stop before it gets there.
+        // The consumer may stop before it awaits this read.
         read.catch(() => {});
         reads.push(read);
       }
@@ -126,24 +126,24 @@ export class Archive {
 
   /** Returns undefined for a missing file. */
   async read(name: string): Promise<Uint8Array | undefined> {
-    const pieces: Uint8Array[] = [];
+    const chunks: Uint8Array[] = [];
     let bytes = 0;
     try {
-      for await (const piece of this.at(name).read()) {
-        bytes += piece.length;
+      for await (const chunk of this.at(name).read()) {
+        bytes += chunk.length;
         if (bytes > fileBytesMax) throw new ArchiveError(`${name} has more than ${fileBytesMax} bytes`);
-        pieces.push(piece);
+        chunks.push(chunk);
       }
     } catch (error) {
       if (error instanceof ArchivedArtifact) throw new ArchiveError(error.message);
       if (error instanceof MissingArtifact) return undefined;
       throw error;
     }
-    return Buffer.concat(pieces);
+    return Buffer.concat(chunks);
   }
 }
 
-/** Returns an ArchiveError, and throws any other error again. */
+/** Returns the error if it is an ArchiveError, and rethrows it otherwise. */
 export function faultOf(error: unknown): ArchiveError {
   if (error instanceof ArchiveError) return error;
   throw error;
@@ -174,15 +174,15 @@ export async function entriesOf(
   identities: readonly string[],
 ): Promise<Uint8Array> {
   try {
-    const pieces: Uint8Array[] = [];
+    const chunks: Uint8Array[] = [];
     let bytes = 0;
-    for await (const piece of unpack([body], header, identities)) {
-      bytes += piece.length;
+    for await (const chunk of unpack([body], header, identities)) {
+      bytes += chunk.length;
       if (bytes > Math.min(header.entryBytes, fileBytesMax)) break;
-      pieces.push(piece);
+      chunks.push(chunk);
     }
     if (bytes !== header.entryBytes) throw new Error(`its entries do not have ${header.entryBytes} bytes`);
-    return pieces.length === 1 ? (pieces[0] as Uint8Array) : Buffer.concat(pieces);
+    return chunks.length === 1 ? (chunks[0] as Uint8Array) : Buffer.concat(chunks);
   } catch (cause) {
     const name = names.segment(range.number, header.sequence);
     throw new ArchiveError(`${name} cannot be read: ${(cause as Error).message}`, { cause });

@@ -1,51 +1,51 @@
-// Keeps an archive up to date with a cluster. It has no state of its own: at each start it reads where the archive ends, and
-// finds the cluster that continues it (choose-cluster.ts). Then it runs a session for that range (session.ts), until no member
-// continues the range any more. Failures of members and of the storage are retried, and show as lag.
+// Keeps an archive up to date with a cluster. The archiver is stateless: at each start it reads where the archive ends,
+// and finds the cluster that continues it (choose-cluster.ts). It then runs a session for that range (session.ts) until
+// no member can continue the range. Member and storage failures are retried, and show up as lag.
 
 import type { Logger } from "../../lib/log.ts";
 import { isRejectedCredentials, type Probe } from "../object-store/store.ts";
-import { newRangeOf, type Option, survey } from "./choose-cluster.ts";
+import { type Candidate, newRangeOf, survey } from "./choose-cluster.ts";
 import { encodeRecord, names, type RangeRecord } from "./format.ts";
 import { damageOf, type Overview, overviewOf, type Row, rowsOf } from "./overview.ts";
 import { settleMs } from "./range-writer.ts";
 import { type Part, runSession, type Session, type Settings } from "./session.ts";
 import { type Connection, EntrySource, isRejectedLogin, membersOf } from "./source.ts";
-import type { Depth } from "./spans.ts";
+import type { ListScope } from "./spans.ts";
 import { clockToleranceMs, type Offset, offsetOf, sleep } from "./time.ts";
 
 const retryMs = { first: 250, most: 5_000 };
-/** An endpoint that does not respond may be the archived cluster's, so no other cluster takes its place before this time. */
-const patienceMs = 30_000;
-/** The timeline of a busy cluster is written more often than this. */
+/** An unresponsive endpoint may belong to the archived cluster, so wait this long before archiving another cluster. */
+const takeoverMs = 30_000;
+/** A timeline that was written within this time counts as active. */
 const activeMs = 10_000;
 const sameWarningEveryMs = 60_000;
 
 export interface ArchiverOptions extends Settings {
   readonly endpoints: readonly string[];
   readonly connect: (endpoint: string) => Connection;
-  /** The ID of a cluster that may be archived although the location belongs to another. */
+  /** The ID of a cluster that may be archived although the location belongs to another cluster. */
   readonly adoptedCluster: string | undefined;
   /** Returns 32 random hexadecimal digits. */
   readonly newId: () => string;
   readonly log: Logger;
-  /** The members or the storage have rejected the credentials. Retrying cannot help, but a new process may get new ones. */
+  /** Called when the members or the storage reject the credentials. Only a restart can pick up new credentials. */
   readonly onRejected: (error: Error) => void;
 }
 
 export interface ArchiverState {
-  /** As of the last check. */
+  /** The archive's state as of the last check. */
   readonly overview: Overview;
-  /** What can be restored, oldest first. */
+  /** The restorable time intervals, oldest first. */
   readonly rows: readonly Row[];
   /** The range that is being written. */
   readonly current: RangeRecord | undefined;
   /** Whether the newest archived state can be restored. */
   readonly isRestorable: boolean;
-  /** The age of the newest moment that can be restored. */
+  /** The age of the latest restorable point in time. */
   readonly lagMs: number;
   /** When damage was last found, in Unix time. */
   readonly lastDamageMs: number | undefined;
-  /** The ID of the cluster at the endpoints, while it is not archived because the location belongs to another. */
+  /** The ID of the cluster at the endpoints, if it is not archived because another cluster owns the location. */
   readonly foreignCluster: string | undefined;
   /** The failures that are being retried. */
   readonly problems: readonly string[];
@@ -61,7 +61,7 @@ export class Archiver {
   #reading: Promise<unknown> = Promise.resolve();
   #storage: (Probe & { readonly clock: Offset }) | undefined;
   #session: Session | undefined;
-  /** The newest range that this process has seen. It still counts if the location is emptied, as by unmounting it. */
+  /** The newest range that this process has seen. It is remembered if the location becomes empty, as after an unmount. */
   #newest: RangeRecord | undefined;
   #lastDamageMs: number | undefined;
   #foreignCluster: string | undefined;
@@ -83,7 +83,7 @@ export class Archiver {
     const rows = [...rowsOf(overview.ranges)];
     const at = rows.findLastIndex((row) => row.range === range);
     const [row, tail] = [rows[at], writer?.tail];
-    // The writer knows what has been added since the last check.
+    // Include the segments that the writer has added since the last check.
     if (isRestorable && row !== undefined && tail?.period?.sequence === row.period.sequence) {
       const revision = Math.max(row.last.revision, tail.lastMark?.revision ?? 0);
       const last = { timeMs: Math.max(row.last.timeMs, tail.completeMs), revision };
@@ -93,7 +93,7 @@ export class Archiver {
     const lagMs = lastMs === undefined ? undefined : this.#source.nowMs - lastMs;
     return {
       ...{ overview, rows, current: record, isRestorable, lastDamageMs: this.#lastDamageMs },
-      // A time in the future proves nothing.
+      // A timestamp in the future does not show that the archive is current.
       lagMs:
         lagMs === undefined || lagMs < -clockToleranceMs
           ? this.#options.time.nowMs() - this.#startedMs
@@ -103,20 +103,20 @@ export class Archiver {
     };
   }
 
-  /** After `stop` is aborted, resolves when the last entries are stored. That may be never, so the caller bounds it. */
+  /** After `stop` is aborted, resolves once the last entries are stored. That may never happen, so use a timeout. */
   async run(stop: AbortSignal): Promise<void> {
     const { archive, time, newId, log } = this.#options;
     try {
       this.#storage = await this.#retrying(async () => {
-        const askedMs = time.nowMs();
+        const sentMs = time.nowMs();
         const probe = await archive.at(`ranges/probe-${newId()}`).probe();
-        return { ...probe, clock: offsetOf(time, probe.modifiedMs, askedMs) };
+        return { ...probe, clock: offsetOf(time, probe.modifiedMs, sentMs) };
       }, stop);
       const { isExclusive } = this.#storage;
       if (!isExclusive)
         log.warn("the storage ignores conditional writes; run only one archiver for this location");
       for (;;) {
-        const { range, hello } = await this.#open(stop);
+        const { range, member } = await this.#open(stop);
         await runSession(
           {
             ...{ ...this.#options, source: this.#source, isExclusive },
@@ -138,7 +138,7 @@ export class Archiver {
               this.#session = session;
             },
           },
-          { range, hello },
+          { range, member },
           stop,
         );
         await sleep(time, retryMs.first, stop);
@@ -159,27 +159,27 @@ export class Archiver {
       const rejections = failures.filter(isRejectedLogin);
       const isSilent = best === undefined && rejections.length === 0;
       waitingSinceMs = isSilent ? undefined : (waitingSinceMs ?? time.nowMs());
-      const isPatient = failures.length > 0 && time.nowMs() - (waitingSinceMs ?? 0) < patienceMs;
-      const verdict = best && this.#verdictOn(best, isPatient);
-      this.#foreignCluster = verdict === "reject" ? best?.hello.clusterId : undefined;
+      const mayWait = failures.length > 0 && time.nowMs() - (waitingSinceMs ?? 0) < takeoverMs;
+      const verdict = best && this.#decide(best, mayWait);
+      this.#foreignCluster = verdict === "reject" ? best?.member.clusterId : undefined;
       this.#note("cluster", verdict === "reject" ? best && this.#foreignError(best) : undefined);
       this.#note("member", verdict === "archive" ? undefined : (rejections[0] ?? failures[0]));
       if (best !== undefined && verdict === "archive") {
-        if (best.range !== undefined && best.obstacle === undefined)
-          return { range: best.range, hello: best.hello };
+        if (best.range !== undefined && best.blocker === undefined)
+          return { range: best.range, member: best.member };
         await this.#startRange(best, options, stop);
         if (attempts < 3) continue;
-      } else if (rejections[0] !== undefined && (!isPatient || rejections.length === endpoints.length)) {
+      } else if (rejections[0] !== undefined && (!mayWait || rejections.length === endpoints.length)) {
         onRejected(rejections[0]);
       }
       await sleep(time, Math.min(retryMs.first * 1.5 ** attempts, isSilent ? 2_000 : retryMs.most), stop);
     }
   }
 
-  #verdictOn(option: Option, isPatient: boolean): "archive" | "wait" | "reject" {
+  #decide(option: Candidate, mayWait: boolean): "archive" | "wait" | "reject" {
     const {
       kind,
-      hello: { clusterId },
+      member: { clusterId },
     } = option;
     const isFree =
       this.#overview.ranges.length === 0 &&
@@ -187,20 +187,20 @@ export class Archiver {
     if (isFree || clusterId === this.#options.adoptedCluster || kind === "continued" || kind === "gap")
       return "archive";
     if (kind === "foreign" || this.#isCopy(option)) return "reject";
-    return isPatient ? "wait" : "archive";
+    return mayWait ? "wait" : "archive";
   }
 
-  /** Whether a restored cluster's original is still being archived by another process, as after a recovery drill. */
-  #isCopy({ kind, range, hello }: Option): boolean {
+  /** Whether this cluster was restored from a cluster that another process still archives, as after a recovery drill. */
+  #isCopy({ kind, range, member }: Candidate): boolean {
     const lastMs = range?.tail?.completeMs ?? 0;
-    const isRecent = Math.abs((hello.greeting?.nowMs ?? 0) - lastMs) < activeMs;
+    const isRecent = Math.abs((member.greeting?.nowMs ?? 0) - lastMs) < activeMs;
     return kind === "restored" && isRecent && range?.record.id !== this.#session?.record.id;
   }
 
   #survey(stop: AbortSignal) {
     const { endpoints, adoptedCluster: adopted } = this.#options;
     const { record, writer } = this.#session ?? {};
-    // A lost segment may come back, as with an unmounted volume, so its number is never used again.
+    // A missing segment may reappear, as when a volume is remounted, so its sequence number is never reused.
     const ranges = this.#overview.ranges.map((range) =>
       range.record.id === record?.id && range.lastSequence < (writer?.tail.sequence ?? 0)
         ? { ...range, tail: undefined }
@@ -209,7 +209,7 @@ export class Archiver {
     return survey(this.#source, { endpoints, overview: { ...this.#overview, ranges }, adopted }, stop);
   }
 
-  #foreignError({ kind, hello: { endpoint, clusterId, revision } }: Option): Error {
+  #foreignError({ kind, member: { endpoint, clusterId, revision } }: Candidate): Error {
     const owner = this.#newest?.clusterId;
     const other =
       owner === clusterId
@@ -222,13 +222,13 @@ export class Archiver {
     );
   }
 
-  /** Does nothing if another archiver is faster, or if the storage fails. The caller reads the archive again. */
-  async #startRange(option: Option, others: readonly Option[], stop: AbortSignal): Promise<void> {
+  /** Does nothing if another archiver creates the range first, or if the storage fails. The caller rereads the archive. */
+  async #startRange(option: Candidate, others: readonly Candidate[], stop: AbortSignal): Promise<void> {
     const { archive, time, newId, log } = this.#options;
     const peers = others.filter(
-      ({ hello, kind }) => hello.clusterId === option.hello.clusterId && kind === option.kind,
+      ({ member, kind }) => member.clusterId === option.member.clusterId && kind === option.kind,
     );
-    const members = [...new Set(peers.flatMap(({ hello }) => membersOf(hello)))];
+    const members = [...new Set(peers.flatMap(({ member }) => membersOf(member)))];
     const lastNumber = Math.max(this.#overview.lastNumber, this.#newest?.number ?? 0);
     const record = newRangeOf(
       option,
@@ -244,7 +244,7 @@ export class Archiver {
       range: record.number,
       timeline: record.timeline,
       cluster: record.clusterId,
-      reason: option.obstacle,
+      reason: option.blocker,
     };
     if (record.reason === "gap")
       log.warn("the archive has a gap; starting a new range with a base snapshot", fields);
@@ -257,8 +257,8 @@ export class Archiver {
     if (this.#storage?.isExclusive === false) await sleep(time, settleMs, stop);
   }
 
-  /** Reads the overview. Reads take turns, so that an older result never replaces a newer one. */
-  #refresh(from: Depth["from"]): Promise<Overview> {
+  /** Rereads the overview. Reads are serialized, so that an older result never replaces a newer result. */
+  #refresh(from: ListScope["from"]): Promise<Overview> {
     const read = async () => {
       const before = this.#overview;
       const overview = await overviewOf(this.#options.archive, from, before);
@@ -301,7 +301,7 @@ export class Archiver {
       if (this.#problems.delete(part)) log.info("recovered from a failure", { part });
       return;
     }
-    // A bucket's lock may reject deletions and overwrites.
+    // Object Lock may reject deletions and overwrites even with valid credentials.
     if (part !== "retention" && isRejectedCredentials(error)) onRejected(error);
     const isLogged = known !== undefined && time.nowMs() - known.loggedMs < sameWarningEveryMs;
     if (!isLogged) log.warn("failed; retrying", { part, error: error.message });
@@ -309,7 +309,7 @@ export class Archiver {
   }
 }
 
-/** Names the archive's newest base if it is gone. Retention never deletes it, and the records that name it may be lost too. */
+/** Reports a missing newest base snapshot. Retention never deletes it, and the records that name it may be lost too. */
 function lostBaseOf(before: Overview, after: Overview): readonly string[] {
   const range = before.ranges.at(-1);
   const base = range?.bases.at(-1);

@@ -3,7 +3,7 @@
 import { jumpMsMin } from "../../core/replica/time-marks.ts";
 import { GarbageLimit } from "../../lib/memory/garbage.ts";
 import { services } from "../../wire/services.ts";
-import { DigestOf } from "../snapshot/digest.ts";
+import { Digester } from "../snapshot/digest.ts";
 import { type Packing, pack, packedBy } from "../snapshot/packing.ts";
 import type { Archive, Tail } from "./archive.ts";
 import { type BaseRecord, encodeRecord, names, type RangeRecord } from "./format.ts";
@@ -12,12 +12,12 @@ import type { RangeWriter } from "./range-writer.ts";
 import { type EntrySource, membersOf } from "./source.ts";
 import type { RangeState } from "./spans.ts";
 
-/** A base is also taken when the entries since the last one are this large, so that a replay stays short. */
+/** A base snapshot is also taken after this many bytes of entries, so that a replay stays short. */
 const replayBytes = { least: 1 << 30, perSnapshotByte: 4 };
-/** The second confirmation after a snapshot has begun is certain to include its entries. */
+/** The member's second progress confirmation after a snapshot starts is certain to cover the snapshot's entries. */
 const flushesMax = 3;
 
-/** An idle cluster gets new bases too, so that no file has to outlive the window by more than one interval. */
+/** An idle cluster also gets new base snapshots, so that no file outlives the window by more than one interval. */
 export function isBaseDue(range: RangeState, tail: Tail, intervalMs: number): boolean {
   const last = range.bases.at(-1);
   if (last === undefined || range.damage.some((one) => one.sequence !== undefined && isUnhealed(range, one)))
@@ -38,11 +38,11 @@ export interface BaseOptions {
   readonly stop: AbortSignal;
 }
 
-/** Streams a snapshot into the archive. Rejects with an Error; the base then has no record and does not count. */
+/** Streams a base snapshot into the archive. On failure, rejects and writes no record, so readers ignore the file. */
 export async function takeBase(options: BaseOptions): Promise<BaseRecord> {
   const { archive, range, previous, writer, source, packing, windowMs, stop } = options;
   const before = await writer.flush();
-  const { client, hello } = await source.connect({ ...range, ...before }, stop);
+  const { client, member } = await source.connect({ ...range, ...before }, stop);
   const responses = client.stream(services.archive.base, {}, stop);
   try {
     const first = await responses.next();
@@ -63,20 +63,20 @@ export async function takeBase(options: BaseOptions): Promise<BaseRecord> {
       }
     };
     const packed = packedBy(packing);
-    // An idle cluster keeps its index. A file of an earlier attempt is not reused, because it may be about to expire.
+    // An idle cluster's index stays the same. A file from an earlier attempt is not reused: it may be about to expire.
     const plain = { mark, copy: 0, ...packed };
     const isTaken =
       previous?.mark.index === mark.index ||
       (await archive.at(names.base(range.number, plain)).exists()) ||
       (await archive.at(names.snapshot(range.number, plain)).exists());
     const named = { ...plain, copy: isTaken ? before.sequence + 1 : 0 };
-    const digest = new DigestOf();
+    const digest = new Digester();
     const name = names.snapshot(range.number, named);
     if (!(await archive.at(name).write(digest.through(pack(blobs(), packing)))))
       throw new Error(`${name} exists`);
     const { sha256, sizeBytes } = digest.result();
     const { period, coveredMs } = await reached;
-    const ids = hello.greeting?.members;
+    const ids = member.greeting?.members;
     const known = range.members.filter((one) => ids?.includes(one.split(":")[0] as string) ?? true);
     const base: BaseRecord = {
       rangeId: range.id,
@@ -90,18 +90,18 @@ export async function takeBase(options: BaseOptions): Promise<BaseRecord> {
       minLeaseTtlSeconds,
       ...{ period, coveredMs, windowMs, recipients: packing.recipients },
       previousBase: previous === undefined ? null : names.base(range.number, previous),
-      range: { ...range, members: [...new Set([...known, ...membersOf(hello)])] },
+      range: { ...range, members: [...new Set([...known, ...membersOf(member)])] },
     };
     await archive.at(names.base(range.number, base)).write([encodeRecord(base)]);
     return base;
   } finally {
-    // This is not awaited, because a read that a failed write has left behind comes first.
+    // Not awaited: after a failed write, this would wait for a read that is still pending.
     responses.return(undefined).catch(() => {});
     client.close();
   }
 }
 
-/** Resolves when the segments reach the snapshot, which shows that it belongs to their history and to their clock. */
+/** Resolves when the segments reach the snapshot's index, which shows that both share a history and a clock. */
 async function untilReached(writer: RangeWriter, before: Tail, mark: BaseRecord["mark"]) {
   for (let count = 0; count < flushesMax; count++) {
     const { period, lastIndex, completeMs, coveredMs } = await writer.flush();

@@ -1,4 +1,4 @@
-// Reads the records of an archive. A record that is missing or damaged affects only its own range, and as little of it as possible.
+// Reads an archive's JSON records. A missing or damaged record affects only its range, and as little of it as possible.
 
 import type { StoredFile } from "../object-store/store.ts";
 import { type Archive, faultOf } from "./archive.ts";
@@ -20,49 +20,49 @@ const filesMax = 100_000;
 const recordPattern = /^bases\/\d{6}-\d{16}(\.\d+)?\.json$/;
 const filePattern = /^(ranges\/\d{6}(\.head)?\.json|bases\/\d{6}-\d{16}\.[\w.]+)$/;
 
-/** The cluster ID of a range of 0.2.0 whose record is lost. */
+/** The placeholder cluster ID for a range that release 0.2.0 wrote and whose record is lost. */
 export const unknownCluster = "unknown";
 
 /** A file that is missing or damaged. */
 export interface Damage {
   readonly text: string;
-  /** It affects the range from this segment on, up to the next intact base. Without it, no data are affected. */
+  /** The range is unusable from this segment up to the next intact base snapshot. If undefined, no data is affected. */
   readonly sequence?: number | undefined;
 }
 
 export interface Range {
-  /** If the file is lost, this is the copy in a base's record, or a guess with `unknownCluster`. */
+  /** If the file is lost, this is the copy in a base snapshot's record, or a guess with `unknownCluster`. */
   readonly record: RangeRecord;
   readonly hasRecord: boolean;
-  /** An ArchiveError if it is damaged. */
+  /** The head record, or an ArchiveError if it is damaged. */
   readonly head: HeadRecord | ArchiveError | undefined;
-  /** The bases that have both of their files, oldest first. */
+  /** The base snapshots that have both a record and a data file, oldest first. */
   readonly bases: readonly BaseRecord[];
   /** The last segment that any record mentions, or 0. */
   readonly lastSequence: number;
   /** The range's files in bases/, with or without a record. */
   readonly baseFiles: readonly StoredFile[];
-  /** Whether another archive has written bases with this range's number. */
+  /** Whether another archive has written base snapshots with this range's number. */
   readonly isShared: boolean;
   readonly damage: readonly Damage[];
 }
 
 export interface Catalog {
-  /** In the order of their numbers. */
+  /** Sorted by range number. */
   readonly ranges: readonly Range[];
-  /** The ranges of which no record can be used, and why. */
+  /** The ranges that have no usable record, each with the reason. */
   readonly unreadable: readonly { readonly number: number; readonly text: string }[];
-  /** The highest number that any record has. */
+  /** The highest range number in any record. */
   readonly lastNumber: number;
 }
 
-/** Records of bases that are unchanged since `before` are not read again. Rejects if the archive cannot be reached. */
+/** Does not reread base snapshot records that are unchanged since `before`. Rejects if the storage is unreachable. */
 export async function catalogOf(archive: Archive, before: readonly Range[] = []): Promise<Catalog> {
   const byNumber = new Map<number, StoredFile[]>();
   let count = 0;
-  // A range is written before its bases and deleted after them, so a listed base has its range.
-  for (const folder of ["bases/", "ranges/"]) {
-    for await (const file of archive.files(folder)) {
+  // A range's record is written before its base snapshots and deleted after them, so bases/ is listed first.
+  for (const dir of ["bases/", "ranges/"]) {
+    for await (const file of archive.files(dir)) {
       if (++count > filesMax) throw new ArchiveError(`the archive has more than ${filesMax} records`);
       if (!filePattern.test(file.name)) continue;
       const number = rangeNumberOf(file.name);
@@ -79,7 +79,7 @@ export async function catalogOf(archive: Archive, before: readonly Range[] = [])
       before.find(({ record }) => record.number === number),
     );
     if (typeof range !== "string") ranges.push(range);
-    // The head is the last file that a lifecycle rule leaves of an old range.
+    // The head record is the last file of an old range that a bucket lifecycle rule deletes.
     else if (number === lastNumber || files.some(({ name }) => name !== names.head(number)))
       unreadable.push({ number, text: range });
   }
@@ -96,13 +96,13 @@ async function readRange(
       .read(name)
       .then((bytes) => bytes && decode(bytes, name))
       .catch(faultOf);
-  // The head comes first. Retention never deletes the base that it names, and a listing may be older than the head.
+  // Read the head record first: retention never deletes the base snapshot that it names, and the listing may be older.
   const anyHead = await read(names.head(number), decodeHead);
   const recorded = new Map<string, BaseRecord | ArchiveError>();
   const known = new Map(before?.bases.map((base) => [names.base(number, base), base]));
   const knownMs = new Map(before?.baseFiles.map(({ name, modifiedMs }) => [name, modifiedMs]));
   for (const { name, modifiedMs } of files.filter((file) => recordPattern.test(file.name))) {
-    // Retention may have deleted it since the listing.
+    // Retention may have deleted the record since the listing.
     const base = (knownMs.get(name) === modifiedMs && known.get(name)) || (await read(name, decodeBase));
     if (base !== undefined) recorded.set(name, base);
   }
@@ -145,7 +145,7 @@ async function readRange(
     damage,
     isShared: ofRange.length < intact.length,
     bases: intact.filter((base) => bases.includes(base)),
-    // From 0.3.0 on, a base's record is written after its first segment.
+    // Since 0.3.0, a base snapshot's record is written after its first segment.
     lastSequence: Math.max(
       named?.sequence ?? 0,
       ...ofRange.map((base) => base.sequence - (base.range ? 0 : 1)),
@@ -169,7 +169,7 @@ function faultOfBase(
     : `${snapshot} is truncated: it has ${bytes} bytes`;
 }
 
-/** Places a base whose record is lost right before its successor, or at the end of the range. */
+/** Estimates the position of a base snapshot whose record is lost: before the next snapshot, or at the range's end. */
 function sequenceBefore(name: string, range: number, bases: readonly BaseRecord[]): number {
   const next = bases.find((base) => stemOf(names.base(range, base)) > stemOf(name));
   return (next?.sequence ?? Number.POSITIVE_INFINITY) - 1;

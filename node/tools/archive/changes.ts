@@ -1,4 +1,4 @@
-// Lists the changes of keys in an archive. What an entry changed depends on the state before it, so this is a replay.
+// Lists the key changes in an archive. An entry's effect depends on the preceding state, so this replays the entries.
 
 import type { Store } from "../../core/mvcc/store.ts";
 import { equalBytes } from "../../lib/bytes.ts";
@@ -6,11 +6,11 @@ import { KeyValueScan } from "../../wire/hot-kv.ts";
 import type { Archive } from "./archive.ts";
 import { ArchiveError, type BaseRecord } from "./format.ts";
 import { overviewOf, rowsOf } from "./overview.ts";
-import { notHeld } from "./points.ts";
+import { notFound } from "./points.ts";
 import { type Replayed, type Workspace, withReplay } from "./replay.ts";
 
 export interface Change {
-  /** The change was made no later than this. Undefined if the archive does not say. */
+  /** An upper bound on the time of the change. Undefined if the archive has no timestamp for it. */
   readonly timeMs: number | undefined;
   readonly timeline: number;
   readonly revision: number;
@@ -40,12 +40,12 @@ export async function listChanges(
 ): Promise<void> {
   const overview = await overviewOf(archive);
   const ranges = overview.ranges.filter(({ record }) => (timeline ?? record.timeline) === record.timeline);
-  if (rowsOf(ranges).length === 0) throw notHeld(overview, { kind: "latest", timeline });
+  if (rowsOf(ranges).length === 0) throw notFound(overview, { kind: "latest", timeline });
   for (const [record, span] of ranges.flatMap((range) =>
     range.spans.map((one) => [range.record, one] as const),
   )) {
     const { bases, times, lastIndex, lastSequence } = span;
-    // After a jump of the clock, the times are not in order.
+    // After a clock jump, the timestamps are not in order.
     const isInOrder = times.length === 1;
     if (isInOrder && times.some(({ first, last }) => last.timeMs < sinceMs || first.timeMs > untilMs))
       continue;

@@ -1,40 +1,40 @@
-// Decides which cluster among the endpoints is archived, and in which range. A location belongs to one cluster and its restores.
+// Chooses which cluster at the endpoints to archive, and in which range. A location holds one cluster and its restores.
 
 import type { Backup } from "../../wire/rpc.ts";
 import { unknownCluster } from "./catalog.ts";
 import type { RangeRecord } from "./format.ts";
 import { coveredMsOf, looksRestored } from "./lineage.ts";
 import type { Overview } from "./overview.ts";
-import { differenceOf, type EntrySource, type Hello, Mismatch } from "./source.ts";
+import { type EntrySource, type MemberInfo, Mismatch, mismatchOf } from "./source.ts";
 import type { RangeState } from "./spans.ts";
 
 /** One endpoint may be a load balancer. After this many requests for each member, every member has most likely responded. */
 const requestsPerMember = 7;
 
-/** From the most to the least wanted. */
+/** In order of preference. */
 const kinds = ["continued", "gap", "restored", "returned", "unproven", "foreign"] as const;
 
-export interface Option {
+export interface Candidate {
   /**
-   * "continued" and "gap": the newest timeline goes on. "returned": an older one does. "restored": a new timeline descends from
-   * `range`. "unproven": a restored cluster of unknown descent, which has the archived cluster's ID or a backup of its members.
+   * "continued" and "gap": the member continues the newest timeline. "returned": it continues an older timeline.
+   * "restored": it descends from `range`. "unproven": restored from an unknown source, but its IDs match the archive.
    */
   readonly kind: (typeof kinds)[number];
-  readonly hello: Hello;
+  readonly member: MemberInfo;
   /** The last range of the timeline that the member belongs to or descends from. */
   readonly range?: RangeState;
-  /** Why that range cannot go on; undefined if it can. */
-  readonly obstacle?: string;
+  /** The reason why the member cannot continue that range; undefined if it can. */
+  readonly blocker?: string;
 }
 
 export interface Survey {
   /** Best first. */
-  readonly options: readonly Option[];
-  /** Of the endpoints that have not responded. */
+  readonly options: readonly Candidate[];
+  /** The errors of the endpoints that did not respond. */
   readonly failures: readonly Error[];
 }
 
-/** Asks the endpoints. `adopted` is the ID of a cluster that comes before all others. */
+/** Queries and ranks the members at the endpoints. The cluster with the ID `adopted` ranks first. */
 export async function survey(
   source: EntrySource,
   {
@@ -48,23 +48,23 @@ export async function survey(
   },
   stop: AbortSignal,
 ): Promise<Survey> {
-  const options: Option[] = [];
+  const options: Candidate[] = [];
   const failures = new Map<string, Error>();
-  const isBest = ({ kind, hello }: Option) =>
-    kind === "continued" && (adopted ?? hello.clusterId) === hello.clusterId;
+  const isBest = ({ kind, member }: Candidate) =>
+    kind === "continued" && (adopted ?? member.clusterId) === member.clusterId;
   for (let round = 0, rounds = 1; round < rounds; round++) {
     for (const endpoint of endpoints.filter((one) => !failures.has(one))) {
       try {
-        const hello = await source.hello(endpoint, stop);
+        const member = await source.identify(endpoint, stop);
         const seen = options
-          .filter((one) => one.hello.clusterId === hello.clusterId)
-          .map((one) => one.hello.memberId);
-        if (round > 0 && seen.includes(hello.memberId)) continue;
-        const option = await optionOf(hello, overview, source, stop);
+          .filter((one) => one.member.clusterId === member.clusterId)
+          .map((one) => one.member.memberId);
+        if (round > 0 && seen.includes(member.memberId)) continue;
+        const option = await candidateOf(member, overview, source, stop);
         if (isBest(option) || (overview.ranges.length === 0 && adopted === undefined))
           return { options: [option], failures: [] };
         options.push(option);
-        const unseen = (hello.greeting?.members.length ?? 3) - seen.length - 1;
+        const unseen = (member.greeting?.members.length ?? 3) - seen.length - 1;
         rounds =
           endpoints.length === 1 && unseen > 0
             ? requestsPerMember * Math.min(7, unseen + seen.length + 1)
@@ -75,61 +75,61 @@ export async function survey(
       }
     }
   }
-  // One member's word is enough to know that a cluster has started anew, and a gap proves nothing.
-  const isRefuted = ({ range, obstacle }: Option) =>
-    obstacle !== undefined &&
+  // One member with a new data directory shows that its cluster was recreated. A gap does not prove continuity.
+  const isRecreated = ({ range, blocker }: Candidate) =>
+    blocker !== undefined &&
     options.some(
-      ({ hello }) => hello.clusterId === range?.record.clusterId && differenceOf(hello, range.record),
+      ({ member }) => member.clusterId === range?.record.clusterId && mismatchOf(member, range.record),
     );
-  const rankOf = ({ kind, hello }: Option) =>
-    kinds.indexOf(kind) - (hello.clusterId === adopted ? kinds.length : 0);
-  const sound = options.filter((one) => one.kind === "restored" || !isRefuted(one));
+  const rankOf = ({ kind, member }: Candidate) =>
+    kinds.indexOf(kind) - (member.clusterId === adopted ? kinds.length : 0);
+  const sound = options.filter((one) => one.kind === "restored" || !isRecreated(one));
   return { options: sound.sort((a, b) => rankOf(a) - rankOf(b)), failures: [...failures.values()] };
 }
 
-async function optionOf(
-  hello: Hello,
+async function candidateOf(
+  member: MemberInfo,
   { ranges }: Overview,
   source: EntrySource,
   stop: AbortSignal,
-): Promise<Option> {
+): Promise<Candidate> {
   const lastRanges = [...new Map(ranges.map((range) => [range.record.timeline, range])).values()].sort(
     (a, b) => b.record.number - a.record.number,
   );
-  const sameIds = lastRanges.filter(({ record }) => differenceOf(hello, record) === undefined);
-  let afterGap: Option | undefined;
+  const sameIds = lastRanges.filter(({ record }) => mismatchOf(member, record) === undefined);
+  let afterGap: Candidate | undefined;
   for (const range of sameIds) {
     const isNewest = range === lastRanges[0];
-    const obstacle = await obstacleOf(range, hello, source, stop);
-    if (obstacle === undefined) return { kind: isNewest ? "continued" : "returned", hello, range };
+    const blocker = await blockerOf(range, member, source, stop);
+    if (blocker === undefined) return { kind: isNewest ? "continued" : "returned", member, range };
     const { lastIndex = 0, lastRevision = 0 } = range.spans.at(-1) ?? {};
     const isAhead =
-      hello.lastIndex >= Math.max(lastIndex, range.record.lastIndex) && hello.revision >= lastRevision;
-    if (obstacle.reason === "gap" && isAhead)
-      afterGap ??= { kind: isNewest ? "gap" : "returned", hello, range, obstacle: obstacle.message };
+      member.lastIndex >= Math.max(lastIndex, range.record.lastIndex) && member.revision >= lastRevision;
+    if (blocker.reason === "gap" && isAhead)
+      afterGap ??= { kind: isNewest ? "gap" : "returned", member, range, blocker: blocker.message };
   }
   if (afterGap !== undefined) return afterGap;
-  const restoredFrom = hello.greeting?.origin?.restoredFrom;
-  // An old copy of a data directory, as from a volume snapshot, has kept its ID.
+  const restoredFrom = member.greeting?.origin?.restoredFrom;
+  // An old copy of a data directory, as from a volume snapshot, keeps the directory's ID.
   const copied = sameIds.find(({ record }) =>
-    record.members.includes(`${hello.memberId}:${hello.directory}`),
+    record.members.includes(`${member.memberId}:${member.directory}`),
   );
   const timeline = copied?.record.timeline ?? (restoredFrom && timelineOf(restoredFrom, ranges));
   const range = lastRanges.find(({ record }) => record.timeline === timeline);
   if (range !== undefined)
-    return { kind: "restored", hello, range, obstacle: `it was restored from timeline ${timeline}` };
+    return { kind: "restored", member, range, blocker: `it was restored from timeline ${timeline}` };
   const isOwnMember = ranges.some(({ record }) =>
     restoredFrom?.members.some((id) => record.members.includes(id)),
   );
-  const isOwnId = [hello.clusterId, unknownCluster].includes(lastRanges[0]?.record.clusterId ?? "");
+  const isOwnId = [member.clusterId, unknownCluster].includes(lastRanges[0]?.record.clusterId ?? "");
   const isRestored =
-    restoredFrom !== undefined || looksRestored({ index: hello.lastIndex, revision: hello.revision });
-  return { kind: isOwnMember || (isOwnId && isRestored) ? "unproven" : "foreign", hello };
+    restoredFrom !== undefined || looksRestored({ index: member.lastIndex, revision: member.revision });
+  return { kind: isOwnMember || (isOwnId && isRestored) ? "unproven" : "foreign", member };
 }
 
-async function obstacleOf(
+async function blockerOf(
   { record, tail, damage }: RangeState,
-  { endpoint }: Hello,
+  { endpoint }: MemberInfo,
   source: EntrySource,
   stop: AbortSignal,
 ) {
@@ -157,7 +157,7 @@ function timelineOf(backup: Backup, ranges: readonly RangeState[]): number | und
       ...bases.map(({ mark }) => mark),
       ...(tail?.lastMark ? [tail.lastMark] : []),
     ]);
-    // An early state may as well be that of a cluster that came back empty.
+    // A state from before the first archived mark could also belong to a cluster that restarted empty.
     const isArchived = marks.some(({ index }) => index <= backup.index);
     const isOwnMember = own.some(({ record }) => backup.members.some((id) => record.members.includes(id)));
     return isOwnMember && isArchived && marks.every(fits);
@@ -165,19 +165,19 @@ function timelineOf(backup: Backup, ranges: readonly RangeState[]): number | und
   return fitting.length === 1 ? fitting[0]?.[0] : undefined;
 }
 
-/** Returns the record of the range that an option starts. */
+/** Returns the record of the new range for the chosen member. */
 export function newRangeOf(
-  { kind, hello, range }: Option,
+  { kind, member, range }: Candidate,
   { ranges, lastNumber }: Overview,
   fields: Pick<RangeRecord, "id" | "startedMs" | "members">,
 ): RangeRecord {
-  const { clusterId, lastIndex, anchor } = hello;
+  const { clusterId, lastIndex, anchor } = member;
   const common = { ...fields, number: lastNumber + 1, clusterId, lastIndex, anchor };
   if (range !== undefined && kind !== "restored")
     return { ...common, timeline: range.record.timeline, reason: "gap", parent: range.record.parent };
   return {
     ...common,
-    // The timeline of a range that cannot be read is at most its number.
+    // An unreadable range's timeline number is at most its range number.
     timeline:
       Math.max(
         ranges.at(-1)?.record.number === lastNumber ? 0 : lastNumber,

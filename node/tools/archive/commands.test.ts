@@ -1,5 +1,5 @@
-// The commands on a stored archive of format 1, which every later version must read. It has the key "base" in its base
-// snapshot at revision 2, four puts of app/N, and a deletion of all four, each in a segment of its own.
+// Runs the commands on a checked-in archive of format 1, which every later release must read. It has the key "base" in
+// its base snapshot at revision 2, then 4 puts of app/N and a deletion of all 4, each in a separate segment.
 
 import assert from "node:assert/strict";
 import { cpSync, readdirSync, readFileSync, renameSync, rmSync, truncateSync, writeFileSync } from "node:fs";
@@ -19,13 +19,13 @@ async function rehearsed(location: string, ...flags: readonly string[]) {
   return JSON.parse((await archive("rehearse", location, ...flags)).stdout).verification;
 }
 
-function copy(t: TestContext): { readonly folder: string; readonly location: string } {
-  const folder = scratchFolder(t);
-  cpSync(stored, join(folder, "archive"), { recursive: true });
-  return { folder, location: join(folder, "archive") };
+function copy(t: TestContext): { readonly dir: string; readonly location: string } {
+  const dir = scratchFolder(t);
+  cpSync(stored, join(dir, "archive"), { recursive: true });
+  return { dir, location: join(dir, "archive") };
 }
 
-test("a stored archive gives the hash that its cluster had, and each target its revision", async () => {
+test("the checked-in archive restores its cluster's KV hash, and each target restores the expected revision", async () => {
   const { revision, hash, position } = await rehearsed(stored);
   assert.deepEqual([revision, hash, position], [7, 1676296272, "1:10"]);
   for (const [flag, wanted, keyCount] of [
@@ -48,7 +48,7 @@ test("a stored archive gives the hash that its cluster had, and each target its 
   }
 });
 
-test("the log shows the changes of a prefix between two times", async () => {
+test("archive log filters changes by prefix and time", async () => {
   const { stdout } = await archive("log", stored, "--prefix=app/4", "--since=2026-12-28T08:08:21Z");
   assert.deepEqual(
     stdout
@@ -125,23 +125,23 @@ const faults: readonly (readonly [string, (segment: Path, location: string) => v
 ];
 
 for (const [index, [name, damage, message]] of faults.entries()) {
-  test(`${name} is rejected by name, and nothing is written`, async (t) => {
-    const { folder, location } = copy(t);
+  test(`verify and restore fail on ${name}, name the file and write nothing`, async (t) => {
+    const { dir, location } = copy(t);
     damage((sequence) => join(location, names.segment(1, sequence)), location);
     const restores = [
-      ["restore", "--data-dir", join(folder, "data")],
-      ["restore", "--out", join(folder, "s.db")],
+      ["restore", "--data-dir", join(dir, "data")],
+      ["restore", "--out", join(dir, "s.db")],
     ];
     for (const command of [["verify"], ...restores.filter((_, i) => isFull || i === index % 2)]) {
       const { exitCode, stderr } = await archive(...command, location);
       assert.equal(exitCode, 1);
       assert.match(stderr, message);
     }
-    assert.deepEqual(readdirSync(folder), ["archive"]);
+    assert.deepEqual(readdirSync(dir), ["archive"]);
   });
 }
 
-test("an archive of 0.2.0 restores without the record of its range, whose loss is reported", async (t) => {
+test("an archive from 0.2.0 restores without its range record, and status and verify report the missing record", async (t) => {
   for (const damage of [rmSync, (path: string) => writeFileSync(path, "{")]) {
     const { location } = copy(t);
     damage(join(location, names.range(1)));
@@ -153,7 +153,7 @@ test("an archive of 0.2.0 restores without the record of its range, whose loss i
   }
 });
 
-test("--check turns a stale archive and a negative verdict into exit code 1", async () => {
+test("--check exits with 1 for a stale archive or a failed rehearsal", async () => {
   const stale = ["--check", "--max-lag=1s"];
   const recent = ["--check", "--max-lag=36500d"];
   for (const [argv, exitCode] of [
@@ -177,14 +177,14 @@ test("rehearse --check reports damage that the rehearsed restore does not read",
   assert.match(JSON.parse(stdout).verification.message, /0005\.seg is missing/);
 });
 
-test("the only timeline that can be restored is not deleted", async (t) => {
+test("archive delete rejects deleting the only restorable timeline", async (t) => {
   const { location } = copy(t);
   const { exitCode, stderr } = await archive("delete", location, "--timeline=1", "--yes");
   assert.deepEqual([exitCode, /no other timeline can be restored/.test(stderr)], [1, true]);
   assert.equal((await archive("verify", location)).exitCode, 0);
 });
 
-test("the time before a damaged segment can still be restored", async (t) => {
+test("points in time before a missing segment can still be restored", async (t) => {
   for (const sequence of [3, 5]) {
     const { location } = copy(t);
     rmSync(join(location, names.segment(1, sequence)));
@@ -194,7 +194,7 @@ test("the time before a damaged segment can still be restored", async (t) => {
   }
 });
 
-test("a damaged head record hides neither the intact segments nor a damaged one", async (t) => {
+test("with a damaged head record, intact segments still restore and missing segments are still reported", async (t) => {
   const { location } = copy(t);
   writeFileSync(join(location, names.head(1)), "");
   assert.equal((await rehearsed(location, "--to-revision=7")).hash, 1676296272);

@@ -1,4 +1,4 @@
-// The arguments that the commands on an archive share. The functions throw UsageError for a wrong value.
+// Arguments and flags that the archive commands share. The functions throw UsageError for an invalid value.
 
 import type { Arguments, Flags } from "../../common/cli/flags.ts";
 import { type Command, type CommandResult, type Context, fail } from "../command.ts";
@@ -70,7 +70,7 @@ export const checkFlags: Flags = {
   },
 };
 
-/** With --check, returns why the end of the archive is not known to be recent. */
+/** With --check, returns an error if the archive is stale or its last timestamp is untrustworthy. */
 export function stalenessOf(given: Arguments, { ranges }: Overview): readonly string[] {
   const [maxLagMs, end] = [given.durationMs("max-lag", "1s"), rowsOf(ranges).at(-1)];
   if (!given.isSet("check") || end === undefined) return [];

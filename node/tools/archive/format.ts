@@ -8,10 +8,10 @@ import { compressions, type Packed } from "../snapshot/packing.ts";
 
 const format = 1;
 const checksumBytes = 32;
-/** A folder of segments fits into one page of an S3 listing. */
+/** A directory of segments fits into one page of an S3 listing. */
 export const segmentsPerFolder = 1_000;
 
-/** The last archived entry that holds a request. Request ids are unique, so it tells one history from another. */
+/** The last archived entry that holds a request. Request IDs are unique, so it distinguishes diverged Raft logs. */
 export interface Anchor {
   readonly index: number;
   readonly term: number;
@@ -19,7 +19,7 @@ export interface Anchor {
   readonly requestId: string;
 }
 
-/** How far the Raft log is archived. */
+/** The position up to which the Raft log is archived. */
 export interface LogPosition {
   readonly lastIndex: number;
   readonly anchor: Anchor | null;
@@ -30,61 +30,61 @@ const rangeReasons = ["first", "gap", "restore"] as const;
 /** The timeline that a cluster was restored from, and how far it was archived when the restored cluster was first seen. */
 export interface Parent {
   readonly timeline: number;
-  /** Of its last range. */
+  /** The ID of the parent timeline's last range. */
   readonly rangeId: string;
   readonly coveredMs: number;
 }
 
-/** An unbroken sequence of entries, which begins after `lastIndex`. */
+/** A contiguous sequence of archived Raft entries, which begins after `lastIndex`. */
 export interface RangeRecord extends LogPosition {
   readonly number: number;
-  /** Random. Every other file of the range repeats it. */
+  /** A random ID. Every other file of the range repeats it. */
   readonly id: string;
   /** Ranges of one history have the same timeline. */
   readonly timeline: number;
   readonly clusterId: string;
   readonly reason: (typeof rangeReasons)[number];
   readonly startedMs: number;
-  /** Of the first range of a timeline. Null if no descent was proven; "unknown" in files of 0.2.0. */
+  /** Set by a timeline's first range. Null if no parent could be proven; "unknown" in files written by 0.2.0. */
   readonly parent: Parent | null | "unknown";
-  /** Each is a member ID, or MEMBER:DIRECTORY with the ID of its data directory. */
+  /** Each element is a member ID, or MEMBER:DIRECTORY with the ID of the member's data directory. */
   readonly members: readonly string[];
 }
 
-/** A part of a range in which the times come from a clock that ran without a jump. */
+/** A part of a range whose timestamps come from one clock without a jump. */
 export interface Period {
-  /** Its first segment, and the last index before that. */
+  /** The period's first segment, and the last Raft index before that segment. */
   readonly sequence: number;
   readonly index: number;
-  /** It is not known when the entries before this moment were committed. */
+  /** The commit times of entries before this time are unknown. */
   readonly sinceMs: number;
   readonly revision: number;
-  /** How far the clock was ahead of the archiver's. It is 0 if the archiver's or the storage's clock agreed with it. */
+  /** How far the member's clock was ahead of the archiver's; 0 if it agreed with the archiver's or the storage's. */
   readonly skewMs: number;
-  /** When the period before ended. */
+  /** The end time of the previous period. */
   readonly previousUntilMs: number;
 }
 
 export interface SegmentHeader extends LogPosition, Packed {
   readonly rangeId: string;
-  /** From 1 on. */
+  /** Starts at 1. */
   readonly sequence: number;
-  /** The checksum of the segment before, or the range's id. */
+  /** The checksum of the previous segment, or the range's ID for the first segment. */
   readonly previous: string;
   readonly firstIndex: number;
-  /** The size of the entries before compression, and that of all segments of the range up to this one. */
+  /** The uncompressed size of this segment's entries, and the running total for the range. */
   readonly entryBytes: number;
   readonly totalBytes: number;
-  /** Each is a TimeMark: time, index, revision. */
+  /** Each element is a TimeMark: time, index, revision. */
   readonly marks: readonly (readonly [number, number, number])[];
   /** The last mark of the range so far. */
   readonly lastMark: TimeMark | null;
   /** The range can be restored up to this time. It never decreases within a period. */
   readonly completeMs: number;
   readonly period: Period;
-  /** How long the range has been archived so far, by monotonic clocks and without outages. */
+  /** The total time archived in this range so far, measured by monotonic clocks and excluding outages. */
   readonly coveredMs: number;
-  /** After `lastIndex`, if known. */
+  /** The number of keys after `lastIndex` is applied, if known. */
   readonly keyCount: number | null;
 }
 
@@ -97,41 +97,41 @@ export interface Segment {
 
 export interface BaseRecord extends Packed {
   readonly rangeId: string;
-  /** The state in the snapshot. */
+  /** The time, index and revision of the snapshot. */
   readonly mark: TimeMark;
-  /** A replay starts with this segment, and `previous` is as in its header. */
+  /** The segment at which a replay starts. `previous` equals the field in that segment's header. */
   readonly sequence: number;
   readonly previous: string;
-  /** As in the header of the segment before that one. */
+  /** The `totalBytes` of the segment before `sequence`. */
   readonly totalBytes: number;
   readonly minLeaseTtlSeconds: number;
-  /** Of the stored file, and of the snapshot in it. */
+  /** The checksum of the stored file, followed by the snapshot's size before and after compression and encryption. */
   readonly sha256: string;
   readonly snapshotBytes: number;
   readonly storedBytes: number | null;
-  /** Tells bases with the same index apart, as an idle cluster has them. It is 0 for the first. */
+  /** Distinguishes base snapshots with the same index, which an idle cluster produces. It is 0 for the first. */
   readonly copy: number;
-  /** A copy of the range's record, which is older than any lifecycle rule may allow. */
+  /** A copy of the range's record, because a bucket lifecycle rule may delete the much older original. */
   readonly range: RangeRecord | null;
   /** The period that the mark's time belongs to, and the range's `coveredMs` at about that time. */
   readonly period: Period;
   readonly coveredMs: number;
-  /** The name of the record of the base before, by which its loss is noticed. */
+  /** The file name of the previous base snapshot's record, so that its loss can be detected. */
   readonly previousBase: string | null;
   /** The archiver's settings. */
   readonly windowMs: number | null;
   readonly recipients: readonly string[];
 }
 
-/** Says where to look for the last segment, and how long nothing has followed it. */
+/** Points to a range's last segment, and records how long the cluster has been idle since. */
 export interface HeadRecord {
   readonly rangeId: string;
   readonly sequence: number;
   readonly completeMs: number;
   readonly coveredMs: number;
-  /** Without conditional writes, another archiver may have replaced the segment by a shorter one. */
+  /** The segment's last index. Without conditional writes, another archiver may have replaced it by a shorter segment. */
   readonly endIndex: number | null;
-  /** The name of the record of the newest base. */
+  /** The file name of the newest base snapshot's record. */
   readonly base: string | null;
 }
 
@@ -144,7 +144,7 @@ export class ArchiveError extends Error {
   override readonly name = "ArchiveError";
 }
 
-/** The file is intact, but of a later release. */
+/** The file is intact, but has the format of a later release. */
 export class LaterFormatError extends ArchiveError {}
 
 type BaseName = Pick<BaseRecord, "mark" | "copy">;
@@ -161,9 +161,9 @@ export const names = {
     (base.compression === "zstd" ? ".zst" : "") +
     (base.encryption === "age" ? ".age" : ""),
   segments: (range: number) => `segments/${padded(range, 6)}/`,
-  folder: (range: number, sequence: number) =>
+  dir: (range: number, sequence: number) =>
     `${names.segments(range)}${padded(Math.floor(sequence / segmentsPerFolder), 7)}/`,
-  segment: (range: number, sequence: number) => `${names.folder(range, sequence)}${padded(sequence, 10)}.seg`,
+  segment: (range: number, sequence: number) => `${names.dir(range, sequence)}${padded(sequence, 10)}.seg`,
 } as const;
 
 export function isArchiveFile(name: string): boolean {
@@ -172,7 +172,7 @@ export function isArchiveFile(name: string): boolean {
   );
 }
 
-/** Returns the part of the name that a base's record and snapshot share. It sorts as the bases were taken. */
+/** Returns the file name prefix that a base snapshot's record and data file share. Prefixes sort by creation order. */
 export function stemOf(name: string): string {
   return name.replace(/\.(json|db.*)$/, "");
 }
@@ -196,7 +196,7 @@ type Check = (value: unknown) => boolean;
 type Checks<T> = Readonly<Record<keyof T, Check>>;
 
 const isCount: Check = (value) => Number.isSafeInteger(value) && (value as number) >= 0;
-/** A Date cannot hold more. */
+/** The upper bound is the maximum value of a Date. */
 const isTime: Check = (value) => isCount(value) && (value as number) <= 8.64e15;
 const isHex: Check = (value) => typeof value === "string" && /^[0-9a-f]{1,64}$/.test(value);
 const oneOf =
@@ -259,7 +259,7 @@ const segmentChecks: Checks<SegmentHeader> = {
     marks.every((mark) => Array.isArray(mark) && mark.length === 3 && mark.every(isTime)),
 };
 
-/** The values of the fields that 0.2.0 did not write. */
+/** Defaults for the fields that release 0.2.0 did not write. */
 export const absentFields = {
   ...{
     parent: "unknown",
@@ -289,9 +289,9 @@ export function encodeSegment(
   header: SegmentHeader,
   body: readonly Uint8Array[],
 ): { readonly bytes: Uint8Array; readonly checksum: string } {
-  const pieces = [encodeRecord(header), ...body];
-  const checksum = pieces.reduce((sha, piece) => sha.update(piece), createHash("sha256")).digest();
-  return { bytes: concatBytes([...pieces, checksum]), checksum: checksum.toString("hex") };
+  const chunks = [encodeRecord(header), ...body];
+  const checksum = chunks.reduce((sha, chunk) => sha.update(chunk), createHash("sha256")).digest();
+  return { bytes: concatBytes([...chunks, checksum]), checksum: checksum.toString("hex") };
 }
 
 export function decodeSegment(bytes: Uint8Array, name: string): Segment {

@@ -1,4 +1,4 @@
-// Searches the marks in the headers of segments, which relate times to indexes and revisions.
+// Searches the time marks in segment headers, which map times to Raft indexes and revisions.
 
 import { must } from "../../lib/assert.ts";
 import type { TimeMark } from "../../wire/rpc.ts";
@@ -6,10 +6,10 @@ import { type Archive, faultOf } from "./archive.ts";
 import { ArchiveError, type BaseRecord, marksOf, type RangeRecord, type SegmentHeader } from "./format.ts";
 import type { Row } from "./overview.ts";
 
-/** A damaged segment is searched around this far for an intact one. */
+/** If a segment is damaged, the search tries up to this many earlier segments. */
 const damagedSegmentsMax = 100;
 
-/** Returns the last state that is known to be from no later than the time, which the row must hold. Rejects with an ArchiveError. */
+/** Returns the last index and revision at or before `timeMs`, which must lie within `row`. Rejects with ArchiveError. */
 export async function stateAt(archive: Archive, row: Row, timeMs: number): Promise<Omit<TimeMark, "timeMs">> {
   const { range, span, period } = row;
   const isEarlier = ({ period: { sequence }, mark }: BaseRecord) =>
@@ -28,7 +28,7 @@ export async function stateAt(archive: Archive, row: Row, timeMs: number): Promi
   return found;
 }
 
-/** Returns the time of the first mark from the base on that includes a revision, or undefined if a segment is damaged. */
+/** Returns the time of the first mark since the base snapshot that covers `revision`; undefined on a damaged segment. */
 export async function timeOfRevision(
   archive: Archive,
   {
@@ -47,7 +47,7 @@ export async function timeOfRevision(
   return fault === undefined ? found?.timeMs : undefined;
 }
 
-/** Looks for the first segment that is not before the target. A damaged segment after the target must not prevent a restore. */
+/** Binary search for the first segment not before the target. Damage after the target must not prevent a restore. */
 async function bisect(
   archive: Archive,
   range: RangeRecord,

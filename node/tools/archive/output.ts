@@ -4,11 +4,11 @@ import { tableText } from "../../common/cli/table.ts";
 import { keyText } from "../../lib/text/key-text.ts";
 import { plainLine } from "../../lib/text/plain-text.ts";
 import type { Change } from "./changes.ts";
-import { lineOf } from "./lineage.ts";
+import { lineageOf } from "./lineage.ts";
 import { type Overview, parentTimelineOf, type Row, rowsOf, timeText } from "./overview.ts";
 import type { Moment } from "./spans.ts";
 
-/** Returns the table of what can be restored, and then a line for each gap, wrong clock and timeline that retention keeps. */
+/** Returns the table of restorable intervals, then a line for each gap, clock skew and timeline that is never pruned. */
 export function statusText({ ranges }: Overview): string {
   const rows = rowsOf(ranges);
   const cells = rows.map(({ range: { record }, span, first, last }) => [
@@ -42,14 +42,14 @@ export function statusText({ ranges }: Overview): string {
       ({ period, first, last }) =>
         `The member's clock was ${period.skewMs / 1000} s off from ${momentText(first)} to ${momentText(last)}: restore these by revision.\n`,
     );
-  const line = ranges
+  const lineage = ranges
     .slice(-1)
-    .flatMap((newest) => lineOf(ranges, newest).map(({ record }) => record.timeline));
+    .flatMap((newest) => lineageOf(ranges, newest).map(({ record }) => record.timeline));
   const kept = [...new Set(rows.map(({ range }) => range.record.timeline))]
-    .filter((timeline) => !line.includes(timeline))
+    .filter((timeline) => !lineage.includes(timeline))
     .map(
       (timeline) =>
-        `Timeline ${timeline} is not known to be replaced by timeline ${line[0]}: it stays until "archive delete" removes it.\n`,
+        `Timeline ${timeline} is not known to be replaced by timeline ${lineage[0]}: it stays until "archive delete" removes it.\n`,
     );
   return tableText([headings, ...cells]) + [...gaps, ...clocks, ...kept].join("");
 }

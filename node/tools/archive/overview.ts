@@ -1,27 +1,27 @@
-// What an archive can be restored to, and what is wrong with it. The commands, retention and the archiver's health all use this
-// one view, so they cannot disagree.
+// Computes the restorable intervals of an archive, and its damaged files. The commands, retention and the archiver's
+// health check all use this view, so they cannot disagree.
 
 import type { Archive } from "./archive.ts";
 import { type Catalog, catalogOf, type Damage } from "./catalog.ts";
 import { type BaseRecord, headIntervalMsOf, names, type RangeRecord, rangeNumberOf } from "./format.ts";
 import { type WindowStart, windowStartOf } from "./lineage.ts";
-import { type Depth, type RangeState, type Span, stateOf, type Times } from "./spans.ts";
+import { type ListScope, type RangeState, type Span, stateOf, type Times } from "./spans.ts";
 
 export interface Overview extends Pick<Catalog, "unreadable" | "lastNumber"> {
-  /** In the order of their numbers. Their damage leaves out what is older than the recovery window. */
+  /** Sorted by range number. Their `damage` omits files that are older than the recovery window. */
   readonly ranges: readonly RangeState[];
 }
 
-/** Times that can be restored without a gap. */
+/** A time interval that can be restored without a gap. */
 export interface Row extends Times {
   readonly range: RangeState;
   readonly span: Span;
 }
 
-/** Rejects with the store's error if the archive cannot be reached. */
+/** Rejects with the storage's error if the storage is unreachable. */
 export async function overviewOf(
   archive: Archive,
-  from: Depth["from"] = "start",
+  from: ListScope["from"] = "start",
   before?: Overview,
 ): Promise<Overview> {
   const { ranges: stored, ...rest } = await catalogOf(archive, before?.ranges);
@@ -34,11 +34,10 @@ export async function overviewOf(
   return damageOf(overview).length === 0 ? overview : withoutPrunedDamage(archive, overview);
 }
 
-/** Retention may have overtaken the reading. It deletes a base's record before the segments that the base needs. */
+/** Ignores files that retention deleted during the read. It deletes a base snapshot's record before its segments. */
 async function withoutPrunedDamage(archive: Archive, overview: Overview): Promise<Overview> {
   const left = new Set<string>();
-  for (const folder of ["bases/", "ranges/"])
-    for await (const { name } of archive.files(folder)) left.add(name);
+  for (const dir of ["bases/", "ranges/"]) for await (const { name } of archive.files(dir)) left.add(name);
   const ranges = overview.ranges.map((range) => {
     const { record, bases, baseFiles, damage } = range;
     if (baseFiles.every(({ name }) => left.has(name))) return range;
@@ -60,12 +59,12 @@ export function rowsOf(ranges: readonly RangeState[]): readonly Row[] {
   );
 }
 
-/** Returns the missing and damaged files. Each text names one. */
+/** Returns one message for each missing or damaged file. */
 export function damageOf({ ranges, unreadable }: Overview): readonly string[] {
   return [...unreadable, ...ranges.flatMap(({ damage }) => damage)].map(({ text }) => text);
 }
 
-/** Whether no base was taken after the damage. */
+/** Whether no base snapshot was taken after the damage. */
 export function isUnhealed({ bases }: RangeState, { sequence }: Damage): boolean {
   return sequence === undefined || sequence >= (bases.at(-1)?.sequence ?? 0);
 }
@@ -97,7 +96,7 @@ function withoutExpiredDamage(ranges: readonly RangeState[]): readonly RangeStat
   if (newest === undefined || windowMs === undefined) return ranges;
   // Several clusters may be archived at once, each with its own retention.
   const lastRanges = new Map(ranges.map((range) => [range.record.timeline, range]));
-  // The end of an idle archive is only as exact as its head record, which two archivers overwrite in turn.
+  // An idle archive's end time comes from its head record, which two archivers may overwrite alternately.
   const checkedMsOf = (base: BaseRecord | undefined) => {
     const own = base?.windowMs ?? windowMs;
     return own - headIntervalMsOf(own);

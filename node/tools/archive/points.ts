@@ -1,10 +1,10 @@
-// Finds the base snapshot and the entry for a target. If the archive could mean several states by it, none is chosen.
+// Finds the base snapshot and the last entry for a restore target. An ambiguous target is rejected.
 
 import { must } from "../../lib/assert.ts";
 import type { Archive } from "./archive.ts";
 import { unknownCluster } from "./catalog.ts";
 import { ArchiveError, type BaseRecord, type RangeRecord } from "./format.ts";
-import { lineOf, looksRestored, startOf } from "./lineage.ts";
+import { lineageOf, looksRestored, startOf } from "./lineage.ts";
 import { stateAt, timeOfRevision } from "./marks.ts";
 import { damageOf, type Overview, overviewOf, type Row, rowsOf, timeText } from "./overview.ts";
 import type { RangeState } from "./spans.ts";
@@ -14,11 +14,11 @@ export type Target = { readonly timeline?: number | undefined } & (
   | { readonly kind: "latest" }
   | { readonly kind: "time"; readonly timeMs: number }
   | { readonly kind: "revision"; readonly revision: number }
-  /** Names the same entry however the archive grows. */
+  /** A position identifies the same entry even as the archive grows. */
   | { readonly kind: "position"; readonly range: number; readonly index: number }
 );
 
-/** What a replay needs. It stops after the entry with this index, or after the one that creates this revision. */
+/** The inputs of a replay. It stops after the entry with `end.index`, or the entry that creates `end.revision`. */
 export interface Point {
   readonly range: RangeRecord;
   readonly base: BaseRecord;
@@ -29,7 +29,7 @@ export interface Point {
 }
 
 export interface Choice {
-  /** It is read if absent. */
+  /** If absent, the overview is read from the archive. */
   readonly overview?: Overview;
   /** Returns the exact number of keys for the list of candidates, or undefined if that would take too long. */
   readonly countKeys?: (point: Point) => Promise<number | undefined>;
@@ -45,13 +45,13 @@ interface Candidate {
 
 const listedMax = 5;
 
-/** Rejects with an ArchiveError that lists the candidates, or what can be restored. */
+/** For an ambiguous or unavailable target, rejects with an ArchiveError that lists the alternatives. */
 export async function findPoint(archive: Archive, target: Target, choice: Choice = {}): Promise<Point> {
   const overview = choice.overview ?? (await overviewOf(archive));
-  const { candidates, doubt } = await candidatesOf(archive, overview, target);
+  const { candidates, problem } = await candidatesOf(archive, overview, target);
   const [chosen] = candidates;
-  if (chosen === undefined) throw notHeld(overview, target);
-  if (doubt === undefined) return chosen.point;
+  if (chosen === undefined) throw notFound(overview, target);
+  if (problem === undefined) return chosen.point;
   const texts: string[] = [];
   for (const { row, point, timeMs, revision } of candidates.slice(-listedMax)) {
     const exact = await choice.countKeys?.(point);
@@ -62,13 +62,13 @@ export async function findPoint(archive: Archive, target: Target, choice: Choice
       `timeline ${timeline} of cluster ${clusterId} at ${timeText(timeMs)}, revision ${revision}, ${keys}`,
     );
   }
-  throw new ArchiveError(`${doubt}. Choose with a timeline or a revision: ${texts.join("; ")}`);
+  throw new ArchiveError(`${problem}. Choose with a timeline or a revision: ${texts.join("; ")}`);
 }
 
 interface Found {
   readonly candidates: readonly Candidate[];
-  /** Why none of them can be chosen. */
-  readonly doubt?: string | undefined;
+  /** The reason why no candidate can be chosen automatically. */
+  readonly problem?: string | undefined;
 }
 
 function candidatesOf(archive: Archive, overview: Overview, target: Target): Found | Promise<Found> {
@@ -102,24 +102,24 @@ function latestOf(overview: Overview, ranges: readonly RangeState[], { timeline 
   if (lost.length > 0 || !newest.isRestorable) {
     const why =
       [...newest.damage, ...lost].map(({ text }) => text).join("; ") || "it has no base snapshot yet";
-    return { candidates, doubt: `the newest archived state cannot be restored: ${why}` };
+    return { candidates, problem: `the newest archived state cannot be restored: ${why}` };
   }
   const rival = rivalOf(newest, ranges, overview);
   if (rival === undefined) return { candidates: candidates.filter(({ row }) => row.range === newest) };
   const timelines = `timeline ${newest.record.timeline} is not known to replace timeline ${rival.record.timeline}`;
-  return { candidates, doubt: `the latest state is ambiguous, because ${timelines}` };
+  return { candidates, problem: `the latest state is ambiguous, because ${timelines}` };
 }
 
-/** Returns a range that is no ancestor of the newest, and that either came right before its history or outlasted its start. */
+/** Returns a range that is not an ancestor of `newest`, and directly precedes or overlaps the history of `newest`. */
 function rivalOf(
   newest: RangeState,
   ranges: readonly RangeState[],
   { ranges: all }: Overview,
 ): RangeState | undefined {
-  const [start, line] = [startOf(all, newest), lineOf(all, newest)];
+  const [start, lineage] = [startOf(all, newest), lineageOf(all, newest)];
   const own = ranges.filter((range) => startOf(all, range) === start);
   const sinceMs = (rowsOf(own)[0]?.first.timeMs ?? 0) + clockToleranceMs;
-  const others = ranges.filter((range) => !line.includes(range));
+  const others = ranges.filter((range) => !lineage.includes(range));
   const overlapping = rowsOf(others).findLast(
     ({ last, period }) => period.skewMs === 0 && last.timeMs > sinceMs,
   );
@@ -127,13 +127,13 @@ function rivalOf(
   const before = ranges.findLast(
     (range) => !own.includes(range) && range.spans.length + range.damage.length > 0,
   );
-  return before !== undefined && others.includes(before) && !isReleasedRestore(start, before)
+  return before !== undefined && others.includes(before) && !isLegacyRestore(start, before)
     ? before
     : undefined;
 }
 
-/** 0.2.0 recorded no descent. It also started a timeline for the same history when the record of `before` was lost. */
-function isReleasedRestore({ record, bases }: RangeState, before: RangeState): boolean {
+/** 0.2.0 recorded no parent timeline, and started a new timeline for the same history if `before` lost its record. */
+function isLegacyRestore({ record, bases }: RangeState, before: RangeState): boolean {
   const [mark, end] = [bases[0]?.mark, before.spans.at(-1)];
   if (record.parent !== "unknown" || mark === undefined) return false;
   const isContinued = end !== undefined && mark.index >= end.lastIndex && mark.revision >= end.lastRevision;
@@ -179,14 +179,14 @@ async function atTime(
     rows.filter((row) => isTrusted(row) || held.includes(row)),
     reach,
   );
-  if (several !== undefined) return { candidates, doubt: `${what} ${several}` };
+  if (several !== undefined) return { candidates, problem: `${what} ${several}` };
   if (candidates.length > 1)
-    return { candidates, doubt: `${what} is ambiguous, because a clock has shown it more than once` };
+    return { candidates, problem: `${what} is ambiguous, because a clock has shown it more than once` };
   if (held.some(isTrusted)) return { candidates };
   const seconds = (held[0]?.period.skewMs ?? 0) / 1000;
   return {
     candidates,
-    doubt: `${what} is uncertain, because the member's clock differed from the archiver's by ${seconds} s`,
+    problem: `${what} is uncertain, because the member's clock differed from the archiver's by ${seconds} s`,
   };
 }
 
@@ -207,16 +207,16 @@ async function atRevision(
     ...new Map(held.map((one) => [startOf(overview.ranges, one.range), one])).values(),
   ].slice(-listedMax)) {
     const { bases, lastSequence } = row.span;
-    // A base at this very revision may also hold later leases and users, so an earlier one is better.
+    // A base snapshot at exactly this revision may also hold later leases and users, so prefer an earlier snapshot.
     const base = bases.findLast(({ mark }) => mark.revision < revision) ?? (bases[0] as BaseRecord);
     const point = { range: row.range.record, base, lastSequence, end: { revision } };
     const timeMs = several === undefined ? undefined : await timeOfRevision(archive, point, revision);
     candidates.push({ row, point, revision, timeMs: timeMs ?? base.mark.timeMs });
   }
-  return { candidates, doubt: several && `revision ${revision} ${several}` };
+  return { candidates, problem: several && `revision ${revision} ${several}` };
 }
 
-/** Names the histories that reach over a target, if there are several. One that has a gap there may be the one that is meant. */
+/** Names the timelines that span the target, if there are several. A timeline with a gap at the target also counts. */
 function severalTimelines(
   { ranges }: Overview,
   rows: readonly Row[],
@@ -249,7 +249,7 @@ function keysText(count: number | null, at = ""): string {
 export const noArchiveText = "there is no archive with a base snapshot at this location";
 
 /** Returns the error that lists what can be restored instead of the target. */
-export function notHeld(overview: Overview, target: Target): ArchiveError {
+export function notFound(overview: Overview, target: Target): ArchiveError {
   const rows = rowsOf(overview.ranges);
   const damage = damageOf(overview).slice(-listedMax);
   if (rows.length === 0) return new ArchiveError([...damage, noArchiveText].join("; "));

@@ -75,7 +75,7 @@ async function storedEntries(archive: Archive): Promise<readonly Entry[]> {
   return entries;
 }
 
-test("writers with other batches and with lost responses store each entry once", async (t) => {
+test("concurrent writers with different batches and lost responses store each entry exactly once", async (t) => {
   const archive = new Archive(new FileStore(`${scratchFolder(t)}/`));
   const log = Array.from(
     { length: 200 },
@@ -103,7 +103,7 @@ test("writers with other batches and with lost responses store each entry once",
   assert.deepEqual(await storedEntries(archive), log);
 });
 
-test("while the storage is unreachable, a writer takes a bounded amount, and loses none of it", async (t) => {
+test("a writer buffers a bounded amount during a storage outage, and loses no entry", async (t) => {
   const archive = new Archive(new FileStore(`${scratchFolder(t)}/`));
   const outage = Promise.withResolvers<void>();
   const writer = writerOn(archive, (request) => outage.promise.then(request));

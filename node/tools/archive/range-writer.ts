@@ -1,8 +1,8 @@
 // Collects entries and writes them as the segments of one range.
 //
-// A segment is named by its sequence number and is created only if no such file exists. So of two archivers, exactly one
-// writes each segment, and the other reads it and goes on after it. On storage that ignores that condition, the later write
-// wins, so each archiver reads its last segment back before it writes the next.
+// A segment is named by its sequence number and is created only if no such file exists. If two archivers race, exactly
+// one writes each segment, and the other reads it and continues after it. On storage without conditional writes, the
+// later write wins, so each archiver reads its last segment back before it writes the next.
 
 import { GarbageLimit } from "../../lib/memory/garbage.ts";
 import { fitToMemory, mebibyte } from "../../lib/memory-limit.ts";
@@ -23,7 +23,7 @@ import type { Batch } from "./source.ts";
 import { clockToleranceMs, sleep, type Time } from "./time.ts";
 
 const segmentBytesMax = 8 * mebibyte;
-/** While the storage is unreachable, this much waits in memory. After that, the entries wait in the members' WALs. */
+/** The memory budget for entries while the storage is unreachable. Further entries stay in the members' WALs. */
 const queueBytesMax = Math.min(64 * mebibyte, fitToMemory(128 * mebibyte));
 const queueCountMax = 100_000;
 /** Without conditional writes, a competing write is expected to arrive within this time. */
@@ -36,18 +36,18 @@ export interface RangeWriterOptions {
   readonly packing: Packing;
   readonly segmentIntervalMs: number;
   readonly headIntervalMs: number;
-  /** As in Probe. */
+  /** Whether the storage supports conditional writes (see Probe). */
   readonly isExclusive: boolean;
   readonly time: Time;
   /** Returns the value of HeadRecord.base. */
   readonly newestBase: () => string | null;
-  /** Two archivers have written different versions of a segment, as after its loss. The chain may be broken there. */
+  /** Called when two archivers wrote different versions of a segment, as after its loss. The hash chain may be broken. */
   readonly onFork: (text: string) => void;
   /** Runs a request to the storage until it succeeds. */
   readonly retrying: <T>(request: () => Promise<T>) => Promise<T>;
 }
 
-/** A batch stays queued until its segment is stored. An urgent one is stored at once, even without entries. */
+/** A batch stays queued until its segment is stored. An urgent batch is stored immediately, even if it is empty. */
 type Queued = Batch & { readonly arrivedMs: number; readonly isUrgent: boolean };
 
 export class RangeWriter {
@@ -56,7 +56,7 @@ export class RangeWriter {
   #queue: Queued[] = [];
   #queueBytes = 0;
   #tail: Tail;
-  /** As of the last confirmation without entries, which only the head record stores. */
+  /** The times from the last confirmation without entries. Only the head record stores them. */
   #idle = { completeMs: 0, coveredMs: 0 };
   #headMs = Number.NEGATIVE_INFINITY;
   #headBase: string | null = null;
@@ -89,15 +89,15 @@ export class RangeWriter {
     const rest = after(batch, this.#tail.lastIndex);
     const { completeMs, coveredMs } = batch;
     const isForced = this.#isNextUrgent && completeMs > 0;
-    const isBreak =
+    const isNewPeriod =
       last === undefined
         ? periodOf(this.tail, rest, this.#isOwnTail) !== this.#tail.period
         : last.skewMs !== rest.skewMs || rest.isAfterJump;
     // Another archiver may have stored more.
     if (batch.lastIndex < this.#tail.lastIndex) return;
     if (isForced) this.#isNextUrgent = false;
-    if (rest.entries.length > 0 || isForced || isBreak)
-      this.#queue.push({ ...rest, arrivedMs: this.#options.time.nowMs(), isUrgent: isForced || isBreak });
+    if (rest.entries.length > 0 || isForced || isNewPeriod)
+      this.#queue.push({ ...rest, arrivedMs: this.#options.time.nowMs(), isUrgent: isForced || isNewPeriod });
     else if (last !== undefined)
       this.#queue[this.#queue.length - 1] = {
         ...last,
@@ -111,14 +111,14 @@ export class RangeWriter {
     await this.#until(() => this.#queueBytes <= queueBytesMax && this.#queue.length <= queueCountMax);
   }
 
-  /** Waits for the next confirmation, and stores it in a segment. Resolves with the tail. Rejects after `end`. */
+  /** Waits for the member's next progress confirmation and stores it. Resolves with the tail. Rejects after `end`. */
   async flush(): Promise<Tail> {
     this.#isNextUrgent = true;
     await this.#until(() => !this.#isNextUrgent && !this.#queue.some(({ isUrgent }) => isUrgent));
     return this.tail;
   }
 
-  /** Makes `run` store what is left, and return. */
+  /** Makes `run` store the queued batches and return. */
   end(): void {
     this.#isEnding = true;
     this.#notify();
@@ -129,18 +129,18 @@ export class RangeWriter {
     const { time, segmentIntervalMs, headIntervalMs, newestBase } = this.#options;
     for (;;) {
       const [first] = this.#queue;
-      const isPressing =
+      const mustFlush =
         this.#isEnding || this.#queueBytes >= segmentBytesMax || this.#queue.some(({ isUrgent }) => isUrgent);
       const waitMs =
-        first && (isPressing ? 0 : Math.round(first.arrivedMs + segmentIntervalMs - time.nowMs()));
+        first && (mustFlush ? 0 : Math.round(first.arrivedMs + segmentIntervalMs - time.nowMs()));
       const isDue = waitMs !== undefined && waitMs <= 0;
       if (isDue && !(await this.#writeSegment())) return;
       if (isDue) this.#notify();
       this.#garbage.check();
       const isLast = this.#isEnding && this.#queue.length === 0;
-      const isNews = isDue || this.#idle.completeMs > this.#tail.completeMs;
+      const hasProgress = isDue || this.#idle.completeMs > this.#tail.completeMs;
       const isHeadDue =
-        newestBase() !== this.#headBase || (isNews && time.nowMs() - this.#headMs >= headIntervalMs);
+        newestBase() !== this.#headBase || (hasProgress && time.nowMs() - this.#headMs >= headIntervalMs);
       if (isLast || isHeadDue) await this.#writeHead();
       else if (!isDue) {
         const timer = waitMs === undefined ? undefined : time.after(waitMs, () => this.#notify());
@@ -168,13 +168,13 @@ export class RangeWriter {
     if (!isExclusive && this.#tail.sequence > 0) {
       await sleep(time, this.#writtenMs + settleMs - time.nowMs());
       const { sequence, checksum } = this.#tail;
-      // A lost segment is healed by the next base.
-      const isThere = () => retrying(() => archive.at(names.segment(range.number, sequence)).exists());
-      if ((await this.#read(sequence))?.checksum !== checksum && (await isThere())) return false;
+      // If the segment is missing, continue: the next base snapshot makes the range restorable again.
+      const exists = () => retrying(() => archive.at(names.segment(range.number, sequence)).exists());
+      if ((await this.#read(sequence))?.checksum !== checksum && (await exists())) return false;
     }
     // After an outage, the segment is built again with all that has arrived meanwhile.
     const { header, count, checksum, isWritten } = await retrying(() => this.#createSegment());
-    // The file that is there may also be from an earlier attempt whose response was lost.
+    // An existing file may also be this writer's earlier attempt, whose response was lost.
     const stored = isWritten ? { header, checksum } : await this.#read(header.sequence);
     if (stored?.header.previous !== this.#tail.checksum) {
       if (stored !== undefined)
@@ -202,7 +202,7 @@ export class RangeWriter {
     const { header, count } = this.#nextHeader();
     const body: Uint8Array[] = [];
     const entries = this.#queue.slice(0, count).map((batch) => batch.entries);
-    for await (const piece of pack(entries, packing)) body.push(piece);
+    for await (const chunk of pack(entries, packing)) body.push(chunk);
     const { bytes, checksum } = encodeSegment(header, body);
     const isWritten = await archive.at(names.segment(range.number, header.sequence)).write([bytes]);
     return { header, count, checksum, isWritten };
@@ -275,21 +275,21 @@ export class RangeWriter {
     await archive
       .at(names.head(range.number))
       .replace(head)
-      // Some bucket locks forbid overwriting. A segment without entries says the same, and its failure is reported.
+      // Object Lock may forbid overwriting. An empty segment then stores the same times, and its failure is reported.
       .catch(() => {
         this.#isNextUrgent ||= completeMs > this.#tail.completeMs;
       });
   }
 }
 
-/** Two archivers count separately, so one's count must not raise the other's by more than the time that has passed. */
+/** Two archivers count `coveredMs` separately, so the value must not grow by more than the elapsed time. */
 function coveredAfter({ coveredMs }: Tail, countedMs: number, passedMs: number): number {
   return Math.max(coveredMs, Math.min(countedMs, coveredMs + passedMs));
 }
 
 /**
- * Returns the period that a batch after `tail` belongs to: the tail's own, or a new one. If another process has written the
- * tail, only a member that remembers the tail's time shows that no clock has jumped since.
+ * Returns the period of a batch that follows `tail`: the tail's period, or a new period. If another process wrote the
+ * tail, only a member whose time marks reach back to the tail can show that no clock has jumped since.
  */
 function periodOf(tail: Tail, { sent, skewMs, isAfterJump, oldestMark }: Batch, isOwnTail: boolean): Period {
   const { period, lastIndex, lastMark } = tail;
@@ -298,11 +298,11 @@ function periodOf(tail: Tail, { sent, skewMs, isAfterJump, oldestMark }: Batch, 
     oldestMark.index > lastIndex &&
     oldestMark.revision > (lastMark?.revision ?? period?.revision ?? 0) &&
     oldestMark.timeMs > (period?.sinceMs ?? 0);
-  const isRemembered =
+  const marksCoverTail =
     (oldestMark?.timeMs ?? 0) - clockToleranceMs <= tail.completeMs &&
     tail.completeMs <= sent.timeMs + clockToleranceMs;
   const isSameClock =
-    (isOwnTail || isRemembered) &&
+    (isOwnTail || marksCoverTail) &&
     period !== undefined &&
     !isAfterJump &&
     Math.abs(skewMs - period.skewMs) <= clockToleranceMs;

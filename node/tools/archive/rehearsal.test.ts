@@ -1,4 +1,4 @@
-// When `archive rehearse` compares the archive with a cluster. A stub stands in for the cluster of the stored archive.
+// Tests when `archive rehearse` compares KV hashes with a cluster. A stub plays the checked-in archive's cluster.
 
 import assert from "node:assert/strict";
 import { once } from "node:events";
@@ -50,7 +50,7 @@ test("ETCDCTL_ENDPOINTS makes a rehearsal compare KV hashes, as --endpoints does
   }
 });
 
-test("a rehearsal without endpoints, or of an earlier revision, says that it compared nothing", async (t) => {
+test("a rehearsal without endpoints, or of an earlier revision, reports that it compared no KV hash", async (t) => {
   const environment = { ETCDCTL_ENDPOINTS: await memberWith(t, 1) };
   for (const { isSound, isCompared } of [await rehearse({}), await rehearse(environment, "--to-revision=3")])
     assert.deepEqual({ isSound, isCompared }, { isSound: true, isCompared: false });

@@ -1,5 +1,5 @@
-// Proves that an archive restores what a running cluster has: it takes the cluster's KV hash, waits until the archive has
-// that revision, restores it aside, and compares the hashes.
+// Verifies an archive against a running cluster: it gets the cluster's KV hash, waits until the archive has that
+// revision, restores the revision into a temporary directory, and compares the hashes.
 
 import { setTimeout as sleep } from "node:timers/promises";
 import {
@@ -15,7 +15,7 @@ import { ArchiveError } from "./format.ts";
 import { overviewOf } from "./overview.ts";
 import { findPoint } from "./points.ts";
 import type { Workspace } from "./replay.ts";
-import { type Reached, restoreOnTrial } from "./restore.ts";
+import { type Restored, restoreOnTrial } from "./restore.ts";
 
 const waitSecondsMax = 120;
 
@@ -24,7 +24,7 @@ export async function rehearse(
   archive: Archive,
   cluster: ClusterAccess,
   workspace: Workspace,
-): Promise<Reached & Content> {
+): Promise<Restored & Content> {
   workspace.onProgress("asking the cluster for its KV hash");
   const { client, result: live } = await firstResponding(cluster, (one) =>
     one.call(services.maintenance.hashKV, { revision: 0 }, wholeStoreTimeoutMs),

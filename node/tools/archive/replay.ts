@@ -1,5 +1,5 @@
-// Rebuilds a cluster's store from an archive, in a temporary directory. It loads a base snapshot and applies the archived
-// entries with the code of a member, so keys, leases, users, alarms and compactions come out exactly as they were.
+// Rebuilds a cluster's store from an archive, in a temporary directory. It loads a base snapshot and applies the
+// archived entries with the member's apply code, so keys, leases, users, alarms and compactions are reproduced exactly.
 
 import { createWriteStream } from "node:fs";
 import { mkdir, rm } from "node:fs/promises";
@@ -24,7 +24,7 @@ import { BoltReader } from "../../storage/bbolt/reader.ts";
 import { withGeneration } from "../../storage/lmdb/build-generation.ts";
 import { unpackEntries } from "../../wire/packed-entries.ts";
 import type { Entry } from "../../wire/raft.ts";
-import { refuseStale, withSnapshot } from "../datadir/open-snapshot.ts";
+import { rejectStale, withSnapshot } from "../datadir/open-snapshot.ts";
 import { type Archive, entriesOf } from "./archive.ts";
 import { ArchiveError, marksOf, names, type Segment } from "./format.ts";
 import type { Point } from "./points.ts";
@@ -32,27 +32,27 @@ import type { Point } from "./points.ts";
 const flushBytes = fitToMemory(16 * mebibyte);
 const compactionSlice = { recordsMax: 1_000, bytesMax: 4 * mebibyte };
 
-/** Where a temporary store is built, and how. */
+/** The directory and settings for building a temporary store. */
 export interface Workspace {
   /** An empty directory. The caller removes it. */
   readonly directory: string;
-  /** The private keys of age. */
+  /** The age private keys for decryption. */
   readonly identities: readonly string[];
-  /** Called often with what is being done. */
+  /** Called frequently with a progress message. */
   readonly onProgress: (text: string) => void;
 }
 
-/** An entry has created a revision. */
+/** A replayed entry that created a revision. */
 export interface Replayed {
   readonly request: ReadEntry;
   readonly store: Store;
-  /** The entry was applied no later than this; undefined if the archive does not say. */
+  /** An upper bound on the time when the entry was applied; undefined if the archive has no timestamp for it. */
   readonly timeMs: number | undefined;
 }
 
 /**
- * Calls `use` with the store at the point. Rejects with an ArchiveError for a fault of the archive. `onRevision` ends the
- * replay early by returning true.
+ * Calls `use` with the store as of the restore point. Rejects with an ArchiveError if the archive is damaged.
+ * `onRevision` can stop the replay early by returning true.
  */
 export async function withReplay<T>(
   {
@@ -106,7 +106,7 @@ export async function withStoreOf<T>(
   await mkdir(generation, { mode: 0o700 });
   onProgress("loading the snapshot");
   await withSnapshot({ path, scratchDir: directory, identities }, (snapshot) => {
-    refuseStale(snapshot);
+    rejectStale(snapshot);
     if (snapshot.file.hasDigest) snapshot.file.verifyDigest();
     return loadStore(generation, new BoltReader(snapshot.file), { complete() {} });
   });
@@ -125,7 +125,7 @@ export async function withStoreOf<T>(
   return result as T;
 }
 
-/** The state machines of a member, without Raft, clients or a clock. No lease expires unless an entry says so. */
+/** A member's state machines, without Raft, clients or a clock. Leases are revoked only by replayed entries. */
 export class Replay {
   readonly backend: Overlay;
   readonly store: Store;
@@ -220,7 +220,7 @@ export class Replay {
     return false;
   }
 
-  /** Makes the backend what a snapshot of this moment has. Membership changes are not replayed: a restore replaces them. */
+  /** Brings the backend to the state that a snapshot would have. Membership is not replayed: a restore replaces it. */
   async complete(): Promise<void> {
     await this.#finishCompaction();
     if (this.#base !== undefined)

@@ -9,7 +9,7 @@ import { connectionFlags, loginOf, withMembers } from "../connection.ts";
 import { checkRestore, nearestDirectory, restoreSnapshot } from "../datadir/snapshot-restore.ts";
 import { FileStore } from "../object-store/file-store.ts";
 import { digestOf } from "../snapshot/digest.ts";
-import { formFirstMember } from "../snapshot/first-member.ts";
+import { bootstrapMember } from "../snapshot/first-member.ts";
 import * as shared from "../snapshot/flags.ts";
 import { type Result, reporting, resultFlag } from "../snapshot/result.ts";
 import type { Archive } from "./archive.ts";
@@ -19,7 +19,7 @@ import { damageOf, highestRevisionOf, type Overview, overviewOf } from "./overvi
 import { findPoint, type Target } from "./points.ts";
 import { rehearse } from "./rehearse.ts";
 import type { Workspace } from "./replay.ts";
-import { countKeys, type Reached, restoreOnTrial, restoreToSnapshot } from "./restore.ts";
+import { countKeys, type Restored, restoreOnTrial, restoreToSnapshot } from "./restore.ts";
 import { inWorkspace, progressOn, workspaceFlags } from "./workspace.ts";
 
 const pointFlags: Flags = {
@@ -88,7 +88,7 @@ async function runRestore(context: ArchiveContext): Promise<CommandResult> {
       given.oneOf("out", name);
   const options = out === "" ? shared.restoreOptionsOf(context) : undefined;
   if (options !== undefined) await checkRestore(options);
-  // Members that are restored one after another would have different data.
+  // With a moving target, members that are restored one after another would get different data.
   if (new Set(options?.initialCluster.map(({ name }) => name)).size > 1) {
     const advice = "every member must be restored to the same revision, so name it with --to-revision";
     if (/ago\s*$/i.test(given.text("to-time") ?? "")) fail(`--to-time is relative, but ${advice}`);
@@ -99,14 +99,14 @@ async function runRestore(context: ArchiveContext): Promise<CommandResult> {
   const overview = await overviewOf(archive);
   const output = options?.dataDir ?? out;
   const restoreIn = async (workspace: Workspace) => {
-    const restoring = await restoringOf({ archive, overview, workspace }, target);
-    const { path, revision, timeline } = await restoreToSnapshot(restoring);
+    const job = await restoreJobOf({ archive, overview, workspace }, target);
+    const { path, revision, timeline } = await restoreToSnapshot(job);
     const missing = highestRevisionOf(overview) - revision;
     if (options !== undefined && options.bumpRevision > 0 && options.bumpRevision <= missing) {
       const advice = `Clients that have seen it will miss changes; restore again with a --bump-revision well above ${missing}`;
       write(2, `Warning: the cluster has already been at revision ${revision + missing}. ${advice}\n`);
     }
-    if (options !== undefined) await restoreSnapshot({ ...options, path, range: restoring.point.range.id });
+    if (options !== undefined) await restoreSnapshot({ ...options, path, range: job.point.range.id });
     else if (!(await new FileStore(out).write(createReadStream(path, { highWaterMark: 1 << 20 }))))
       throw new Error(`${out} exists`);
     return printed(`Restored revision ${revision} of timeline ${timeline} to ${plainLine(output)}\n`);
@@ -114,7 +114,7 @@ async function runRestore(context: ArchiveContext): Promise<CommandResult> {
   return inWorkspace(context, restoreIn, nearestDirectory(dirname(resolve(output))));
 }
 
-async function restoringOf(
+async function restoreJobOf(
   { archive, overview, workspace }: { archive: Archive; overview: Overview; workspace: Workspace },
   target: Target,
 ) {
@@ -142,7 +142,7 @@ async function runRehearsal(context: ArchiveContext): Promise<Result> {
     if (damage !== undefined) throw new ArchiveError(damage);
     const restored = await inWorkspace(context, async (workspace) =>
       cluster === undefined
-        ? restoreOnTrial(await restoringOf({ archive, overview, workspace }, target), { loginCheck })
+        ? restoreOnTrial(await restoreJobOf({ archive, overview, workspace }, target), { loginCheck })
         : rehearse(archive, cluster, workspace),
     );
     const highestRevision = Math.max(restored.revision, highestRevisionOf(overview));
@@ -157,23 +157,23 @@ async function runRehearsal(context: ArchiveContext): Promise<Result> {
 async function runBootstrap(context: ArchiveContext): Promise<Result> {
   const { given, archive, uri } = context;
   const target = targetOf(given);
-  let reached: Reached | undefined;
+  let reached: Restored | undefined;
   const member = shared.firstMemberOf(context);
   const isFromHighest = given.isSet("bump-from-highest") && member.bumpRevision > 0;
-  const result = await formFirstMember(member, async (directory) => {
+  const result = await bootstrapMember(member, async (directory) => {
     const workspace = {
       directory,
       identities: shared.identitiesOf(context),
       onProgress: progressOn(context),
     };
     const overview = await overviewOf(archive);
-    const restoring = await restoringOf({ archive, overview, workspace }, target);
-    const { path, ...rest } = await restoreToSnapshot(restoring);
+    const job = await restoreJobOf({ archive, overview, workspace }, target);
+    const { path, ...rest } = await restoreToSnapshot(job);
     reached = rest;
     const more = isFromHighest ? Math.max(0, highestRevisionOf(overview) - rest.revision) : 0;
     return {
       path,
-      overrides: { range: restoring.point.range.id, bumpRevision: member.bumpRevision + more },
+      overrides: { range: job.point.range.id, bumpRevision: member.bumpRevision + more },
       digest: await digestOf(createReadStream(path, { highWaterMark: 1 << 20 })),
       hashCheck: "required",
     };

@@ -1,4 +1,4 @@
-// Turns a point of an archive into an ordinary etcd snapshot file, or into the facts by which a restore is checked.
+// Restores a point of an archive to an ordinary etcd snapshot file, or computes its KV hash and key count.
 
 import { createHash } from "node:crypto";
 import { createReadStream } from "node:fs";
@@ -18,24 +18,24 @@ import { type Replay, type Workspace, withReplay } from "./replay.ts";
 const countedBytesMax = 256 << 20;
 const countedSegmentsMax = 1_000;
 
-export interface Restoring {
+export interface RestoreJob {
   readonly archive: Archive;
   readonly point: Point;
   readonly workspace: Workspace;
 }
 
-export interface Reached {
+export interface Restored {
   readonly timeline: number;
   readonly revision: number;
-  /** RANGE:INDEX. It names the same state however the archive grows. */
+  /** RANGE:INDEX, which identifies the same state even as the archive grows. */
   readonly position: string;
 }
 
 /** Writes the snapshot into the workspace, with etcd's checksum at its end. Rejects as `withReplay` does. */
-export async function restoreToSnapshot(restoring: Restoring): Promise<Reached & { readonly path: string }> {
-  const { directory, onProgress } = restoring.workspace;
+export async function restoreToSnapshot(job: RestoreJob): Promise<Restored & { readonly path: string }> {
+  const { directory, onProgress } = job.workspace;
   const path = join(directory, "snapshot.db");
-  const reached = await withReplay(restoring, async (replay) => {
+  const reached = await withReplay(job, async (replay) => {
     await replay.complete();
     onProgress("writing the snapshot");
     const file = nodeDisk.create(path);
@@ -44,7 +44,7 @@ export async function restoreToSnapshot(restoring: Restoring): Promise<Reached &
     } finally {
       nodeDisk.close(file);
     }
-    return reachedBy(replay, restoring.point);
+    return restoredBy(replay, job.point);
   });
   const sha = createHash("sha256");
   for await (const block of createReadStream(path, { highWaterMark: 1 << 20 })) sha.update(block);
@@ -57,28 +57,28 @@ export async function restoreToSnapshot(restoring: Restoring): Promise<Reached &
  * cluster, `compactRevision` is the cluster's. With `loginCheck`, `loginProblem` says why the store would reject that login.
  */
 export function restoreOnTrial(
-  restoring: Restoring,
+  job: RestoreJob,
   {
     compactRevision = -1,
     loginCheck,
   }: { readonly compactRevision?: number } & Pick<VerifyOptions, "loginCheck"> = {},
-): Promise<Reached & Content & { readonly loginProblem: string | undefined }> {
-  return withReplay(restoring, async (replay) => {
+): Promise<Restored & Content & { readonly loginProblem: string | undefined }> {
+  return withReplay(job, async (replay) => {
     const { store, storageVersion } = replay;
     if (compactRevision > store.compactRevision) store.compact(compactRevision);
     await replay.complete();
-    restoring.workspace.onProgress("hashing the store");
+    job.workspace.onProgress("hashing the store");
     const { hash } = hashOf(store);
     while (store.keyCount === undefined && store.stepCounts());
     const totalKeys = must(store.keyCount, "a replay ends with a whole revision");
     const content = { hash, compactRevision: store.compactRevision, totalKeys, storageVersion };
     const loginProblem = loginCheck && (await loginProblemOf(replay.backend, loginCheck.login));
-    return { ...reachedBy(replay, restoring.point), ...content, loginProblem };
+    return { ...restoredBy(replay, job.point), ...content, loginProblem };
   });
 }
 
 /** Returns the number of keys at a point. Returns undefined if a replay would take long, or if it fails. */
-export async function countKeys({ archive, point, workspace }: Restoring): Promise<number | undefined> {
+export async function countKeys({ archive, point, workspace }: RestoreJob): Promise<number | undefined> {
   const { range, base, lastSequence } = point;
   const directory = await mkdtemp(join(workspace.directory, "count-"));
   try {
@@ -94,7 +94,7 @@ export async function countKeys({ archive, point, workspace }: Restoring): Promi
   }
 }
 
-function reachedBy({ store, index }: Replay, { range }: Point): Reached {
+function restoredBy({ store, index }: Replay, { range }: Point): Restored {
   return { timeline: range.timeline, revision: store.currentRevision, position: `${range.number}:${index}` };
 }
 

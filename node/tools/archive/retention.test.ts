@@ -1,4 +1,4 @@
-// Random archives of several ranges, held against a list of all their marks. The entries are never replayed here.
+// Checks retention on random archives of several ranges against a list of all their time marks. No entry is replayed.
 import assert from "node:assert/strict";
 import { globSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -24,11 +24,11 @@ import { prune } from "./retention.ts";
 const plain = { compression: "none", encryption: "none" } as const;
 const rangeCount = 3;
 
-/** Returns the marks of each range from its first base on. The segments start just before the end of a folder. */
-function writeArchive(folder: string, random: SeededRandom): readonly (readonly TimeMark[])[] {
+/** Returns each range's marks from its first base snapshot on. Segments start just before a directory boundary. */
+function writeArchive(dir: string, random: SeededRandom): readonly (readonly TimeMark[])[] {
   const write = (name: string, bytes: Uint8Array) => {
-    mkdirSync(dirname(join(folder, name)), { recursive: true });
-    writeFileSync(join(folder, name), bytes);
+    mkdirSync(dirname(join(dir, name)), { recursive: true });
+    writeFileSync(join(dir, name), bytes);
   };
   let mark: TimeMark = { timeMs: 0, index: 0, revision: 0 };
   const nextMark = (): TimeMark => {
@@ -88,13 +88,13 @@ async function pruneWith(archive: Archive, windowMs: number): Promise<number> {
   return prune(archive, overview, { current, windowMs, stop: new AbortController().signal });
 }
 
-test("after a retention run every time in the window finds its entry and its files, and older ranges are gone", async (t) => {
+test("after retention, every time in the recovery window is still restorable, and older ranges are deleted", async (t) => {
   let deletedCount = 0;
   for (let seed = 0; seed < (isFull ? 12 : 3); seed++) {
-    const folder = scratchFolder(t);
+    const dir = scratchFolder(t);
     const random = new SeededRandom(seed);
-    const ranges = writeArchive(folder, random);
-    const archive = new Archive(new FileStore(`${folder}/`));
+    const ranges = writeArchive(dir, random);
+    const archive = new Archive(new FileStore(`${dir}/`));
     // The window is counted back from the end, without the gaps between the ranges.
     const boundsOf = (marks: readonly TimeMark[]) =>
       [marks[0]?.timeMs ?? 0, marks.at(-1)?.timeMs ?? 0] as const;
@@ -134,8 +134,8 @@ test("after a retention run every time in the window finds its entry and its fil
 });
 
 test("nothing is deleted while the current range has no base snapshot", async (t) => {
-  const folder = scratchFolder(t);
-  writeArchive(folder, new SeededRandom(1));
-  for (const name of globSync(`${folder}/bases/00000${rangeCount}-*.db`)) rmSync(name);
-  assert.equal(await pruneWith(new Archive(new FileStore(`${folder}/`)), 1), 0);
+  const dir = scratchFolder(t);
+  writeArchive(dir, new SeededRandom(1));
+  for (const name of globSync(`${dir}/bases/00000${rangeCount}-*.db`)) rmSync(name);
+  assert.equal(await pruneWith(new Archive(new FileStore(`${dir}/`)), 1), 0);
 });

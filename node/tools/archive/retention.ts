@@ -1,6 +1,6 @@
-// Deletes files. Retention deletes only what lies before a whole window of the current range and its ancestors (lineage.ts); any
-// other history needs `deleteRanges`. Records go before the files that they describe, so an interrupted run promises nothing
-// that is gone, and the next run removes the rest.
+// Deletes archive files. Retention deletes only files before the recovery window of the current range and its ancestors
+// (lineage.ts); any other history needs `deleteRanges`. Records are deleted before the files that they describe, so an
+// interrupted run leaves no record of a missing file, and the next run removes the rest.
 
 import { unfinishedMsMax } from "../object-store/store.ts";
 import type { Archive } from "./archive.ts";
@@ -9,7 +9,7 @@ import { windowStartOf } from "./lineage.ts";
 import type { Overview } from "./overview.ts";
 import type { RangeState } from "./spans.ts";
 
-/** Returns the number of deleted files. Deletes nothing while the newest state of `current` cannot be restored. Rejects with an Error. */
+/** Returns the number of deleted files. Deletes nothing while the newest state of `current` is not restorable. */
 export async function prune(
   archive: Archive,
   { ranges }: Overview,
@@ -28,7 +28,7 @@ export async function prune(
     );
   let count = await deleteRanges(archive, start?.expired ?? [], stop);
   if (start !== undefined) count += await deleteBefore(archive, start.range, start.base, stop);
-  // A snapshot without a record may be one that another archiver is about to complete. Only the storage's clock is compared.
+  // Another archiver may be about to write the record of an unrecorded snapshot. Ages use only the storage's clock.
   const newestMs = Math.max(...current.baseFiles.map(({ modifiedMs }) => modifiedMs));
   const stems = new Set(
     current.baseFiles
@@ -61,7 +61,7 @@ export async function deleteRanges(
 
 const isRecord = (name: string) => name.endsWith(".json");
 
-/** Deletes what a range has before a base, or all of its bases and segments. */
+/** Deletes a range's base snapshots and segments before `first`, or all of them if `first` is undefined. */
 async function deleteBefore(
   archive: Archive,
   { record: { number }, bases, baseFiles }: RangeState,
@@ -84,26 +84,26 @@ async function deleteBefore(
     .sort((a, b) => (stemOf(a) < stemOf(b) ? -1 : 1));
   for (const name of [...older.filter(isRecord), ...older.filter((one) => !isRecord(one))])
     await remove(name);
-  // Most runs find no older base, and a listing of all segments is expensive.
+  // Most runs find no older base snapshot, and listing all segments is expensive.
   if (
     first !== undefined &&
     older.length === 0 &&
     !(await archive.at(names.segment(number, first.sequence - 2)).exists())
   )
     return count;
-  // The segment before the first needed one stays, because it may be the end of the range.
+  // Keep the segment before the first needed segment, because it may be the last segment of the range.
   const firstKept = first === undefined ? Number.POSITIVE_INFINITY : first.sequence - 1;
   const sequences: number[] = [];
   for await (const { name } of archive.files(names.segments(number))) {
     const sequence = sequenceOf(name) ?? firstKept;
     if (sequence < firstKept) sequences.push(sequence);
   }
-  const folders = new Set<string>();
+  const dirs = new Set<string>();
   for (const sequence of sequences.sort((a, b) => a - b)) {
     await remove(names.segment(number, sequence));
     if (sequence - (sequence % segmentsPerFolder) + segmentsPerFolder <= firstKept)
-      folders.add(names.folder(number, sequence));
+      dirs.add(names.dir(number, sequence));
   }
-  for (const folder of folders) await archive.at(folder).remove();
+  for (const dir of dirs) await archive.at(dir).remove();
   return count;
 }

@@ -13,10 +13,10 @@ import { Archiver } from "./archiver.ts";
 import { onArchive } from "./flags.ts";
 import { serveStatus } from "./status-server.ts";
 
-/** After a signal, the archiver may take this long to store what it holds. Kubernetes waits for 30 s. */
+/** After a signal, the archiver has this long to store its buffered entries. Kubernetes' grace period is 30 s. */
 const shutdownMs = 20_000;
 
-/** The archiver outlives any member list, so it does not take its endpoints from one. */
+/** Omits --cluster: the membership changes while the archiver runs, so a member list would go stale. */
 const { cluster: _, ...fixedConnectionFlags } = connectionFlags;
 
 export const run = onArchive({
@@ -66,13 +66,13 @@ export const run = onArchive({
     if (address !== undefined) await serveStatus(address, () => archiver.state);
     const stopping = new AbortController();
     for (const signal of ["SIGTERM", "SIGINT"]) process.on(signal, () => ending.resolve(undefined));
-    const givenUp = ending.promise.then(async () => {
+    const timedOut = ending.promise.then(async () => {
       log.info("stopping; storing the remaining entries");
       stopping.abort();
       await sleep(shutdownMs);
       return new Error(`the remaining entries were not stored within ${shutdownMs / 1000} s`);
     });
-    const unfinished = await Promise.race([archiver.run(stopping.signal), givenUp]);
+    const unfinished = await Promise.race([archiver.run(stopping.signal), timedOut]);
     const error = (await ending.promise) ?? unfinished;
     return error === undefined ? printed() : reporting(() => Promise.reject(error))(context);
   },

@@ -1,5 +1,5 @@
-// Archives one range. Five loops run: they get entries (source.ts), store them (range-writer.ts), check that the archive can
-// still be restored, take base snapshots (bases.ts), and apply the retention.
+// Archives one range. Five concurrent loops fetch entries (source.ts), store them (range-writer.ts), check that the
+// archive is still restorable, take base snapshots (bases.ts), and apply retention.
 
 import { must } from "../../lib/assert.ts";
 import type { Logger } from "../../lib/log.ts";
@@ -11,8 +11,8 @@ import { type BaseRecord, encodeRecord, headIntervalMsOf, names, type RangeRecor
 import type { Overview } from "./overview.ts";
 import { RangeWriter } from "./range-writer.ts";
 import { prune } from "./retention.ts";
-import { type EntrySource, type Hello, membersOf } from "./source.ts";
-import type { Depth, RangeState } from "./spans.ts";
+import { type EntrySource, type MemberInfo, membersOf } from "./source.ts";
+import type { ListScope, RangeState } from "./spans.ts";
 import { sleep, type Time } from "./time.ts";
 
 /** A failed base snapshot is expensive for the member. */
@@ -21,7 +21,7 @@ const minuteMs = 60_000;
 const pruneEveryMsMax = 60 * minuteMs;
 /** With the default segment interval, the archive is checked once a minute, and every fifth check lists a day's segments. */
 const check = { segmentIntervals: 20, deepEvery: 5 };
-/** When the archiver is stopped, it waits this long for the entries that were committed before. */
+/** On shutdown, the archiver waits this long to receive the entries that are already committed. */
 const drainMsMax = 5_000;
 
 export type Part = "cluster" | "member" | "clock" | "storage" | "base snapshot" | "retention";
@@ -47,21 +47,21 @@ export interface SessionOptions extends Settings {
   readonly log: Logger;
   /** Returns the result of the last `refresh`. */
   readonly overview: () => Overview;
-  readonly refresh: (from: Depth["from"]) => Promise<Overview>;
+  readonly refresh: (from: ListScope["from"]) => Promise<Overview>;
   /** Whether a cluster at the endpoints continues the newest timeline. */
   readonly isSuperseded: (stop: AbortSignal) => Promise<boolean>;
   readonly isConnected: () => boolean;
-  /** Reports a failure, or with undefined its end. */
+  /** Reports a failure, or with undefined, the recovery from it. */
   readonly note: (part: Part, error: Error | undefined) => void;
   readonly retrying: <T>(request: () => Promise<T>) => Promise<T>;
-  /** Whether the next base is due at once. It outlasts the session. */
+  /** Whether a base snapshot is needed immediately. This object outlives the session. */
   readonly wanted: { base: boolean };
   readonly onFork: (text: string) => void;
   readonly onStart: (session: Session) => void;
 }
 
 interface Context extends SessionOptions, Session {
-  /** Returns the range as of the last check, or undefined if it is gone. */
+  /** Returns the range as of the last check, or undefined if it no longer exists. */
   readonly state: () => RangeState | undefined;
   readonly ending: AbortController;
 }
@@ -69,13 +69,13 @@ interface Context extends SessionOptions, Session {
 /** Resolves when the range cannot be continued, and rejects when `stop` is aborted; in both cases after storing its entries. */
 export async function runSession(
   options: SessionOptions,
-  { range, hello }: { readonly range: RangeState; readonly hello: Hello },
+  { range, member }: { readonly range: RangeState; readonly member: MemberInfo },
   stop: AbortSignal,
 ): Promise<void> {
   const { source, time, windowMs, isConnected } = options;
   stop.throwIfAborted();
-  const members = [...new Set([...range.record.members, ...membersOf(hello)])];
-  const record = { ...range.record, clusterId: hello.clusterId, members };
+  const members = [...new Set([...range.record.members, ...membersOf(member)])];
+  const record = { ...range.record, clusterId: member.clusterId, members };
   const tail = must(range.tail, "a range that is continued has a tail");
   const state = () => options.overview().ranges.find((one) => one.record.id === record.id);
   const newestBase = () => {
@@ -88,7 +88,7 @@ export async function runSession(
   const { signal } = ending;
   signal.addEventListener("abort", () => writer.end());
   const drain = async () => {
-    // The first confirmation may have been on its way already.
+    // Flush twice, because the member may have sent the first confirmation before the shutdown began.
     const flushed = async () => (await writer.flush()) && writer.flush();
     if (isConnected()) await Promise.race([flushed(), sleep(time, drainMsMax, signal)]).catch(() => {});
     ending.abort();
@@ -97,7 +97,7 @@ export async function runSession(
   options.onStart({ record, writer });
   const context = { ...options, record, writer, state, ending };
   const loops = [
-    source.follow({ ...record, ...tail, endpoint: hello.endpoint }, (batch) => writer.add(batch), signal),
+    source.follow({ ...record, ...tail, endpoint: member.endpoint }, (batch) => writer.add(batch), signal),
     writer.run(),
     ...[checkRegularly, takeBases, pruneRegularly].map((loop) => loop(context)),
   ];
@@ -153,16 +153,16 @@ async function takeBases(context: Context): Promise<never> {
   const { archive, record, writer, packing, baseIntervalMs, windowMs, time, log, note, state, wanted } =
     context;
   const stop = context.ending.signal;
-  // Retention deletes whole bases with their segments, so a short window needs frequent ones.
+  // Retention deletes a base snapshot together with its segments, so a short window needs frequent snapshots.
   const intervalMs = Math.min(baseIntervalMs, windowMs);
   const hasSettings = (base: BaseRecord | undefined) =>
     base?.windowMs === windowMs &&
     base.encryption === packedBy(packing).encryption &&
     `${base.recipients}` === `${packing.recipients}`;
-  // Two archivers with different settings must not take turns for ever.
+  // Checked only at the start, so that two archivers with different settings do not alternate forever.
   wanted.base ||= !hasSettings(state()?.bases.at(-1));
   for (let failures = 0; ; ) {
-    // The archiver's lag is measured from the rows of the last check.
+    // Refresh after a new period starts, because the archiver's lag is computed from the last overview.
     if ((state()?.tail ?? writer.tail).period?.sequence !== writer.tail.period?.sequence)
       await context.retrying(() => context.refresh("end"));
     const range = state();
@@ -175,7 +175,7 @@ async function takeBases(context: Context): Promise<never> {
           previous: range?.bases.at(-1),
           stop,
         });
-        // This keeps the record as young as the base. A bucket's lock may forbid it, and the base has a copy.
+        // Rewriting the record protects it from lifecycle rules. If Object Lock forbids it, the base has a copy.
         await archive
           .at(names.range(record.number))
           .replace(encodeRecord(base.range ?? record))
@@ -220,8 +220,8 @@ async function pruneRegularly({
         log.info("deleted files from before the recovery window", { files: count });
         await refresh("end");
       }
-      for (const folder of ["bases/", "ranges/", names.folder(record.number, current?.lastSequence ?? 0)])
-        await archive.at(folder).removeUnfinished();
+      for (const dir of ["bases/", "ranges/", names.dir(record.number, current?.lastSequence ?? 0)])
+        await archive.at(dir).removeUnfinished();
       note("retention", undefined);
     } catch (error) {
       stop.throwIfAborted();

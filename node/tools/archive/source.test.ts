@@ -6,7 +6,7 @@ import { isRejectedLogin } from "./source.ts";
 
 const isRejected = (details: string) => isRejectedLogin(new RequestError("Entries", "member", { details }));
 
-test("an archiver without a password is rejected, also when its certificate names a user that does not exist", () => {
+test("a missing or unknown user counts as rejected credentials, but an invalid token does not", () => {
   assert.ok(isRejected(apiErrors.userEmpty.message));
   assert.ok(isRejected(apiErrors.userNotFound.message));
   assert.ok(!isRejected(apiErrors.invalidAuthToken.message));

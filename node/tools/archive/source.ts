@@ -1,5 +1,5 @@
-// Gets a cluster's committed entries from whichever member can send them. It changes members when one fails or falls silent,
-// and checks at each change that the new member continues the same history, and whether its clock can be trusted.
+// Streams a cluster's committed entries from any member that can send them. It fails over when a member fails or times
+// out, and checks that the new member continues the same history, and whether its clock can be trusted.
 
 import { type MemberClient, RequestError } from "../../common/etcd-client/member-client.ts";
 import { jumpMsMin } from "../../core/replica/time-marks.ts";
@@ -15,52 +15,52 @@ import type { Anchor, LogPosition, RangeRecord } from "./format.ts";
 import { clockToleranceMs, leadMs, type Offset, offsetOf, sleep, type Time } from "./time.ts";
 
 /** A member responds every second while it has a quorum. The timeout grows with each failure, for slow links. */
-const silenceMs = { first: 3_000, most: 30_000 };
-/** Single requests are not repeated at once, so they get the timeout of this many failures. */
+const idleTimeoutMs = { first: 3_000, most: 30_000 };
+/** One-off requests are not retried immediately, so they use the timeout that applies after this many failures. */
 const slowFailures = 6;
 const retryMs = { first: 50, most: 2_000 };
-/** A member with a wrong clock, or without the times of the next entries, is passed over this often. */
-const passesMax = 3;
-/** A longer wait for a confirmation is an outage, and does not count as covered. */
+/** A member with a wrong clock, or without timestamps for the next entries, is skipped up to this many times. */
+const skipsMax = 3;
+/** A longer wait for a member's progress confirmation is an outage, and is not added to `coveredMs`. */
 const confirmationMsMax = 5_000;
 
 export type Connection = Pick<MemberClient, "endpoint" | "stream" | "close">;
 
-/** A member, and where its log is. */
-export interface Hello extends LogPosition {
+/** A member's identity, and the end of its Raft log. */
+export interface MemberInfo extends LogPosition {
   readonly endpoint: string;
   readonly clusterId: string;
   readonly memberId: string;
   readonly revision: number;
-  /** These are undefined for 0.2.0. */
+  /** These two fields are undefined for a member of release 0.2.0. */
   readonly directory: string | undefined;
   readonly greeting: Greeting | undefined;
 }
 
-/** The end of what is archived. */
+/** The last archived position, and the cluster that it belongs to. */
 export type Archived = LogPosition & Pick<RangeRecord, "clusterId" | "members">;
 
-/** New entries. It may have none, and only say that there are no more. */
+/** New entries. An empty batch only confirms that no more entries are committed. */
 export interface Batch extends LogPosition {
   /** In the form of wire/packed-entries.ts. */
   readonly entries: Uint8Array;
   readonly marks: readonly TimeMark[];
-  /** As in EntriesResponse. */
+  /** See EntriesResponse.completeMs. */
   readonly completeMs: number;
-  /** As in SegmentHeader. */
+  /** See SegmentHeader.coveredMs. */
   readonly coveredMs: number;
   readonly keyCount: number | null;
   /** The member's clock and revision when it sent the batch. */
   readonly sent: { readonly timeMs: number; readonly revision: number };
-  /** As in Period. */
+  /** See Period.skewMs. */
   readonly skewMs: number;
-  /** The times do not continue those of the batch before. */
+  /** Whether the clock has jumped since the previous batch. */
   readonly isAfterJump: boolean;
-  /** As in Greeting. */
+  /** The oldest time mark that the member still has. */
   readonly oldestMark: TimeMark | undefined;
 }
 
-/** A member cannot continue a range. "gap": it no longer has the next entry. "history": it has another history. */
+/** A member cannot continue a range. "gap": it no longer has the next entry. "history": its Raft log differs. */
 export class Mismatch extends Error {
   readonly reason: "gap" | "history";
 
@@ -77,14 +77,14 @@ export interface SourceOptions {
   readonly time: Time;
   /** Returns the offset of the storage's clock. */
   readonly storageClock: () => Offset | undefined;
-  /** Called with undefined after each batch. */
+  /** Called with each failure, and with undefined after each successful batch. */
   readonly onFailure: (error: Error | undefined) => void;
 }
 
 export class EntrySource {
   readonly #options: SourceOptions;
   #turn = 0;
-  /** Of the member that has sent the last batch. */
+  /** The clock offset of the member that sent the last batch. */
   #clock: Offset | undefined;
 
   constructor(options: SourceOptions) {
@@ -97,8 +97,8 @@ export class EntrySource {
     return this.#clock === undefined ? time.wallMs() : Math.round(time.nowMs() + this.#clock[0]);
   }
 
-  /** Asks the member at an endpoint who it is. Rejects with an Error. */
-  async hello(endpoint: string, stop: AbortSignal): Promise<Hello> {
+  /** Returns the identity and log position of the member at an endpoint. Rejects with an Error. */
+  async identify(endpoint: string, stop: AbortSignal): Promise<MemberInfo> {
     const client = this.#options.connect(endpoint);
     try {
       for await (const response of this.#responses(client, { startIndex: 0, failures: slowFailures }, stop)) {
@@ -116,20 +116,20 @@ export class EntrySource {
   }
 
   /**
-   * Returns a client of a member that continues the range; the caller closes it. Without an endpoint, tries each, beginning with
-   * the one in use. Rejects with a Mismatch or another Error.
+   * Returns a client for a member that continues the range; the caller closes it. Without `endpoint`, tries every
+   * endpoint, beginning with the current endpoint. Rejects with a Mismatch or another Error.
    */
   async connect(
     from: Archived,
     stop: AbortSignal,
     endpoint?: string,
-  ): Promise<{ readonly client: Connection; readonly hello: Hello }> {
+  ): Promise<{ readonly client: Connection; readonly member: MemberInfo }> {
     const attemptsMax = endpoint === undefined ? this.#options.endpoints.length : 1;
     for (let attempt = 0; ; attempt++) {
       const client = this.#options.connect(endpoint ?? this.#endpointAt(this.#turn + attempt));
       try {
-        for await (const { hello } of this.#continuing(client, from, slowFailures, stop))
-          return { client, hello };
+        for await (const { member } of this.#continuing(client, from, slowFailures, stop))
+          return { client, member };
       } catch (error) {
         client.close();
         if (attempt + 1 >= attemptsMax) throw error;
@@ -138,8 +138,8 @@ export class EntrySource {
   }
 
   /**
-   * Passes on everything after `from`, and waits for `take` each time. Resolves when members respond, but none continues the
-   * range. Rejects when `stop` is aborted.
+   * Passes each batch of entries after `from` to `take`, and awaits it. Resolves when members respond, but none
+   * continues the range. Rejects when `stop` is aborted.
    */
   async follow(
     from: Archived & Pick<Batch, "completeMs" | "coveredMs"> & { readonly endpoint: string },
@@ -147,7 +147,7 @@ export class EntrySource {
     stop: AbortSignal,
   ): Promise<void> {
     const { endpoints, connect, time, onFailure } = this.#options;
-    const progress = { ...from, lastMs: from.completeMs, passes: 0 };
+    const progress = { ...from, lastMs: from.completeMs, skips: 0 };
     this.#turn = endpoints.indexOf(from.endpoint);
     for (let failures = 0, rejections = 0; rejections < Math.max(3, endpoints.length); failures++) {
       const client = connect(this.#endpointAt(this.#turn));
@@ -181,7 +181,7 @@ export class EntrySource {
     progress: { -readonly [K in keyof Archived]: Archived[K] } & {
       coveredMs: number;
       lastMs: number;
-      passes: number;
+      skips: number;
     },
     failures: number,
     stop: AbortSignal,
@@ -190,30 +190,30 @@ export class EntrySource {
     const wallClock = () => offsetOf(time, time.wallMs());
     let stream: { readonly clock: Offset; readonly leadMs: number; readonly skewMs: number } | undefined;
     let confirmedMs: number | undefined;
-    for await (const { hello, clock: stated, response, part } of this.#continuing(
+    for await (const { member, clock: stated, response, part } of this.#continuing(
       client,
       progress,
       failures,
       stop,
     )) {
-      const { oldestMark, members = [] } = hello.greeting ?? {};
+      const { oldestMark, members = [] } = member.greeting ?? {};
       let isAfterJump = false;
       if (stream === undefined) {
         const clock = stated ?? this.#clock ?? wallClock();
-        const witnesses = [wallClock(), this.#options.storageClock() ?? wallClock()];
-        const isTrusted = witnesses.some((one) => Math.abs(leadMs(clock, one)) <= clockToleranceMs);
-        const hasForgotten =
+        const references = [wallClock(), this.#options.storageClock() ?? wallClock()];
+        const isTrusted = references.some((one) => Math.abs(leadMs(clock, one)) <= clockToleranceMs);
+        const lacksMarks =
           (oldestMark?.index ?? 0) > progress.lastIndex ||
           (progress.lastMs > 0 && (oldestMark?.timeMs ?? 0) > progress.lastMs + clockToleranceMs);
-        const isWorse = !isTrusted || hasForgotten;
-        if (isWorse && members.length > 1 && progress.passes++ < passesMax) return;
+        const isWorse = !isTrusted || lacksMarks;
+        if (isWorse && members.length > 1 && progress.skips++ < skipsMax) return;
         isAfterJump =
           Math.abs(leadMs(clock, this.#clock ?? clock)) >= jumpMsMin ||
           time.nowMs() + clock[1] <= progress.lastMs - jumpMsMin;
         const lead = leadMs(clock, wallClock());
         stream = { clock, leadMs: lead, skewMs: isTrusted ? 0 : lead };
         this.#clock = clock;
-        progress.passes = 0;
+        progress.skips = 0;
       }
       const { completeMs, header, totals } = response;
       if (completeMs > 0) {
@@ -225,7 +225,7 @@ export class EntrySource {
         progress.coveredMs += Math.min(time.nowMs() - (confirmedMs ?? time.nowMs()), confirmationMsMax);
         confirmedMs = time.nowMs();
       }
-      // A member of 0.2.0 keeps the marks from while its clock was wrong.
+      // A member of release 0.2.0 keeps the time marks that it recorded while its clock was wrong.
       const marks = part.marks.filter((mark) => mark.timeMs <= this.nowMs + clockToleranceMs);
       isAfterJump ||= marks.length < part.marks.length;
       for (const timeMs of [...marks.map((mark) => mark.timeMs), ...(completeMs > 0 ? [completeMs] : [])]) {
@@ -247,21 +247,21 @@ export class EntrySource {
     }
   }
 
-  /** Yields the responses from the first one on that proves that the member continues `from`. Never returns. */
+  /** Yields responses, starting with the first that proves that the member continues `from`. Ends only by throwing. */
   async *#continuing(client: Connection, from: Archived, failures: number, stop: AbortSignal) {
     const { endpoint } = client;
     const { time } = this.#options;
-    const askedMs = time.nowMs();
+    const sentMs = time.nowMs();
     let position: LogPosition = { lastIndex: from.lastIndex, anchor: from.anchor };
-    let first: { readonly hello: Hello; readonly clock: Offset | undefined } | undefined;
+    let first: { readonly member: MemberInfo; readonly clock: Offset | undefined } | undefined;
     const startIndex = from.anchor?.index ?? from.lastIndex + 1;
     for await (const response of this.#responses(client, { startIndex, failures }, stop)) {
       if (first === undefined) {
-        const hello = { ...identityOf(response), ...position, endpoint };
-        const difference = differenceOf(hello, from);
+        const member = { ...identityOf(response), ...position, endpoint };
+        const difference = mismatchOf(member, from);
         if (difference !== undefined) throw new Mismatch("history", endpoint, difference);
         const timeMs = response.greeting?.nowMs ?? response.completeMs;
-        first = { hello, clock: timeMs > 0 ? offsetOf(time, timeMs, askedMs) : undefined };
+        first = { member, clock: timeMs > 0 ? offsetOf(time, timeMs, sentMs) : undefined };
       }
       const part = newPartOf(response, position, endpoint);
       position = part;
@@ -275,7 +275,7 @@ export class EntrySource {
     { startIndex, failures }: { readonly startIndex: number; readonly failures: number },
     stop: AbortSignal,
   ): AsyncGenerator<EntriesResponse> {
-    const timeoutMs = Math.min(silenceMs.first + 1_000 * Math.floor(failures / 3), silenceMs.most);
+    const timeoutMs = Math.min(idleTimeoutMs.first + 1_000 * Math.floor(failures / 3), idleTimeoutMs.most);
     const ending = new AbortController();
     const end = () => ending.abort(stop.reason);
     const arm = () =>
@@ -308,7 +308,7 @@ export class EntrySource {
   }
 }
 
-/** A stream that was opened before `auth enable` also ends with such an error, so only that of a new connection is final. */
+/** A stream opened before `auth enable` also fails with these errors, so they are final only on a new connection. */
 export function isRejectedLogin(error: unknown): boolean {
   return (
     error instanceof RequestError &&
@@ -316,17 +316,17 @@ export function isRejectedLogin(error: unknown): boolean {
   );
 }
 
-/** Returns a member's entries in `RangeRecord.members`. */
-export function membersOf({ memberId, directory, greeting }: Hello): readonly string[] {
+/** Returns the elements that a member contributes to `RangeRecord.members`. */
+export function membersOf({ memberId, directory, greeting }: MemberInfo): readonly string[] {
   return [
     ...(greeting?.members ?? [memberId]),
     ...(directory === undefined ? [] : [`${memberId}:${directory}`]),
   ];
 }
 
-/** Says why a member cannot be of the archived cluster. A member that has lost its data never returns under the same ID. */
-export function differenceOf(
-  member: Pick<Hello, "clusterId" | "memberId" | "directory">,
+/** Returns why a member is not of the archived cluster, if so. A member that loses its data never keeps its ID. */
+export function mismatchOf(
+  member: Pick<MemberInfo, "clusterId" | "memberId" | "directory">,
   { clusterId, members }: Pick<Archived, "clusterId" | "members">,
 ): string | undefined {
   const { memberId, directory } = member;
@@ -348,7 +348,7 @@ function identityOf({ header, greeting }: EntriesResponse) {
   };
 }
 
-/** Returns what the response has after `position`. A new stream repeats the anchor. Throws a Mismatch if the history differs. */
+/** Returns the response's entries after `position`. A new stream repeats the anchor. Throws a Mismatch if it differs. */
 function newPartOf(response: EntriesResponse, position: LogPosition, endpoint: string) {
   const { entries, marks, completeMs } = response;
   let next = Math.min(response.startIndex, position.lastIndex + 1);

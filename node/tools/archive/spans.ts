@@ -11,19 +11,19 @@ import {
   sequenceOf,
 } from "./format.ts";
 
-/** A damaged end is searched backwards this far for an intact segment. */
+/** If the last segment is damaged, up to this many earlier segments are tried. */
 const damagedSegmentsMax = 100;
-/** The times before the newest periods are not listed, because each costs a request. */
+/** Only this many of the newest periods are listed, because each costs a request. */
 const periodsMax = 1_000;
-/** Bounds the listings for a record with an absurd sequence number. */
-const emptyFoldersMax = 1_000;
+/** Limits the number of listings if a record has an implausibly high sequence number. */
+const emptyDirsMax = 1_000;
 
 export interface Moment {
   readonly timeMs: number;
   readonly revision: number;
 }
 
-/** The part of a period that a span holds. */
+/** The part of a clock period that lies within a span. */
 export interface Times {
   readonly period: Period;
   readonly first: Moment;
@@ -31,7 +31,7 @@ export interface Times {
   readonly lastSequence: number;
 }
 
-/** A base and the segments after it, up to the end of the range or to a missing one. */
+/** A base snapshot and the segments after it, up to the end of the range or the next missing segment. */
 export interface Span {
   /** Oldest first; at least one. */
   readonly bases: readonly BaseRecord[];
@@ -39,10 +39,10 @@ export interface Span {
   readonly lastIndex: number;
   readonly firstRevision: number;
   readonly lastRevision: number;
-  /** At the end, if known. */
+  /** The number of keys at the end of the span, if known. */
   readonly keyCount: number | null;
   readonly coveredMs: number;
-  /** Oldest first; at least one. The revisions between two of them can be restored, but their times are not known. */
+  /** Oldest first; never empty. Revisions between two intervals can be restored, but have no known times. */
   readonly times: readonly Times[];
 }
 
@@ -59,17 +59,17 @@ export interface RangeState extends Range {
 }
 
 /**
- * Which segments are listed: all, those from the newest base on, or only the newest. Of the others, `before` says which are
- * missing. A week of constant writes has 200,000 segments.
+ * Selects the segments to list: all, those since the newest base snapshot, or only the newest. For unlisted segments,
+ * the earlier result `before` says which are missing. A week of constant writes produces 200,000 segments.
  */
-export interface Depth {
+export interface ListScope {
   readonly from: "start" | "base" | "end";
   readonly before?: RangeState | undefined;
 }
 
-export async function stateOf(archive: Archive, range: Range, depth: Depth): Promise<RangeState> {
+export async function stateOf(archive: Archive, range: Range, scope: ListScope): Promise<RangeState> {
   const { record, head, bases } = range;
-  const { holes, empty, lastSequence } = await listSegments(archive, range, depth);
+  const { holes, empty, lastSequence } = await listSegments(archive, range, scope);
   const damage: Damage[] = [...range.damage];
   const tails = new Map<number, Tail | undefined>([[0, emptyTailOf(record)]]);
   const tailAt = async (sequence: number): Promise<Tail | undefined> => {
@@ -99,7 +99,7 @@ export async function stateOf(archive: Archive, range: Range, depth: Depth): Pro
     let last: Tail | undefined;
     for (let sequence = end; last === undefined && sequence >= least; sequence--)
       last = await tailAt(sequence);
-    // Without a segment after the base, only the head says how long the cluster has stayed idle.
+    // Without a segment after the base snapshot, only the head record says how long the cluster has been idle.
     const untilMs = base.sequence > lastSequence ? (idle?.completeMs ?? 0) : 0;
     const span = await spanOf(
       rest,
@@ -119,7 +119,7 @@ export async function stateOf(archive: Archive, range: Range, depth: Depth): Pro
   return { ...range, lastSequence, damage, spans, holes, tail, isRestorable };
 }
 
-/** The span begins with the first of `bases`. `end` is its last segment, or the time until which nothing followed that base. */
+/** The span begins at `bases[0]`. `end` is its last segment or, without segments, the time until which it was idle. */
 async function spanOf(
   bases: readonly BaseRecord[],
   end: Tail | number,
@@ -165,13 +165,13 @@ async function spanOf(
   };
 }
 
-async function listSegments(archive: Archive, range: Range, { from, before }: Depth) {
+async function listSegments(archive: Archive, range: Range, { from, before }: ListScope) {
   const { record, bases } = range;
   const listed: number[] = [];
   const empty = new Set<number>();
-  const list = async (folder: string): Promise<boolean> => {
+  const list = async (dir: string): Promise<boolean> => {
     const count = listed.length;
-    for await (const { name, sizeBytes } of archive.files(folder)) {
+    for await (const { name, sizeBytes } of archive.files(dir)) {
       const sequence = sequenceOf(name);
       if (sequence === undefined || name !== names.segment(record.number, sequence)) continue;
       listed.push(sequence);
@@ -183,8 +183,8 @@ async function listSegments(archive: Archive, range: Range, { from, before }: De
   const start = from === "start" ? 0 : newest - (newest % segmentsPerFolder);
   if (start === 0) await list(names.segments(record.number));
   else {
-    for (let first = start, lost = 0; lost < emptyFoldersMax; first += segmentsPerFolder) {
-      if (await list(names.folder(record.number, first))) continue;
+    for (let first = start, lost = 0; lost < emptyDirsMax; first += segmentsPerFolder) {
+      if (await list(names.dir(record.number, first))) continue;
       if (first > range.lastSequence) break;
       lost++;
     }

@@ -8,7 +8,7 @@ import { listChanges } from "./changes.ts";
 import { checkFlags, onArchive, stalenessOf, timeHelp, timelineFlag } from "./flags.ts";
 import { changeHeading, changeJson, changeLine, statusJson, statusText } from "./output.ts";
 import { damageOf, isUnhealed, overviewOf, rowsOf } from "./overview.ts";
-import { notHeld } from "./points.ts";
+import { notFound } from "./points.ts";
 import { deleteRanges } from "./retention.ts";
 import { checkKeys, verifyArchive } from "./verify.ts";
 import { inWorkspace, progressOn, workspaceFlags } from "./workspace.ts";
@@ -26,7 +26,7 @@ export const status = onArchive({
     const newest = overview.ranges.at(-1);
     if (newest === undefined || rowsOf(overview.ranges).length === 0)
       return withProblems("", [...all, `there is no archive with a base snapshot at ${uri}`]);
-    // Damage that a later base snapshot has healed is a warning, unless --check is set.
+    // Damage before a later base snapshot is only a warning, unless --check is set.
     const healed = overview.ranges
       .flatMap((range) =>
         range.damage.filter(
@@ -109,7 +109,7 @@ export const deleteTimeline = onArchive({
     const timeline = given.integer("timeline", 0) ?? fail("--timeline is required");
     const overview = await overviewOf(archive);
     const ranges = overview.ranges.filter(({ record }) => record.timeline === timeline);
-    if (ranges.length === 0) throw notHeld(overview, { kind: "latest", timeline });
+    if (ranges.length === 0) throw notFound(overview, { kind: "latest", timeline });
     if (!overview.ranges.some((range) => range.spans.length > 0 && !ranges.includes(range)))
       throw new Error(`not deleting timeline ${timeline}, because no other timeline can be restored`);
     const table = statusText({ ...overview, ranges });

@@ -12,7 +12,7 @@ const listedMax = 32;
 
 const lastGapMsOf = ({ overview }: ArchiverState) =>
   overview.ranges.findLast(({ record }) => record.reason === "gap")?.record.startedMs;
-/** The end of the range that is being written, or of the archive. */
+/** The last restorable point of the range that is being written, or else of the archive. */
 const lastOf = ({ rows, current }: ArchiverState) =>
   (rows.findLast(({ range }) => range.record.id === current?.id) ?? rows.at(-1))?.last;
 

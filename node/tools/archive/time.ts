@@ -1,4 +1,4 @@
-// The archiver's clocks, as a port for the simulator, and how clocks are compared.
+// The archiver's clock interface, which the simulator replaces, and functions that compare clocks.
 
 import type { Clock } from "../../lib/clock.ts";
 
@@ -10,15 +10,15 @@ export interface Time extends Pick<Clock, "nowMs" | "after"> {
   wallMs(): number;
 }
 
-/** A clock minus the monotonic clock. A reading takes time, so only bounds are known. */
+/** A clock's offset from the monotonic clock. Reading a remote clock takes time, so only bounds are known. */
 export type Offset = readonly [leastMs: number, mostMs: number];
 
-/** Returns the offset of a clock that showed `timeMs` between the monotonic time `askedMs` and now. */
-export function offsetOf(time: Pick<Time, "nowMs">, timeMs: number, askedMs = time.nowMs()): Offset {
-  return [timeMs - time.nowMs(), timeMs - askedMs];
+/** Returns the offset of a clock that showed `timeMs` between the monotonic time `sentMs` and now. */
+export function offsetOf(time: Pick<Time, "nowMs">, timeMs: number, sentMs = time.nowMs()): Offset {
+  return [timeMs - time.nowMs(), timeMs - sentMs];
 }
 
-/** Returns how far the first clock is ahead of the second at least; negative if it is behind, and 0 if they may be equal. */
+/** Returns the minimum lead of the first clock over the second: negative if it is behind, 0 if they may be equal. */
 export function leadMs([least, most]: Offset, [otherLeast, otherMost]: Offset): number {
   return Math.round(Math.max(0, least - otherMost) + Math.min(0, most - otherLeast));
 }

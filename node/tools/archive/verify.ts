@@ -14,11 +14,11 @@ const problemsMax = 100;
 export interface Verified {
   readonly baseCount: number;
   readonly segmentCount: number;
-  /** Each names a file. The check ends after a hundred. */
+  /** Each message names a file. The check stops after 100 problems. */
   readonly problems: readonly string[];
 }
 
-/** Rejects with the store's error if the archive cannot be reached. */
+/** Rejects with the storage's error if the storage is unreachable. */
 export async function verifyArchive(
   archive: Archive,
   { identities, onProgress }: Omit<Workspace, "directory">,
@@ -27,7 +27,7 @@ export async function verifyArchive(
   const problems: string[] = [];
   const verifyRange = async ({ record, bases, spans }: RangeState): Promise<void> => {
     let kept = bases;
-    /** Returns undefined for a fault. It counts unless retention has deleted the bases that need the file. */
+    /** Returns undefined on damage, and reports it unless retention has deleted the base snapshots that need the file. */
     const check = async <T>(isNeeded: () => boolean, work: () => Promise<T>): Promise<T | undefined> => {
       if (!isNeeded() || problems.length >= problemsMax) return undefined;
       try {
@@ -79,7 +79,7 @@ export async function verifyArchive(
     }
   };
   for (const range of (await overviewOf(archive)).ranges) await verifyRange(range);
-  // This tells what retention has deleted from what is lost.
+  // A second overview distinguishes files that retention has deleted from lost files.
   const overview = await overviewOf(archive);
   const none = overview.ranges.some(({ bases }) => bases.length > 0) ? [] : [noArchiveText];
   return {
@@ -88,7 +88,7 @@ export async function verifyArchive(
   };
 }
 
-/** Returns the problem of each base that the private keys cannot decrypt. Reads only the beginning of each. */
+/** Returns an error for each base snapshot that the private keys cannot decrypt. Reads only the first chunk of each. */
 export async function checkKeys(
   archive: Archive,
   { ranges }: Overview,

@@ -1,4 +1,4 @@
-// What long commands need besides their arguments: progress, and a temporary directory.
+// Progress reporting and a temporary directory for long-running commands.
 
 import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { constants, tmpdir } from "node:os";
@@ -16,7 +16,7 @@ export const workspaceFlags: Flags = {
 
 const progressEveryMs = 2_000;
 
-/** Returns a function that prints a line of progress on standard error, at most every two seconds. */
+/** Returns a function that prints a line of progress on standard error, at most every 2 seconds. */
 export function progressOn({ write }: Terminal): (text: string) => void {
   let shownMs = performance.now();
   return (text) => {

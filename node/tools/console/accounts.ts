@@ -1,4 +1,4 @@
-// Describes users and roles for the page.
+// Converts etcd's users and roles into the form that the web UI displays.
 
 import { spanOfPrefix } from "../../common/etcd-client/key-pages.ts";
 import { equalBytes } from "../../lib/bytes.ts";
@@ -7,10 +7,10 @@ import { keyText } from "../../lib/text/key-text.ts";
 import { type Permission, PermissionType, type Role } from "../../wire/rpc.ts";
 import type { Accounts, Role as ShownRole } from "./calls.ts";
 
-/** The page lists at most this many users, and this many roles. */
+/** The web UI lists at most this many users, and this many roles. */
 export const accountsMax = 500;
 
-/** Returns the name of a user or member as text that is safe to show. */
+/** Escapes the name of a user or member for display. */
 export function nameText(name: string): string {
   return keyText(bytesOfString(name));
 }

@@ -1,4 +1,4 @@
-// Lists and searches keys. A server without the Usage service, and any past revision, is read with ordinary range requests.
+// Lists and searches keys. Falls back to Range requests for past revisions, and on servers without the Usage service.
 
 import { pagesOf, rangeOf, type Span, spanOfPrefix } from "../../common/etcd-client/key-pages.ts";
 import { KeyPattern } from "../../core/mvcc/usage/key-pattern.ts";
@@ -13,19 +13,19 @@ import {
   type SearchRequest,
 } from "../../wire/rpc.ts";
 import type { Name, Page } from "./calls.ts";
-import type { Work } from "./source.ts";
+import type { Task } from "./source.ts";
 
 export type Parent = Pick<ChildrenRequest, "prefix" | "separator">;
 
 const pageItems = 200;
-/** A page that is not full after this time is returned as it is. */
+/** After this time, a listing returns a partial page. */
 const listingMs = 1_500;
 const searchingMs = 10_000;
 
-/** Yields the readable keys of a span, page by page at one revision. `onProgress` gets a sentence after each page. */
+/** Yields the readable keys of a span, page by page at one revision. Calls `onProgress` with a message after each page. */
 export async function* scan(
   span: Span,
-  { source, stop }: Work,
+  { source, stop }: Task,
   { keysOnly, onProgress }: { readonly keysOnly: boolean; readonly onProgress?: (text: string) => void },
 ): AsyncGenerator<readonly KeyValue[]> {
   let [revision, scanned] = [0, 0];
@@ -46,7 +46,7 @@ export async function* scan(
 
 export async function names(
   { prefix, separator, start, revision }: Parent & { readonly start: Uint8Array; readonly revision: number },
-  { source, stop }: Work,
+  { source, stop }: Task,
 ): Promise<Page<Name>> {
   const request = codecs.ChildrenRequest.create({
     prefix,
@@ -94,7 +94,7 @@ export async function names(
 /** A pattern with * or ? is a glob for the whole key, and any other is a substring. */
 export async function search(
   { pattern, start }: { readonly pattern: Uint8Array; readonly start: Uint8Array },
-  work: Work,
+  task: Task,
   onProgress: (text: string) => void,
 ): Promise<Page<string>> {
   const isGlob = /[*?]/.test(Buffer.from(pattern).toString("latin1"));
@@ -104,7 +104,7 @@ export async function search(
   let [startKey, examined] = [start, 0];
   for (;;) {
     const request = { prefix: emptyBytes, pattern, isGlob, startKey, limit: pageItems - items.length };
-    const response = await work.source.search(request, work.stop);
+    const response = await task.source.search(request, task.stop);
     if (response === undefined) break;
     items.push(...response.keys.map(keyText));
     startKey = response.nextKey;
@@ -113,7 +113,7 @@ export async function search(
     onProgress(`Searched ${examined.toLocaleString("en")} keys`);
   }
   const matcher = patternOf({ pattern, isGlob });
-  for await (const kvs of scan({ start: startKey, end: undefined }, work, { keysOnly: true, onProgress })) {
+  for await (const kvs of scan({ start: startKey, end: undefined }, task, { keysOnly: true, onProgress })) {
     for (const { key } of kvs) {
       if (isEnough()) return { items, next: keyText(key) };
       if (matcher.matches(key)) items.push(keyText(key));

@@ -1,4 +1,4 @@
-// Bundles the console's page from web/. It runs in the build, and in a checkout when the console starts.
+// Bundles the console's web UI from web/. It runs at build time or, in a source checkout, when the console starts.
 
 import { globSync, readFileSync } from "node:fs";
 import { basename, join } from "node:path";

@@ -1,7 +1,7 @@
-// The requests that the console's page sends to its server, and their responses. Both sides import these types.
+// The API between the console's web UI and its server. Both sides import these types.
 //
 // A request is POST /api/NAME with a JSON body. The response is a stream of JSON lines (`Line`).
-// Keys and prefixes are text as `keyText` writes it, so any bytes survive JSON, URLs and input fields.
+// Keys and prefixes are escaped by `keyText`, so arbitrary bytes survive JSON, URLs and input fields.
 
 export type Line<Result> =
   | { readonly progress: string; readonly partial?: Result | undefined }
@@ -11,7 +11,7 @@ export type Line<Result> =
 export interface Calls {
   about: Call<Empty, About>;
   overview: Call<Empty, Overview>;
-  /** The keys and prefixes directly below a prefix. Revision 0 is the current one. */
+  /** The keys and prefixes directly below a prefix. Revision 0 means the current revision. */
   names: Call<Parent & { start: string; revision: number }, Page<Name>>;
   /** The sizes of the first `limit` children. The list is empty if the server is etcd. */
   figures: Call<Parent & { start: string; limit: number }, readonly Footprint[]>;
@@ -22,16 +22,16 @@ export interface Calls {
   download: Call<{ key: string; revision: number; reveal: boolean }, string>;
   /** The current value for the editor, and the revision on which its write must be conditional. */
   editable: Call<{ key: string; reveal: boolean }, Editable>;
-  /** Reports the current revision as a partial result, at first and whenever the key or prefix changes. */
+  /** Streams the current revision as a partial result, initially and whenever the key or prefix changes. */
   follow: Call<{ key: string; isPrefix: boolean }, number>;
-  /** The versions of a key, back from a revision to its creation. */
+  /** The versions of a key, from a revision back to the key's creation. */
   versions: Call<{ key: string; revision: number }, Versions>;
   /** The latest changes of a key including deletions. This makes the server read its whole history. */
   changes: Call<{ key: string }, Versions>;
   /** The latest revisions that changed keys with the prefix. */
   recent: Call<{ prefix: string }, Recent>;
   revisionAt: Call<{ timeMs: number }, number>;
-  /** The Unix time in milliseconds of each revision whose time the member remembers. */
+  /** The Unix time in milliseconds of each revision for which the member has a timestamp. */
   times: Call<{ revisions: readonly number[] }, Readonly<Record<number, number>>>;
   undoPreview: Call<UndoTarget, UndoPreview>;
   usage: Call<Parent, Usage>;
@@ -44,7 +44,7 @@ export interface Calls {
   put: Call<{ key: string; revision: number; text: string; format: EditFormat }, number>;
   /** Deletes unless a key was written after `revision`. Returns the number of deleted keys. */
   delete: Call<{ key: string; isPrefix: boolean; revision: number }, number>;
-  /** Applies the preview that was made at `previewRevision`. */
+  /** Applies the undo that was previewed at `previewRevision`. */
   undo: Call<UndoTarget & { previewRevision: number }, UndoResult>;
 }
 
@@ -83,7 +83,7 @@ export interface About {
 
 export interface Page<Item> {
   readonly items: readonly Item[];
-  /** The `start` of the next page; empty on the last one. */
+  /** The `start` of the next page; empty on the last page. */
   readonly next: string;
 }
 
@@ -99,14 +99,14 @@ export interface Footprint extends Name {
 }
 
 export interface UsageNode extends Footprint {
-  /** The largest children, largest first. Empty for a key, and for a prefix that was not looked into. */
+  /** The largest children, largest first. Empty for a key, and for a prefix that was not expanded. */
   readonly children: readonly UsageNode[];
 }
 
 export interface Usage {
   readonly root: UsageNode;
   readonly largestKeys: readonly Footprint[];
-  /** False if the server is etcd, which does not tell the size of its history. */
+  /** False if the server is etcd, which does not report the size of its key history. */
   readonly hasHistory: boolean;
 }
 
@@ -118,7 +118,7 @@ export interface Traffic {
 
 export interface Top {
   readonly windowMs: number;
-  /** The members whose traffic is left out, because they did not respond or do not count it. */
+  /** The members whose traffic is omitted, because they did not respond or do not collect traffic statistics. */
   readonly missing: readonly { readonly endpoint: string; readonly isSupported: boolean }[];
   /** The number of members that are not among the console's endpoints. Their traffic is left out too. */
   readonly unaskedCount: number;
@@ -145,9 +145,9 @@ export interface Editable {
 
 export interface Version {
   readonly revision: number;
-  /** A revision at which this version can be read, even if its own has been compacted. */
+  /** A revision at which this version can be read, even if its mod revision has been compacted. */
   readonly readableAt: number;
-  /** 0 for a deletion. */
+  /** The key's etcd version; 0 for a deletion. */
   readonly version: number;
   readonly bytes: number;
 }
@@ -155,14 +155,14 @@ export interface Version {
 export interface Versions {
   /** Newest first. */
   readonly items: readonly Version[];
-  /** Why the list ends. After "more", it goes on below the last revision. */
+  /** The reason why the list ends. With "more", older versions exist before the last item. */
   readonly end: "more" | "created" | "compacted" | "missing";
 }
 
 export interface Change {
   readonly revision: number;
   readonly keyCount: number;
-  /** The first keys, each with the version that it got. */
+  /** The first few changed keys, each with its new version. */
   readonly keys: readonly { readonly key: string; readonly version: number }[];
   readonly deletedCount: number;
 }
@@ -195,13 +195,13 @@ export interface UndoTarget {
   readonly revision: number;
 }
 
-/** Numbers of keys. */
+/** The numbers of keys by outcome. */
 export interface UndoResult {
-  /** Includes the deleted keys. */
+  /** The number of keys that were restored, including keys that the undo deleted. */
   readonly done: number;
   readonly deleted: number;
   readonly leftAlone: number;
-  /** The error of the last key that the cluster rejected; empty if there is none. */
+  /** The error of the last write that the cluster rejected; empty if there is none. */
   readonly rejection: string;
 }
 
@@ -210,7 +210,7 @@ export type UndoAction = "create" | "change" | "delete" | "leaseGone";
 export interface UndoPreview {
   readonly previewRevision: number;
   readonly counts: Readonly<Record<UndoAction, number>>;
-  /** The first steps. */
+  /** The first steps of the plan, for display. */
   readonly steps: readonly { readonly action: UndoAction; readonly key: string }[];
 }
 
@@ -219,23 +219,23 @@ export interface MemberRow {
   readonly name: string;
   readonly url: string;
   readonly role: "leader" | "follower" | "learner" | "unknown";
-  /** Undefined if the member did not respond, or was not asked. */
+  /** Undefined if the member did not respond, or was not queried. */
   readonly status:
     | {
         readonly version: string;
         readonly hasLeader: boolean;
-        /** The entries that the member has yet to apply to reach the newest committed one. */
+        /** The number of committed entries that the member has yet to apply. */
         readonly lag: number;
         readonly sizeBytes: number;
         readonly sizeInUseBytes: number;
-        /** 0 if it is not known. */
+        /** 0 if the quota is unknown. */
         readonly quotaBytes: number;
         readonly isNearQuota: boolean;
       }
     | undefined;
   /** Why the member did not respond; empty otherwise. */
   readonly error: string;
-  /** The names of the responding members that have, and that lack, a peer connection to this one. */
+  /** The names of the responding members that have, and that lack, a peer connection to this member. */
   readonly reachedBy: readonly string[];
   readonly missedBy: readonly string[];
 }
@@ -247,7 +247,7 @@ export interface Problem {
   readonly runbook: string;
 }
 
-/** A figure is null when it is not known. */
+/** One data point of the charts. An unknown value is null. */
 export interface Sample {
   readonly timeMs: number;
   readonly readsPerSecond: number | null;
@@ -264,7 +264,7 @@ export interface Overview {
   readonly alarms: readonly { readonly member: string; readonly alarm: string }[];
   readonly problems: readonly Problem[];
   readonly samples: readonly Sample[];
-  /** What was not checked, and why. The page reports good health only if there is no note. */
+  /** Describes each check that was skipped, and why. The web UI reports a healthy cluster only if this is empty. */
   readonly notes: readonly string[];
 }
 
@@ -274,13 +274,13 @@ export interface Lease {
   /** Null in a snapshot. */
   readonly remainingSeconds: number | null;
   readonly keyCount: number;
-  /** The first keys. */
+  /** The first few attached keys. */
   readonly keys: readonly string[];
 }
 
 export interface Lock {
   readonly name: string;
-  /** The holder, followed by the first waiters in their order. */
+  /** The lock holder, followed by the first waiters in queue order. */
   readonly queue: readonly { readonly key: string; readonly lease: string }[];
 }
 
@@ -301,7 +301,7 @@ export interface Role {
 
 export interface Accounts {
   readonly isEnabled: boolean;
-  /** True if the list has only the caller and its roles. */
+  /** True if the lists contain only the current user and that user's roles. */
   readonly isOwnOnly: boolean;
   readonly isTruncated: boolean;
   readonly users: readonly { readonly name: string; readonly roles: readonly string[] }[];

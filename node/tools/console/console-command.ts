@@ -16,9 +16,9 @@ import { type ConsoleOptions, isLoopback, startConsole } from "./server.ts";
 import { LoginSessions, type Sessions, TokenSession } from "./sessions.ts";
 import { SnapshotSource } from "./snapshot-source.ts";
 
-const usualAddress = { host: "127.0.0.1", port: 2390 };
+const defaultAddress = { host: "127.0.0.1", port: 2390 };
 
-type Listener = Omit<ConsoleOptions, "sessions"> & { readonly isUsualPort: boolean };
+type Listener = Omit<ConsoleOptions, "sessions"> & { readonly isAutoPort: boolean };
 
 export const consoleCommand: Command = {
   synopsis: "[--endpoints URL,... | --snapshot FILE] [flags]",
@@ -50,11 +50,11 @@ gives access. Any other address requires --listen-cert and --listen-key, and the
 };
 
 function listenerOf(given: Arguments): Listener {
-  const { host = "0.0.0.0", port } = listenAddressOf(given) ?? usualAddress;
+  const { host = "0.0.0.0", port } = listenAddressOf(given) ?? defaultAddress;
   if (port > 65_535) fail(`the port in --listen must be at most 65535, not ${port}`);
   if (given.has("listen-cert") !== given.has("listen-key"))
     fail("--listen-cert and --listen-key must be set together");
-  const plain = { host, port, isUsualPort: !given.has("listen"), allowsWrites: given.isSet("allow-writes") };
+  const plain = { host, port, isAutoPort: !given.has("listen"), allowsWrites: given.isSet("allow-writes") };
   if (!given.has("listen-cert")) {
     if (!isLoopback(host))
       fail(`${host} is not a loopback address, so --listen-cert and --listen-key are required`);
@@ -62,7 +62,7 @@ function listenerOf(given: Arguments): Listener {
   }
   const certificate = { flag: "listen-cert", path: given.required("listen-cert") };
   const key = { flag: "listen-key", path: given.required("listen-key") };
-  // This names the file that cannot be used.
+  // Validate the files here, for an error that names the unusable file.
   secureContextOf({ certificate, key }, {});
   return { ...plain, tls: { cert: readFileSync(certificate.path), key: readFileSync(key.path) } };
 }
@@ -90,11 +90,11 @@ function serveSnapshot(context: Context, listener: Listener): Promise<void> {
 }
 
 async function serve(sessions: Sessions, listener: Listener, { write }: Terminal): Promise<void> {
-  const { host, tls, allowsWrites, isUsualPort } = listener;
+  const { host, tls, allowsWrites, isAutoPort } = listener;
   const address = isIPv6(host) ? `[${host}]` : host;
   const start = (port: number): Promise<number> =>
     startConsole({ ...listener, port, sessions }).catch((error: NodeJS.ErrnoException) => {
-      if (error.code === "EADDRINUSE" && isUsualPort && port !== 0) return start(0);
+      if (error.code === "EADDRINUSE" && isAutoPort && port !== 0) return start(0);
       if (error.syscall !== "listen" && error.syscall !== "getaddrinfo") throw error;
       throw new Error(`cannot listen on ${address}:${port}: ${systemWords(error)}`);
     });
@@ -112,7 +112,7 @@ async function serve(sessions: Sessions, listener: Listener, { write }: Terminal
   await stopped;
 }
 
-/** A browser cannot open the address that stands for all interfaces, so the URL then has the certificate's first name. */
+/** A browser cannot open a wildcard address such as 0.0.0.0, so the URL then uses the certificate's first name. */
 function certifiedName(certificate: Buffer, address: string): string {
   if (address !== "0.0.0.0" && address !== "[::]") return address;
   const names = new X509Certificate(certificate).subjectAltName ?? "";

@@ -1,5 +1,5 @@
-// Converts a value to the text of the editor and back, without changing a byte. A browser's text field would replace invalid
-// UTF-8 and turn every line ending into LF.
+// Converts a value to editor text and back without changing a byte. A browser's text field would otherwise replace
+// invalid UTF-8 and convert every line ending to LF.
 
 import { utf8 } from "../../lib/bytes.ts";
 import { escapedByte, stringOfBytes } from "../../lib/text/go-string.ts";

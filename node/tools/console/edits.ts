@@ -1,4 +1,4 @@
-// Changes keys. Every write is conditional on what the user saw, so it never overwrites a change that the user has not seen.
+// Writes and deletes keys. Every write is a compare-and-swap, so it never overwrites a change unseen by the user.
 
 import { rangeOf, spanOfPrefix } from "../../common/etcd-client/key-pages.ts";
 import type { MemberClient } from "../../common/etcd-client/member-client.ts";
@@ -10,12 +10,12 @@ import { services } from "../../wire/services.ts";
 import { applyUndo, keysInCluster, planUndo, type Step } from "../undo/undo.ts";
 import type { UndoPreview, UndoResult, UndoTarget } from "./calls.ts";
 import type { Cluster } from "./cluster/cluster.ts";
-import { type Keys, spanOf, type Work } from "./source.ts";
+import { type Keys, spanOf, type Task } from "./source.ts";
 
 const shownStepsMax = 200;
 
-/** Throws an Error for a snapshot. */
-export function clusterOf({ source }: Work): Cluster {
+/** Returns the cluster. Throws an Error if the console is showing a snapshot. */
+export function clusterOf({ source }: Task): Cluster {
   if (source.cluster === undefined)
     throw new Error("This needs a running cluster, and the console shows a snapshot.");
   return source.cluster;
@@ -25,10 +25,10 @@ function keysOf({ key, isPrefix }: Keys) {
   return isPrefix ? rangeOf(spanOfPrefix(key)) : { key, rangeEnd: emptyBytes };
 }
 
-/** Counts the keys that the user may read. `revision` is 0 if there is none of them. */
+/** Counts the keys that the user may read. `revision` is 0 if the user may read no part of the range. */
 export async function count(
   keys: Keys,
-  { source, stop }: Work,
+  { source, stop }: Task,
 ): Promise<{ count: number; revision: number }> {
   const ranges = keys.isPrefix
     ? (await source.readable(spanOfPrefix(keys.key))).map(rangeOf)
@@ -48,14 +48,14 @@ export async function count(
 /** Keeps the key's lease. Returns the new revision. */
 export async function put(
   { key, value, revision }: { key: Uint8Array; value: Uint8Array; revision: number },
-  work: Work,
+  task: Task,
 ): Promise<number> {
   const request = codecs.PutRequest.create({ key, value, ignoreLease: revision > 0 });
   const { succeeded, header } = await writeIf(
     { key, result: CompareResult.EQUAL },
     revision,
     { case: "requestPut", value: request },
-    work,
+    task,
   );
   if (succeeded) return header?.revision ?? 0;
   throw new Error(
@@ -66,21 +66,21 @@ export async function put(
 }
 
 /** Returns the number of deleted keys. */
-export async function remove(keys: Keys, countedRevision: number, work: Work): Promise<number> {
+export async function remove(keys: Keys, countedRevision: number, task: Task): Promise<number> {
   const request = codecs.DeleteRangeRequest.create(keysOf(keys));
   const compare = { ...keysOf(keys), result: CompareResult.LESS };
   const { responses } = await writeIf(
     compare,
     countedRevision + 1,
     { case: "requestDeleteRange", value: request },
-    work,
+    task,
   );
   const response = responses[0]?.response;
   if (response?.case === "responseDeleteRange") return response.value.deleted;
   throw new Error(`Nothing was deleted: a key was written after revision ${countedRevision}.`);
 }
 
-function writeIf(compare: Partial<Compare>, modRevision: number, request: RequestOp["request"], work: Work) {
+function writeIf(compare: Partial<Compare>, modRevision: number, request: RequestOp["request"], task: Task) {
   const target = {
     target: CompareTarget.MOD,
     targetUnion: { case: "modRevision", value: modRevision },
@@ -89,27 +89,27 @@ function writeIf(compare: Partial<Compare>, modRevision: number, request: Reques
     compare: [codecs.Compare.create({ ...compare, ...target })],
     success: [{ request }],
   });
-  return clusterOf(work).current.call(services.kv.txn, txn, 60_000);
+  return clusterOf(task).current.call(services.kv.txn, txn, 60_000);
 }
 
 export async function previewUndo(
   undo: UndoTarget,
-  work: Work,
+  task: Task,
   onProgress: (text: string) => void,
 ): Promise<UndoPreview> {
   // This read rejects a compacted revision with the console's own message.
-  const { revision: previewRevision } = await work.source.range(
+  const { revision: previewRevision } = await task.source.range(
     codecs.RangeRequest.create({
       key: rangeOf(spanOfUndo(undo)).key,
       revision: undo.revision,
       keysOnly: true,
     }),
-    work.stop,
+    task.stop,
   );
   const counts = { create: 0, change: 0, delete: 0, leaseGone: 0 };
   const steps: UndoPreview["steps"][number][] = [];
-  for await (const { action, kv } of stepsOf(undo, previewRevision, clusterOf(work).current, {
-    stop: work.stop,
+  for await (const { action, kv } of stepsOf(undo, previewRevision, clusterOf(task).current, {
+    stop: task.stop,
     onProgress,
   })) {
     counts[action]++;
@@ -118,17 +118,17 @@ export async function previewUndo(
   return { previewRevision, counts, steps };
 }
 
-/** Makes the plan of the preview again, from the same two revisions, and applies it. */
+/** Recomputes the previewed plan from the same two revisions, and applies it. */
 export async function applyPreview(
   undo: UndoTarget,
   previewRevision: number,
-  work: Work,
+  task: Task,
   onProgress: (text: string) => void,
 ): Promise<UndoResult> {
-  const client = clusterOf(work).current;
+  const client = clusterOf(task).current;
   const result = { done: 0, deleted: 0, leftAlone: 0, rejection: "" };
   await applyUndo(
-    stepsOf(undo, previewRevision, client, { stop: work.stop, onProgress }),
+    stepsOf(undo, previewRevision, client, { stop: task.stop, onProgress }),
     client,
     ({ action }, outcome) => {
       result[outcome === "done" ? "done" : "leftAlone"]++;

@@ -1,4 +1,4 @@
-// Converts between JSON and YAML text. Every number keeps its digits, and every mapping its order and its duplicate keys.
+// Converts between JSON and YAML losslessly: numbers keep their digits, and mappings their order and duplicate keys.
 
 import {
   isAlias,
@@ -14,7 +14,7 @@ import {
 
 const jsonNumber = /^-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][-+]?\d+)?$/;
 
-/** Returns an object that JSON.stringify writes as these digits. */
+/** Returns an object that JSON.stringify serializes as exactly these digits. */
 export const exactNumber = (JSON as unknown as { rawJSON(digits: string): unknown }).rawJSON;
 
 /** Like JSON.parse, but each number is an `exactNumber`. */
@@ -24,7 +24,7 @@ export function parseExact(json: string) {
   );
 }
 
-/** Returns undefined for invalid YAML. A number that JSON cannot write, such as 0755 or .inf, becomes a string. */
+/** Returns undefined for invalid YAML. A number that JSON cannot represent, such as 0755 or .inf, becomes a string. */
 export function jsonOfYaml(yaml: string): string | undefined {
   const anchors = new Map<string, string>();
   const jsonOf = (node: unknown): string => {
@@ -71,7 +71,7 @@ export function yamlOfJson(json: string, { isKubernetes }: { readonly isKubernet
     logLevel: "silent",
   });
   if (document.errors.length > 0) return json;
-  // kubectl leaves these out too. They are often longer than the rest of the object.
+  // kubectl also omits managedFields, which are often longer than the rest of the object.
   const managedFields = ["metadata", "managedFields"];
   if (isKubernetes && document.hasIn(managedFields) && document.deleteIn(managedFields))
     document.comment = " metadata.managedFields is shown in the JSON format.";

@@ -1,4 +1,4 @@
-// Maps each call of the page to the function that does it, and declares the fields of its request.
+// Maps each API request of the web UI to its handler, and declares the request's fields.
 
 import { keyOfText, keyText } from "../../lib/text/key-text.ts";
 import { codecs } from "../../wire/codecs.ts";
@@ -14,11 +14,11 @@ import { bytesOfEdited, editableOf } from "./editable.ts";
 import { applyPreview, clusterOf, count, previewUndo, put, remove } from "./edits.ts";
 import { changes, keyAt, recent, timesOf, versions } from "./history.ts";
 import { leases } from "./leases.ts";
-import { spanOf, type Work } from "./source.ts";
+import { spanOf, type Task } from "./source.ts";
 import { figures, usageTree } from "./usage-tree.ts";
 import { isSecret, shownValue } from "./values.ts";
 
-export interface Context<Result> extends Work, Pick<About, "allowsWrites" | "hasLogin"> {
+export interface Context<Result> extends Task, Pick<About, "allowsWrites" | "hasLogin"> {
   readonly report: (progress: string, partial?: Result) => void;
 }
 
@@ -34,7 +34,7 @@ const key = { type: "string", minLength: 1 };
 const flag = { type: "boolean" };
 const revision = { type: "integer", minimum: 0, maximum: Number.MAX_SAFE_INTEGER - 1 };
 const pastRevision = { ...revision, minimum: 1 };
-/** Letters, digits and the backslash occur in the escapes of keys, so the page could not split at them. */
+/** Letters, digits and the backslash occur in key escape sequences, so they cannot be separators. */
 const separator = { type: "string", pattern: "^(?![A-Za-z0-9\\\\])[ -~]$", default: "/" };
 const undoFields = { prefix: text, isKey: { ...flag, default: false }, revision: pastRevision };
 
@@ -50,89 +50,89 @@ export const handlers: { readonly [Name in CallName]: Handler<RequestOf<Name>, R
   overview: { fields: {}, run: (_, { source }) => source.overview() },
   names: {
     fields: { prefix: text, separator, start: text, revision },
-    run: ({ start, revision, ...parent }, work) =>
-      names({ ...parentOf(parent), start: keyOfText(start), revision }, work),
+    run: ({ start, revision, ...parent }, task) =>
+      names({ ...parentOf(parent), start: keyOfText(start), revision }, task),
   },
   figures: {
     fields: { prefix: text, separator, start: text, limit: { type: "integer", minimum: 1, maximum: 1000 } },
-    run: ({ start, limit, ...parent }, work) =>
-      figures({ ...parentOf(parent), startKey: keyOfText(start), limit }, work, (some) =>
-        work.report("", some),
+    run: ({ start, limit, ...parent }, task) =>
+      figures({ ...parentOf(parent), startKey: keyOfText(start), limit }, task, (some) =>
+        task.report("", some),
       ),
   },
   search: {
     fields: { pattern: { ...key, maxLength: 256 }, start: text },
-    run: ({ pattern, start }, work) =>
-      search({ pattern: keyOfText(pattern), start: keyOfText(start) }, work, work.report),
+    run: ({ pattern, start }, task) =>
+      search({ pattern: keyOfText(pattern), start: keyOfText(start) }, task, task.report),
   },
   value: {
     fields: { key, revision, format: { enum: ["auto", "text", "json", "yaml", "hex"] }, reveal: flag },
-    async run(request, work) {
-      const { kv, readableAt } = await keyAt(keyOfText(request.key), request.revision, work);
+    async run(request, task) {
+      const { kv, readableAt } = await keyAt(keyOfText(request.key), request.revision, task);
       return kv === undefined ? null : { ...shownValue(kv, request), readableAt };
     },
   },
   download: {
     fields: { key, revision, reveal: flag },
-    run: async (request, work) => Buffer.from((await unmasked(request, work)).value).toString("base64"),
+    run: async (request, task) => Buffer.from((await unmasked(request, task)).value).toString("base64"),
   },
   editable: {
     fields: { key, reveal: flag },
-    run: async (request, work) => editableOf(await unmasked({ ...request, revision: 0 }, work)),
+    run: async (request, task) => editableOf(await unmasked({ ...request, revision: 0 }, task)),
   },
   follow: {
     fields: { key: text, isPrefix: flag },
-    run: ({ key, isPrefix }, work) =>
-      follow(spanOf({ key: keyOfText(key), isPrefix }), work, (now) => work.report("", now)),
+    run: ({ key, isPrefix }, task) =>
+      follow(spanOf({ key: keyOfText(key), isPrefix }), task, (now) => task.report("", now)),
   },
   versions: {
     fields: { key, revision },
-    run: ({ key, revision }, work) => versions(keyOfText(key), revision, work),
+    run: ({ key, revision }, task) => versions(keyOfText(key), revision, task),
   },
-  changes: { fields: { key }, run: ({ key }, work) => changes(keyOfText(key), work) },
-  recent: { fields: { prefix: text }, run: ({ prefix }, work) => recent(keyOfText(prefix), work) },
+  changes: { fields: { key }, run: ({ key }, task) => changes(keyOfText(key), task) },
+  recent: { fields: { prefix: text }, run: ({ prefix }, task) => recent(keyOfText(prefix), task) },
   times: {
     fields: { revisions: { type: "array", items: pastRevision, maxItems: 100 } },
-    run: ({ revisions }, work) => timesOf(revisions, work),
+    run: ({ revisions }, task) => timesOf(revisions, task),
   },
   revisionAt: {
     fields: { timeMs: revision },
-    async run({ timeMs }, work) {
-      const found = await revisionAt(clusterOf(work).options, timeMs);
+    async run({ timeMs }, task) {
+      const found = await revisionAt(clusterOf(task).options, timeMs);
       if (found !== undefined) return found;
       throw new Error("No member knows its revision at that time. Enter a revision instead.");
     },
   },
-  undoPreview: { fields: undoFields, run: (target, work) => previewUndo(target, work, work.report) },
+  undoPreview: { fields: undoFields, run: (target, task) => previewUndo(target, task, task.report) },
   usage: {
     fields: { prefix: text, separator },
-    run: (parent, work) => usageTree(parentOf(parent), work, work.report),
+    run: (parent, task) => usageTree(parentOf(parent), task, task.report),
   },
-  top: { fields: {}, run: (_, work) => top(work) },
+  top: { fields: {}, run: (_, task) => top(task) },
   leases: {
     fields: { start: { type: "string", pattern: "^[0-9a-f]{0,16}$" } },
-    run: ({ start }, work) => leases(start, work, work.report),
+    run: ({ start }, task) => leases(start, task, task.report),
   },
   accounts: { fields: {}, run: (_, { source, stop }) => source.accounts(stop) },
   count: {
     fields: { key: text, isPrefix: flag },
-    run: ({ key, isPrefix }, work) => count({ key: keyOfText(key), isPrefix }, work),
+    run: ({ key, isPrefix }, task) => count({ key: keyOfText(key), isPrefix }, task),
   },
   put: {
     isWrite: true,
     fields: { key, revision, text, format: { enum: ["text", "crlf", "escaped", "hex"] } },
-    run: ({ key, revision, text, format }, work) =>
-      put({ key: keyOfText(key), value: bytesOfEdited(text, format), revision }, work),
+    run: ({ key, revision, text, format }, task) =>
+      put({ key: keyOfText(key), value: bytesOfEdited(text, format), revision }, task),
   },
   delete: {
     isWrite: true,
     fields: { key: text, isPrefix: flag, revision: pastRevision },
-    run: ({ key, isPrefix, revision }, work) => remove({ key: keyOfText(key), isPrefix }, revision, work),
+    run: ({ key, isPrefix, revision }, task) => remove({ key: keyOfText(key), isPrefix }, revision, task),
   },
   undo: {
     isWrite: true,
     fields: { ...undoFields, previewRevision: pastRevision },
-    run: (target, work) => applyPreview(target, target.previewRevision, work, work.report),
+    run: (target, task) => applyPreview(target, target.previewRevision, task, task.report),
   },
 };
 
@@ -140,14 +140,14 @@ function parentOf({ prefix, separator = "/" }: RequestOf<"usage">) {
   return { prefix: keyOfText(prefix), separator: keyOfText(separator) };
 }
 
-async function unmasked({ key, revision, reveal }: RequestOf<"download">, work: Work) {
-  const { kv } = await keyAt(keyOfText(key), revision, work);
+async function unmasked({ key, revision, reveal }: RequestOf<"download">, task: Task) {
+  const { kv } = await keyAt(keyOfText(key), revision, task);
   if (kv === undefined) throw new Error("The key does not exist.");
   if (isSecret(kv) && !reveal) throw new Error("The value is a Secret. Reveal it first.");
   return kv;
 }
 
-async function top({ source }: Work): Promise<Top | null> {
+async function top({ source }: Task): Promise<Top | null> {
   if (source.cluster === undefined) return null;
   const found = await clusterTop(source.cluster.clients, 10).catch((error: unknown) => {
     if (!hasStatus(error, "UNIMPLEMENTED")) throw error;

@@ -1,19 +1,19 @@
-// Reads a key as it is or was, its earlier versions, and the recent changes under a prefix.
+// Reads a key at any revision, its earlier versions, and the recent changes under a prefix.
 
 import { rangeOf, spanOfPrefix } from "../../common/etcd-client/key-pages.ts";
 import { keyText } from "../../lib/text/key-text.ts";
 import { codecs } from "../../wire/codecs.ts";
 import { services } from "../../wire/services.ts";
 import type { Change, Recent, Version, Versions } from "./calls.ts";
-import { CompactedError, spanOf, type Work } from "./source.ts";
+import { CompactedError, spanOf, type Task } from "./source.ts";
 
 const pageVersions = 25;
 const changesMax = 500;
 const recentMax = 50;
 const keysOfChangeMax = 5;
 
-/** Revision 0 is the current one. Rejects with a CompactedError. */
-export async function keyAt(key: Uint8Array, revision: number, { source, stop }: Work) {
+/** Revision 0 means the current revision. Rejects with a CompactedError if the revision is compacted. */
+export async function keyAt(key: Uint8Array, revision: number, { source, stop }: Task) {
   const page = await source.range(codecs.RangeRequest.create({ key, revision }), stop);
   return { kv: page.kvs[0], readableAt: revision || page.revision };
 }
@@ -22,11 +22,11 @@ function unlessCompacted(error: unknown): undefined {
   if (!(error instanceof CompactedError)) throw error;
 }
 
-/** Lists the versions from a revision back to the key's creation, with one request for each. */
-export async function versions(key: Uint8Array, revision: number, work: Work): Promise<Versions> {
+/** Lists the versions from a revision back to the key's creation, with one Range request per version. */
+export async function versions(key: Uint8Array, revision: number, task: Task): Promise<Versions> {
   const items: Version[] = [];
   for (let at = revision; items.length < pageVersions; ) {
-    const found = await keyAt(key, at, work).catch(unlessCompacted);
+    const found = await keyAt(key, at, task).catch(unlessCompacted);
     if (found === undefined) return { items, end: "compacted" };
     const { kv, readableAt } = found;
     if (kv === undefined) return { items, end: "missing" };
@@ -37,9 +37,9 @@ export async function versions(key: Uint8Array, revision: number, work: Work): P
   return { items, end: "more" };
 }
 
-export async function changes(key: Uint8Array, work: Work): Promise<Versions> {
+export async function changes(key: Uint8Array, task: Task): Promise<Versions> {
   const items: Version[] = [];
-  for await (const kv of work.source.changesOf(spanOf({ key, isPrefix: false }), 1, work.stop)) {
+  for await (const kv of task.source.changesOf(spanOf({ key, isPrefix: false }), 1, task.stop)) {
     items.unshift({
       revision: kv.modRevision,
       readableAt: kv.modRevision,
@@ -50,28 +50,28 @@ export async function changes(key: Uint8Array, work: Work): Promise<Versions> {
   }
   const oldest = items.at(-1);
   if (items.length === changesMax) return { items, end: "more" };
-  // The version that was current at the last compaction is still there, but no watch shows it.
-  const before = await versions(key, oldest === undefined ? 0 : oldest.revision - 1, work);
+  // The version that was current at the last compaction is still stored, but a watch does not return it.
+  const before = await versions(key, oldest === undefined ? 0 : oldest.revision - 1, task);
   return {
     items: [...items, ...before.items],
     end: before.end === "missing" && oldest ? "created" : before.end,
   };
 }
 
-/** A watch reads forwards only, so this reads ever longer stretches of the latest revisions until it has enough changes. */
-export async function recent(prefix: Uint8Array, work: Work): Promise<Recent> {
-  const spans = await work.source.readable(spanOfPrefix(prefix));
+/** A watch only reads forwards, so this reads growing windows of the latest revisions until it has enough changes. */
+export async function recent(prefix: Uint8Array, task: Task): Promise<Recent> {
+  const spans = await task.source.readable(spanOfPrefix(prefix));
   if (spans[0] === undefined) return { items: [], end: "created" };
   const { key } = rangeOf(spans[0]);
-  const { readableAt: current } = await keyAt(key, 0, work);
-  for (let stretch = 2 * recentMax; ; stretch *= 10) {
-    const start = Math.max(1, current - stretch);
+  const { readableAt: current } = await keyAt(key, 0, task);
+  for (let lookback = 2 * recentMax; ; lookback *= 10) {
+    const start = Math.max(1, current - lookback);
     const found = new Map<number, Change>();
     for (const span of spans) {
-      for await (const { key, modRevision: revision, version } of work.source.changesOf(
+      for await (const { key, modRevision: revision, version } of task.source.changesOf(
         span,
         start,
-        work.stop,
+        task.stop,
       )) {
         const { keys = [], keyCount = 0, deletedCount = 0 } = found.get(revision) ?? {};
         found.set(revision, {
@@ -86,7 +86,7 @@ export async function recent(prefix: Uint8Array, work: Work): Promise<Recent> {
     }
     const items = newestFirst(found).slice(0, recentMax);
     if (found.size > recentMax) return { items, end: "more" };
-    if ((await keyAt(key, start, work).catch(unlessCompacted)) === undefined)
+    if ((await keyAt(key, start, task).catch(unlessCompacted)) === undefined)
       return { items, end: "compacted" };
     if (start === 1) return { items, end: "created" };
   }
@@ -96,9 +96,9 @@ function newestFirst(found: ReadonlyMap<number, Change>): Change[] {
   return [...found.values()].sort((a, b) => b.revision - a.revision);
 }
 
-/** Leaves out the revisions whose time is not known: on etcd, in a snapshot, without a quorum, and from before a restart. */
-export async function timesOf(revisions: readonly number[], { source: { cluster }, stop }: Work) {
-  const asked = revisions.map((revision) =>
+/** Omits revisions without a known time: on etcd, in a snapshot, without a quorum, and from before a restart. */
+export async function timesOf(revisions: readonly number[], { source: { cluster }, stop }: Task) {
+  const requests = revisions.map((revision) =>
     cluster?.current.call(
       services.archive.revisionAt,
       { timeMs: 0, revision },
@@ -107,7 +107,7 @@ export async function timesOf(revisions: readonly number[], { source: { cluster 
     ),
   );
   const times: Record<number, number> = {};
-  for (const one of await Promise.allSettled(asked))
+  for (const one of await Promise.allSettled(requests))
     if (one.status === "fulfilled" && one.value?.revisionMs) times[one.value.revision] = one.value.revisionMs;
   return times;
 }

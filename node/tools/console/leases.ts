@@ -8,7 +8,7 @@ import { codecs } from "../../wire/codecs.ts";
 import { SortOrder, SortTarget } from "../../wire/rpc.ts";
 import { scan } from "./browse.ts";
 import type { Lease, Leases, Lock } from "./calls.ts";
-import type { Work } from "./source.ts";
+import type { Task } from "./source.ts";
 
 const pageLeases = 100;
 const shownKeysMax = 20;
@@ -22,10 +22,10 @@ interface Attached {
 }
 
 /** `start` is the first lease ID of the page, in hexadecimal. */
-export async function leases(start: string, work: Work, onProgress: (text: string) => void): Promise<Leases> {
-  const { source, stop } = work;
+export async function leases(start: string, task: Task, onProgress: (text: string) => void): Promise<Leases> {
+  const { source, stop } = task;
   const listed = await source.leaseIds(stop);
-  const own = listed === undefined ? await ownLeases(work, onProgress) : undefined;
+  const own = listed === undefined ? await ownLeases(task, onProgress) : undefined;
   const position = (id: string) => id.padStart(16, "0");
   const all = [...(listed ?? own?.keys() ?? [])].map((id) => ({ id, at: position(hexId(id)) }));
   const rest = all.filter(({ at }) => at >= position(start)).sort((a, b) => (a.at < b.at ? -1 : 1));
@@ -43,7 +43,7 @@ export async function leases(start: string, work: Work, onProgress: (text: strin
     for (const key of keys) if (key.endsWith(suffix)) lockNames.add(key.slice(0, -suffix.length));
   }
   const locks: Lock[] = [];
-  for (const name of [...lockNames].sort().slice(0, locksMax)) locks.push(await lockOf(name, work));
+  for (const name of [...lockNames].sort().slice(0, locksMax)) locks.push(await lockOf(name, task));
   return {
     items,
     next: rest[pageLeases]?.at ?? "",
@@ -52,11 +52,11 @@ export async function leases(start: string, work: Work, onProgress: (text: strin
   };
 }
 
-/** A user without the root role learns only of the leases of keys that it may read. */
-async function ownLeases(work: Work, onProgress: (text: string) => void): Promise<Map<LeaseId, Attached>> {
+/** For a user without the root role, finds only the leases that are attached to keys that the user may read. */
+async function ownLeases(task: Task, onProgress: (text: string) => void): Promise<Map<LeaseId, Attached>> {
   const found = new Map<LeaseId, Attached>();
-  // Not keys only, because etcd 3.7 then leaves out the lease.
-  for await (const kvs of scan({ start: emptyBytes, end: undefined }, work, {
+  // keysOnly is off because etcd 3.7 omits the lease from keys-only responses.
+  for await (const kvs of scan({ start: emptyBytes, end: undefined }, task, {
     keysOnly: false,
     onProgress,
   })) {
@@ -71,7 +71,7 @@ async function ownLeases(work: Work, onProgress: (text: string) => void): Promis
 }
 
 /** Each contender of a lock or election has the key NAME/LEASE_ID. The oldest key holds the lock. */
-async function lockOf(name: string, { source, stop }: Work): Promise<Lock> {
+async function lockOf(name: string, { source, stop }: Task): Promise<Lock> {
   const prefix = keyOfText(`${name}/`);
   const [span] = await source.readable(spanOfPrefix(prefix));
   if (span === undefined) return { name, queue: [] };

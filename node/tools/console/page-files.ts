@@ -1,4 +1,4 @@
-// The files of the console's page. The npm package and the image have them built; a checkout bundles them at each start.
+// The web UI's static files. The npm package and the image contain them prebuilt; a checkout bundles them at startup.
 
 import { readFile } from "node:fs/promises";
 import type { PageFile } from "./bundle-page.ts";
@@ -7,7 +7,7 @@ import type { PageFile } from "./bundle-page.ts";
 export async function pageFiles(): Promise<ReadonlyMap<string, PageFile>> {
   if (!import.meta.url.endsWith(".ts"))
     return new Map(JSON.parse(await readFile(new URL("console-page.json", import.meta.url), "utf8")));
-  // By URL, so that the build does not take the bundler into the package.
+  // Imported by URL, so that the build does not include the bundler in the package.
   const bundler: typeof import("./bundle-page.ts") = await import(
     new URL("./bundle-page.ts", import.meta.url).href
   );

@@ -1,9 +1,9 @@
-// Says in sentences what is wrong with a cluster, with the thresholds and explanations of the chart's alerts.
+// Describes a cluster's problems, using the thresholds and explanations of the Helm chart's alerts.
 
 import { alarmEffects, alerts } from "../../common/alerts.ts";
 import type { MemberRow, Overview, Problem } from "./calls.ts";
 
-/** From this lag on, etcd rejects proposals. */
+/** etcd rejects proposals once a member has this many unapplied entries. */
 const lagMax = 5_000;
 
 export interface Findings extends Pick<Overview, "members" | "alarms"> {
@@ -17,16 +17,16 @@ export function problemsOf({ members, alarms, walSyncMs }: Findings): Problem[] 
   const add = (severity: Problem["severity"], runbook: string, text: string) =>
     problems.push({ severity, text, runbook: `Etcdlike${runbook}` });
   const responding = members.filter(({ status }) => status !== undefined);
-  const silent = members.filter(({ error }) => error !== "");
+  const down = members.filter(({ error }) => error !== "");
   const leaderless = responding.filter(({ status }) => status?.hasLeader === false);
-  const unasked = members.filter(({ status, error }) => status === undefined && error === "");
-  // Members that were not asked may have a leader among themselves.
+  const unchecked = members.filter(({ status, error }) => status === undefined && error === "");
+  // Members that were not queried may still have a leader among themselves.
   const isQuorumLost =
-    responding.length > 0 && leaderless.length === responding.length && unasked.length === 0;
-  if (responding.length === 0 && silent.length > 0) {
-    add("critical", "MembersMissing", `No member responds to the console: ${silent[0]?.error}`);
+    responding.length > 0 && leaderless.length === responding.length && unchecked.length === 0;
+  if (responding.length === 0 && down.length > 0) {
+    add("critical", "MembersMissing", `No member responds to the console: ${down[0]?.error}`);
   } else if (isQuorumLost) {
-    const cause = silent.length === 0 ? "" : ` Not responding: ${silent.map(({ name }) => name).join(", ")}.`;
+    const cause = down.length === 0 ? "" : ` Not responding: ${down.map(({ name }) => name).join(", ")}.`;
     add(
       "critical",
       "QuorumLost",
@@ -42,7 +42,7 @@ export function problemsOf({ members, alarms, walSyncMs }: Findings): Problem[] 
     );
   }
   if (responding.length > 0 && !isQuorumLost) {
-    for (const { name, error } of silent)
+    for (const { name, error } of down)
       add("warning", "MembersMissing", `${name} does not respond: ${error}`);
     for (const { name } of leaderless)
       add(

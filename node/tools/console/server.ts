@@ -1,7 +1,7 @@
-// The HTTP server of the web console. It is a process of its own, and a member never loads it. It serves the page (web/) and
-// the page's calls (calls.ts), and knows a cluster only as a client. It is tested in a browser, in test/e2e/console.
+// The HTTP server of the web console. It is a separate process, and a member never loads it. It serves the web UI
+// (web/) and the UI's API (calls.ts), and is an ordinary etcd client. Tested in a browser, in test/e2e/console.
 //
-// The page holds no data. Every call needs a token in a header, which another site's page cannot send.
+// The static files hold no data. Every API request needs a token in a header, which another site cannot send.
 
 import { X509Certificate } from "node:crypto";
 import { type AddressInfo, BlockList, isIP } from "node:net";
@@ -18,9 +18,9 @@ import { type Handler, handlers } from "./handlers.ts";
 import { pageFiles } from "./page-files.ts";
 import { LoginSessions, type Session, type Sessions } from "./sessions.ts";
 
-/** A value of 10 MiB, etcd's advised maximum, in hexadecimal with spaces. */
+/** Fits a value of 10 MiB, etcd's recommended maximum, in hexadecimal with spaces. */
 const bodyBytesMax = 32 << 20;
-const callsOfSessionMax = 64;
+const sessionRequestsMax = 64;
 const connectionsMax = 1_000;
 const progressEveryMs = 200;
 
@@ -68,7 +68,7 @@ export async function startConsole(options: ConsoleOptions): Promise<number> {
   const certificate = tls && new X509Certificate(tls.cert);
   server.addHook("onRequest", async (request, reply) => {
     reply.headers(headers);
-    const error = foreignRequest(request, certificate);
+    const error = crossSiteError(request, certificate);
     if (error !== undefined) await reply.code(403).send({ error });
   });
   server.setErrorHandler((error: FastifyError, _, reply) =>
@@ -77,7 +77,7 @@ export async function startConsole(options: ConsoleOptions): Promise<number> {
   server.setNotFoundHandler((_, reply) => reply.code(404).send({ error: "There is no such page." }));
   for (const [path, { type, text }] of await pageFiles()) {
     server.get<{ Querystring: { token?: unknown } }>(path, ({ query }, reply) => {
-      // The page is sent in any case: it explains what is missing, or uses the token of an earlier visit.
+      // The HTML is sent even with status 401: it explains the missing token, or uses a token from an earlier visit.
       const lacksToken =
         path === "/" &&
         !(sessions instanceof LoginSessions) &&
@@ -88,14 +88,14 @@ export async function startConsole(options: ConsoleOptions): Promise<number> {
         .send(text);
     });
   }
-  for (const [name, handler] of Object.entries(handlers)) addCall(server, { name, handler, options });
+  for (const [name, handler] of Object.entries(handlers)) addRoute(server, { name, handler, options });
   if (sessions instanceof LoginSessions) addLogin(server, sessions);
   await server.listen({ host, port });
   return (server.server.address() as AddressInfo).port;
 }
 
-/** Says why a request is not from the console's own page. Checking the host stops DNS rebinding. Any port passes, for tunnels. */
-function foreignRequest(
+/** Returns an error for a foreign Host or Origin. The Host check stops DNS rebinding; any port passes, for tunnels. */
+function crossSiteError(
   { headers, protocol }: FastifyRequest,
   certificate: X509Certificate | undefined,
 ): string | undefined {
@@ -135,7 +135,7 @@ function addLogin(server: FastifyInstance, sessions: LoginSessions): void {
   });
 }
 
-function addCall(
+function addRoute(
   server: FastifyInstance,
   { name, handler, options }: { name: string; handler: Handler<never, unknown>; options: ConsoleOptions },
 ): void {
@@ -152,18 +152,18 @@ function addCall(
       return reply
         .code(403)
         .send({ error: "The console is read-only. Start it with --allow-writes to change keys." });
-    if (session.callCount >= callsOfSessionMax)
+    if (session.requestCount >= sessionRequestsMax)
       return reply
         .code(429)
-        .send({ error: `${callsOfSessionMax} requests are in progress, which is the limit.` });
-    session.callCount++;
-    reply.raw.once("close", () => session.callCount--);
-    admitted.set(request, session);
+        .send({ error: `${sessionRequestsMax} requests are in progress, which is the limit.` });
+    session.requestCount++;
+    reply.raw.once("close", () => session.requestCount--);
+    authorized.set(request, session);
     return undefined;
   };
-  const admitted = new WeakMap<FastifyRequest, Session>();
+  const authorized = new WeakMap<FastifyRequest, Session>();
   server.post(`/api/${name}`, { onRequest, schema: bodySchema(handler.fields) }, async (request, reply) => {
-    const { source } = admitted.get(request) as Session;
+    const { source } = authorized.get(request) as Session;
     const response = reply.hijack().raw;
     const closed = new AbortController();
     response.once("close", () => closed.abort());

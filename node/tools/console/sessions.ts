@@ -1,5 +1,5 @@
-// Decides who may use the console. On loopback, that is whoever has the token from the printed URL. On another address, each
-// user logs in with an etcd account, and the members check that user's permissions.
+// Authenticates the console's users. On a loopback address, the token from the printed URL grants access. On any other
+// address, each user logs in with an etcd account, and the members check that user's permissions.
 
 import { createHash, randomBytes } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -12,13 +12,13 @@ import type { Source } from "./source.ts";
 const sessionsMax = 200;
 const sessionsOfUserMax = 10;
 const idleMs = 3_600_000;
-const loginsAtOnceMax = 8;
+const concurrentLoginsMax = 8;
 const failedLoginMs = 1_000;
 
 export interface Session {
   readonly source: Source;
-  /** The number of calls in progress. */
-  callCount: number;
+  /** The number of API requests in progress. */
+  requestCount: number;
 }
 
 export interface Sessions {
@@ -37,7 +37,7 @@ class LoginError extends Error {
 }
 
 const newToken = (): string => randomBytes(24).toString("base64url");
-/** Tokens are compared by their hashes, so that the time of a comparison tells nothing about them. */
+/** Tokens are compared by their hashes, to prevent timing attacks. */
 const hashOf = (token: string): string => createHash("sha256").update(token).digest("hex");
 
 export class TokenSession implements Sessions {
@@ -45,7 +45,7 @@ export class TokenSession implements Sessions {
   readonly #session: Session;
 
   constructor(source: Source) {
-    this.#session = { source, callCount: 0 };
+    this.#session = { source, requestCount: 0 };
   }
 
   find(token: string): Session | undefined {
@@ -56,12 +56,12 @@ export class TokenSession implements Sessions {
 export class LoginSessions implements Sessions {
   readonly #options: ClusterOptions;
   readonly #endpointsFor: (options: ClusterOptions) => Promise<ClusterOptions>;
-  /** Checks passwords. It has no login of its own. */
+  /** A connection without credentials, used only to check passwords. */
   readonly #cluster: Cluster;
   readonly #sessions = new Map<string, Session & { readonly user: string; usedMs: number }>();
   #loginCount = 0;
 
-  /** `endpointsFor` completes the endpoints with a user's login. Throws as the constructor of `Cluster` does. */
+  /** `endpointsFor` discovers the endpoints with a user's credentials. Throws as the constructor of `Cluster` does. */
   constructor(options: ClusterOptions, endpointsFor: (options: ClusterOptions) => Promise<ClusterOptions>) {
     this.#options = options;
     this.#endpointsFor = endpointsFor;
@@ -69,15 +69,15 @@ export class LoginSessions implements Sessions {
   }
 
   find(token: string): Session | undefined {
-    this.#endIdle();
+    this.#expireIdle();
     const session = this.#sessions.get(hashOf(token));
     if (session !== undefined) session.usedMs = performance.now();
     return session;
   }
 
-  /** Returns the token of a new session. Rejects with a LoginError, also if the cluster has no authentication. */
+  /** Returns the token of a new session. Rejects with a LoginError if the login fails or authentication is disabled. */
   async logIn(login: Login): Promise<string> {
-    if (this.#loginCount >= loginsAtOnceMax)
+    if (this.#loginCount >= concurrentLoginsMax)
       throw new LoginError(429, "Too many logins are in progress. Try again.");
     this.#loginCount++;
     try {
@@ -86,12 +86,12 @@ export class LoginSessions implements Sessions {
         ...this.#options,
         access: { ...this.#options.access, login },
       });
-      this.#makeRoom(login.name);
+      this.#evictFor(login.name);
       const token = newToken();
       const source = new ClusterSource(options);
       this.#sessions.set(hashOf(token), {
         source,
-        callCount: 0,
+        requestCount: 0,
         user: login.name,
         usedMs: performance.now(),
       });
@@ -112,16 +112,16 @@ export class LoginSessions implements Sessions {
     this.#end(hashOf(token));
   }
 
-  /** A user's oldest session gives way to its new one, but never to another user's. */
-  #makeRoom(user: string): void {
-    this.#endIdle();
+  /** At the per-user limit, evicts the user's oldest session. Never evicts another user's active session. */
+  #evictFor(user: string): void {
+    this.#expireIdle();
     const own = [...this.#sessions].filter(([, session]) => session.user === user);
     if (own.length >= sessionsOfUserMax) this.#end(own[0]?.[0] ?? "");
     if (this.#sessions.size >= sessionsMax)
       throw new LoginError(429, `The console has ${sessionsMax} sessions, which is its limit.`);
   }
 
-  #endIdle(): void {
+  #expireIdle(): void {
     for (const [hash, { usedMs }] of this.#sessions) if (performance.now() - usedMs > idleMs) this.#end(hash);
   }
 

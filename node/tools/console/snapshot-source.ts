@@ -1,4 +1,4 @@
-// A snapshot file as the console's source. The file has been loaded into a temporary store, which nothing writes to.
+// The console's data source for a snapshot file. The file is loaded into a temporary store that is never written.
 
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { type Span, spanOfPrefix } from "../../common/etcd-client/key-pages.ts";
@@ -140,7 +140,7 @@ export class SnapshotSource implements Source {
     });
   }
 
-  /** The store belongs to whoever loaded it. */
+  /** The caller that loaded the store closes it. */
   close(): void {}
 
   #scanOptions({ prefix, startKey, limit }: Pick<ChildrenRequest, "prefix" | "startKey" | "limit">) {
@@ -158,7 +158,7 @@ export class SnapshotSource implements Source {
   }
 }
 
-/** Other requests are served between the slices. */
+/** Runs a scan to completion, and yields to the event loop between slices so that other requests are served. */
 async function finished<Result>(scan: Scan<Result>, stop: AbortSignal): Promise<Result> {
   for (;;) {
     const slice = scan.next();

@@ -1,4 +1,4 @@
-// What the console reads from: a running cluster of etcdlike or etcd, or a snapshot file.
+// The interface of the console's data source: a running etcdlike or etcd cluster, or a snapshot file.
 
 import { type KeyPage, type Span, spanOfPrefix } from "../../common/etcd-client/key-pages.ts";
 import { successor } from "../../lib/bytes.ts";
@@ -20,14 +20,14 @@ export interface Source {
   readonly cluster: Cluster | undefined;
   about(stop: AbortSignal): Promise<Pick<About, "kind" | "place" | "user">>;
   overview(): Promise<Overview>;
-  /** Rejects with a CompactedError for a revision that is gone. `revision` in the result is the current one. */
+  /** Rejects with a CompactedError for a compacted revision. The result's `revision` is the current revision. */
   range(request: RangeRequest, stop: AbortSignal): Promise<KeyPage & { readonly revision: number }>;
   /** Returns the parts of a span that the user may read, in key order. */
   readable(span: Span): Promise<readonly Span[]>;
   /** Both return undefined if the server lacks the Usage service. */
   children(request: ChildrenRequest, stop: AbortSignal): Promise<ChildrenResponse | undefined>;
   search(request: SearchRequest, stop: AbortSignal): Promise<SearchResponse | undefined>;
-  /** Yields the changes in a span from a revision or the last compaction on, oldest first. A deletion has version 0. */
+  /** Yields a span's changes since a revision or the last compaction, oldest first. A deletion has version 0. */
   changesOf(span: Span, startRevision: number, stop: AbortSignal): AsyncIterable<KeyValue>;
   /** Returns undefined if the user may not list all leases. */
   leaseIds(stop: AbortSignal): Promise<readonly LeaseId[] | undefined>;
@@ -41,8 +41,8 @@ export interface LeaseState extends Pick<Lease, "ttlSeconds" | "remainingSeconds
   readonly keys: readonly Uint8Array[];
 }
 
-/** What a call works with. */
-export interface Work {
+/** The context of one API request. */
+export interface Task {
   readonly source: Source;
   /** Aborted when the browser no longer waits for the result. */
   readonly stop: AbortSignal;

@@ -1,5 +1,5 @@
-// Builds the tree of the largest prefixes for the treemap. An etcdlike member sums one level with each request, so the largest
-// prefixes are looked into in turn. etcd's keys are read once and summed here.
+// Builds the tree of the largest prefixes for the treemap. An etcdlike member sums one level per request, so the
+// largest prefixes are expanded one by one. With etcd, all keys are read once and summed here.
 
 import { spanOfPrefix } from "../../common/etcd-client/key-pages.ts";
 import { equalBytes } from "../../lib/bytes.ts";
@@ -9,15 +9,15 @@ import { encodeKeyValue } from "../../wire/hot-kv.ts";
 import { type ChildrenRequest, ChildrenView, type Footprint as WireFootprint } from "../../wire/rpc.ts";
 import { type Parent, scan } from "./browse.ts";
 import type { Footprint, Usage } from "./calls.ts";
-import type { Work } from "./source.ts";
+import type { Task } from "./source.ts";
 
 const childrenMax = 100;
 const largestKeysMax = 20;
 const requestsMax = 16;
-/** No further prefix is looked into after this time. */
-const refiningMs = 6_000;
-/** A prefix with a smaller share of all bytes has too small a tile to show its children. */
-const openedShareMin = 0.03;
+/** No further prefix is expanded after this time. */
+const expansionMs = 6_000;
+/** A prefix with a smaller share of all bytes is not expanded, because its tile is too small to show children. */
+const expandShareMin = 0.03;
 const scannedDepthMax = 8;
 
 interface Node {
@@ -46,10 +46,10 @@ function shown({ bytes, children, ...figures }: Node): Usage["root"] {
   return { key: keyText(bytes), ...figures, children: children.map(shown) };
 }
 
-/** Returns the sizes of the first children in key order. A member ends a page after a large child, so `onSome` gets those so far. */
+/** Returns the sizes of the first children in key order. If that takes several requests, `onSome` gets partial results. */
 export async function figures(
   { startKey, limit, ...parent }: Omit<ChildrenRequest, "view">,
-  { source, stop }: Work,
+  { source, stop }: Task,
   onSome: (figures: readonly Footprint[]) => void,
 ): Promise<Footprint[]> {
   const all: Footprint[] = [];
@@ -62,20 +62,20 @@ export async function figures(
   }
 }
 
-export async function usageTree({ prefix, separator }: Parent, work: Work, report: Report): Promise<Usage> {
-  const deadline = performance.now() + refiningMs;
+export async function usageTree({ prefix, separator }: Parent, task: Task, report: Report): Promise<Usage> {
+  const deadline = performance.now() + expansionMs;
   const bySize = (at: Uint8Array) =>
-    work.source.children(
+    task.source.children(
       codecs.ChildrenRequest.create({
         prefix: at,
         separator,
         view: ChildrenView.BY_SIZE,
         limit: childrenMax,
       }),
-      work.stop,
+      task.stop,
     );
   const first = await bySize(prefix);
-  if (first === undefined) return scannedTree({ prefix, separator }, work, report);
+  if (first === undefined) return scannedTree({ prefix, separator }, task, report);
   const root = nodeOf({ ...(first.total ?? codecs.Footprint.create()), key: prefix, isPrefix: true });
   root.children = first.children.map(nodeOf);
   const usage = (): Usage => ({
@@ -86,7 +86,7 @@ export async function usageTree({ prefix, separator }: Parent, work: Work, repor
   const closed = [...root.children];
   for (let requests = 1; requests < requestsMax && performance.now() < deadline; requests++) {
     const node = closed.filter(({ isPrefix }) => isPrefix).sort(largestFirst)[0];
-    if (node === undefined || sizeOf(node) < openedShareMin * sizeOf(root)) break;
+    if (node === undefined || sizeOf(node) < expandShareMin * sizeOf(root)) break;
     report(`Measuring ${keyText(node.bytes)}`, usage());
     node.children = (await bySize(node.bytes))?.children.map(nodeOf) ?? [];
     closed.splice(closed.indexOf(node), 1, ...node.children);
@@ -94,8 +94,8 @@ export async function usageTree({ prefix, separator }: Parent, work: Work, repor
   return usage();
 }
 
-/** The keys come in order, so only the prefixes of the current key are open. A closed prefix keeps only its largest children. */
-async function scannedTree({ prefix, separator }: Parent, work: Work, report: Report): Promise<Usage> {
+/** Keys arrive in order, so only the current key's prefixes are open. A closed prefix keeps only its largest children. */
+async function scannedTree({ prefix, separator }: Parent, task: Task, report: Report): Promise<Usage> {
   const empty = (bytes: Uint8Array): Node => ({
     bytes,
     isPrefix: true,
@@ -112,7 +112,7 @@ async function scannedTree({ prefix, separator }: Parent, work: Work, report: Re
     prune(node, node);
     if (open.length > 0) addChild(open.at(-1) as Node, node);
   };
-  for await (const kvs of scan(spanOfPrefix(prefix), work, { keysOnly: false, onProgress: report })) {
+  for await (const kvs of scan(spanOfPrefix(prefix), task, { keysOnly: false, onProgress: report })) {
     for (const kv of kvs) {
       const isOpen = ({ bytes }: Node) => equalBytes(kv.key.subarray(0, bytes.length), bytes);
       while (!isOpen(open.at(-1) as Node)) close();
@@ -138,11 +138,11 @@ function addChild(parent: Node, child: Node): void {
   if (parent.children.length >= 4 * childrenMax) prune(parent, parent);
 }
 
-/** Keeps the largest children, and drops the insides of those that are small against `whole`. */
+/** Keeps the largest children, and drops the descendants of any child that is small relative to `whole`. */
 function prune(node: Node, whole: Node): void {
   node.children = node.children.sort(largestFirst).slice(0, childrenMax);
   for (const child of node.children) {
-    if (sizeOf(child) < openedShareMin * sizeOf(whole)) child.children = [];
+    if (sizeOf(child) < expandShareMin * sizeOf(whole)) child.children = [];
     else prune(child, whole);
   }
 }

@@ -91,8 +91,8 @@ test("the editor keeps line endings and control characters, and uses hex only fo
   assert.equal(shown("a\r\nb\n").text, "a\\u000d\nb\n");
 });
 
-test("a problem claims only what is known: CORRUPT allows reads, and one member without a leader is not a lost quorum", () => {
-  const unasked: MemberRow = {
+test("reports that CORRUPT still allows reads, and does not treat one leaderless member as a lost quorum", () => {
+  const unchecked: MemberRow = {
     id: "b",
     name: "b",
     url: "",
@@ -111,7 +111,7 @@ test("a problem claims only what is known: CORRUPT allows reads, and one member 
     quotaBytes: 0,
     isNearQuota: false,
   };
-  const members = [{ ...unasked, id: "a", name: "a", status }, unasked];
+  const members = [{ ...unchecked, id: "a", name: "a", status }, unchecked];
   const problems = problemsOf({ members, alarms: [{ member: "a", alarm: "CORRUPT" }], walSyncMs: new Map() });
   assert.deepEqual(
     problems.map(({ text }) => text),
@@ -122,7 +122,7 @@ test("a problem claims only what is known: CORRUPT allows reads, and one member 
   );
 });
 
-test("a Secret is masked in every format, as protobuf, JSON or YAML, and also when it is cut short", () => {
+test("a Secret stored as protobuf, JSON or YAML is masked in every format, even if it is truncated", () => {
   const json =
     '{"apiVersion":"v1","kind":"Secret","metadata":{"annotations":{"a":"hunter2"}},"data":{"p":"aHVudGVyMg=="}}';
   const yaml = "apiVersion: v1\nkind: Secret\nstringData:\n  p: hunter2\n";
@@ -136,9 +136,9 @@ test("a Secret is masked in every format, as protobuf, JSON or YAML, and also wh
   assert.match(shown(secret).text, /name: login\ndata:\n {2}password: \(masked\)/);
 });
 
-test("any bytes are shown as safe text, and a key is read back from its text", () => {
+test("arbitrary bytes are displayed without control characters, and keys and edited values round-trip", () => {
   const random = new SeededRandom(30);
-  const pieces = [
+  const chunks = [
     "\\",
     "x41",
     "u001b",
@@ -158,7 +158,7 @@ test("any bytes are shown as safe text, and a key is read back from its text", (
   ];
   for (let round = 0; round < 300; round++) {
     const text = Buffer.concat(
-      Array.from({ length: random.below(8) }, () => Buffer.from(pieces[random.below(pieces.length)] ?? "")),
+      Array.from({ length: random.below(8) }, () => Buffer.from(chunks[random.below(chunks.length)] ?? "")),
     );
     assert.deepEqual(Buffer.from(keyOfText(keyText(text))), text);
     assert.doesNotMatch(keyText(text), unsafe);

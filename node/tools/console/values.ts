@@ -1,5 +1,5 @@
-// Turns a stored value into the text that the page shows. Kubernetes Secrets are masked here, so their data does not reach the
-// browser until the user asks for it.
+// Converts a stored value into the text that the web UI displays. Kubernetes Secrets are masked here, so their data
+// does not reach the browser until the user reveals it.
 
 import { hexId } from "../../lib/ids.ts";
 import { stringOfBytes } from "../../lib/text/go-string.ts";
@@ -13,7 +13,7 @@ import { decodeKubernetes } from "./kubernetes/decode.ts";
 
 const shownCharactersMax = 2 << 20;
 const hexBytesMax = 256 << 10;
-/** The YAML library needs up to a second for this much. */
+/** The YAML library takes up to a second for this many characters. */
 const yamlCharactersMax = 256 << 10;
 /** Indentation makes deep JSON quadratic in size. */
 const depthMax = 100;
@@ -21,14 +21,14 @@ const mask = "(masked)";
 
 interface Content {
   readonly text: string;
-  /** The value as indented JSON, if it has a structure. */
+  /** The value as indented JSON, if it is JSON, YAML or a Kubernetes object. */
   readonly json: string | undefined;
   readonly origin: "kubernetes" | "json" | "yaml" | "other";
   readonly description: string;
   readonly isSecret: boolean;
 }
 
-/** Shows the value in `format`, or in the most readable format if it has no such form. */
+/** Renders the value in the requested format or, if that format does not apply, in the most readable format. */
 export function shownValue(
   kv: KeyValue,
   wanted: { readonly format: Format | "auto"; readonly reveal: boolean },
@@ -136,12 +136,12 @@ function indented(text: string): string | undefined {
   return result;
 }
 
-/** Only a mapping of several lines counts, because nearly every text is valid YAML. */
+/** Only a multi-line mapping counts, because nearly every text is valid YAML. */
 function looksLikeYaml(text: string): boolean {
   return text.length <= yamlCharactersMax && /^[\w"'.-]+:\s[\s\S]*\n./m.test(text.slice(0, 4096));
 }
 
-/** Annotations are masked too, because `kubectl apply` keeps a copy of the data in one. */
+/** Annotations are masked too, because `kubectl apply` keeps a copy of the data in an annotation. */
 function maskedJson(json: string | undefined): string {
   const { apiVersion, kind, metadata, type, data, stringData } = parseExact(json ?? "{}");
   const masked = (fields: unknown) =>

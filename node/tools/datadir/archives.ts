@@ -1,5 +1,5 @@
-// Reads the formats in which backup jobs pack snapshots: it lists the files of tar and zip archives, and decompresses gzip,
-// zstd and deflate as a stream. Nothing is extracted under a name from an archive.
+// Reads the formats in which backup jobs pack snapshots: it lists the files in tar and zip archives, and decompresses
+// gzip, zstd and deflate as streams. File names from an archive are never used as paths on disk.
 
 import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
@@ -16,10 +16,10 @@ export interface ArchivedFile {
 }
 
 const blockBytes = 1 << 20;
-/** An archive with a snapshot has a few files, and one of a data directory some dozens. */
+/** An archive of a snapshot has a few files, and an archive of a data directory has dozens. */
 const filesMax = 10_000;
 
-/** Returns the bytes at a position of the range, and fewer at its end. */
+/** Reads `count` bytes at a position within the range, or fewer at the end of the range. */
 export function readAt({ file, start, bytes }: FileRange, position: number, count: number): Buffer {
   const target = Buffer.alloc(Math.max(0, Math.min(count, bytes - position)));
   return target.subarray(0, nodeDisk.pread(file, target, start + position));
@@ -80,10 +80,10 @@ function* zstdFrames(range: FileRange): Generator<FileRange> {
   }
 }
 
-/** Returns the regular files of a tar archive. Throws an Error that says what is wrong with "it", the archive. */
+/** Returns the regular files in a tar archive. Error messages refer to the archive as "it". */
 export function tarFiles(range: FileRange): readonly ArchivedFile[] {
   const files: ArchivedFile[] = [];
-  // A GNU or pax header before a file holds what does not fit into the file's own header.
+  // A GNU or pax extended header before a file holds the values that do not fit into the file's header.
   let extended: { name?: string | undefined; bytes?: string | undefined } = {};
   for (let at = 0; at < range.bytes; ) {
     const header = readAll(range, at, 512);
@@ -114,7 +114,7 @@ function field(header: Buffer, start: number, bytes: number): string {
   return header.toString("utf8", start, start + bytes).split("\0")[0] as string;
 }
 
-/** A field of 32 bits has this value when the real one is in a ZIP64 record. */
+/** A 32-bit field has this value when the real value is in a ZIP64 record. */
 const inZip64 = 0xffff_ffff;
 
 /** Returns the files of a zip archive, from its central directory. Throws as `tarFiles` does. */
@@ -142,7 +142,7 @@ export function zipFiles(range: FileRange): readonly ArchivedFile[] {
 }
 
 function centralDirectoryOf(range: FileRange): number {
-  // The last record has 22 bytes and a comment of up to 64 KiB. The ZIP64 locator of 20 bytes stands before it.
+  // The end-of-central-directory record has 22 bytes and a comment of up to 64 KiB, after a 20-byte ZIP64 locator.
   const tail = readAt(range, Math.max(0, range.bytes - 65_577), 65_577);
   const end = tail.lastIndexOf("PK\x05\x06", -22, "latin1");
   if (end < 0) throw new Error("it is truncated");

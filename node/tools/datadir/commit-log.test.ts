@@ -9,7 +9,7 @@ import { Wal } from "../../storage/wal/wal.ts";
 import type { Entry } from "../../wire/raft.ts";
 import { commitLog } from "./commit-log.ts";
 
-/** A log with entries of these types, from index 1 on. */
+/** Creates a WAL with entries of these types, starting at index 1. */
 function logOf(t: TestContext, commit: number, ...types: readonly Entry["type"][]): LogOptions {
   const memberDir = scratchFolder(t);
   const options: LogOptions = { disk: nodeDisk, memberDir };
@@ -27,7 +27,7 @@ function logOf(t: TestContext, commit: number, ...types: readonly Entry["type"][
 
 const commitOf = (options: LogOptions) => openLog(options).contents.hardState;
 
-test("entries that a lost leader may have acknowledged count, up to a change of members", (t) => {
+test("commits the uncommitted WAL entries up to the first membership change", (t) => {
   const plain = "EntryNormal";
   const whole = logOf(t, 1, plain, plain, plain);
   assert.equal(commitLog(whole), 2);

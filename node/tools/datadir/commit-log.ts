@@ -1,7 +1,7 @@
-// Marks the entries after the commit index as committed, for a member whose cluster is lost for good. The lost leader
-// may have acknowledged these entries, and nobody can tell any more. If one was never acknowledged, its client got no
-// answer, so the write may take effect or not. The first change of the members ends this, because it could remove this
-// very member.
+// Marks the entries after the commit index as committed, for a member whose cluster is permanently lost. The lost
+// leader may have acknowledged these entries, and there is no way to tell. If an entry was never acknowledged, its
+// client got no response, so either outcome is allowed. Committing stops at the first membership change, because that
+// change could remove this member.
 import { type LogOptions, openLog, walOptions } from "../../storage/wal/open-log.ts";
 import { Wal } from "../../storage/wal/wal.ts";
 

@@ -8,7 +8,7 @@ import { scratchFolder } from "../../lib/testing/scratch.ts";
 import { closed, openEngine } from "../../storage/lmdb/testing/test-store.ts";
 import { defragmentDataDir } from "./defragment.ts";
 
-test("after defrag, an earlier version can open the store of a member that was killed under many writes", async (t) => {
+test("defrag merges a killed member's postponed index changes, so that an earlier release can open the store", async (t) => {
   const dataDir = scratchFolder(t);
   const memberPath = `${dataDir}/member`;
   mkdirSync(memberPath, { mode: 0o700 });
@@ -18,7 +18,7 @@ test("after defrag, an earlier version can open the store of a member that was k
   };
   const killed = openEngine(memberPath);
   const overlay = new Overlay(killed, { changesMin: 100, roundBytes: 1024 * 1024 });
-  // A page has room for seven of these keys, so no two changes of a flush share one.
+  // A page fits 7 of these keys, so no two changes of one flush share a page.
   const keyOf = (i: number): string => `${String(i).padStart(5, "0")}${"k".repeat(1000)}`;
   for (let step = 0; step < 20; step++) {
     for (let i = step; i < 4000; i += 20) overlay.put("index", utf8(keyOf(i)), utf8(`${i}`));

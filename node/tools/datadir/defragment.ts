@@ -1,5 +1,5 @@
-// `etcdlike defrag` does for a stopped member what the Defragment call does for a running one. It also moves the changes
-// of the key index that a killed member has left outside their places, so that earlier versions can open the store.
+// `etcdlike defrag` does for a stopped member what the Defragment RPC does for a running member. It also merges the key
+// index updates that a killed member had postponed, so that earlier releases can open the store.
 
 import { existsSync } from "node:fs";
 import { Overlay } from "../../core/mvcc/overlay/overlay.ts";
@@ -9,7 +9,7 @@ import type { Logger } from "../../lib/log.ts";
 import { dataDirPaths, openDataDir } from "../../storage/data-dir.ts";
 import { LmdbEngine } from "../../storage/lmdb/engine.ts";
 
-/** Defragments the store in a data directory. Rejects with an Error; the store then has the same records as before. */
+/** Defragments the store in a data directory. On failure, rejects with an Error and leaves the records unchanged. */
 export async function defragmentDataDir(dataDir: string, log: Logger): Promise<void> {
   const { member } = dataDirPaths(dataDir);
   if (!existsSync(`${member}/CURRENT`)) throw new Error(`${member} holds no store of etcdlike`);
@@ -47,7 +47,7 @@ async function defragment(memberPath: string, log: Logger): Promise<void> {
   });
 }
 
-/** This comes after the copying, because the disk has room for it by then. */
+/** Runs after the defragmentation, which frees the disk space that the merge needs. */
 async function movePostponed(engine: LmdbEngine): Promise<void> {
   const overlay = new Overlay(engine);
   while (overlay.hasPostponed) await new Promise<void>((done) => overlay.flush(done));

@@ -19,15 +19,15 @@ import { Wal } from "../../storage/wal/wal.ts";
 import { runInProcess } from "../testing/run.ts";
 import { endOfLog } from "./end-of-log.ts";
 
-function folderFor(t: TestContext): string {
-  const folder = mkdtempSync(join(tmpdir(), "etcdlike-end-"));
-  t.after(() => rmSync(folder, { recursive: true }));
-  return folder;
+function directoryFor(t: TestContext): string {
+  const dir = mkdtempSync(join(tmpdir(), "etcdlike-end-"));
+  t.after(() => rmSync(dir, { recursive: true }));
+  return dir;
 }
 
-/** Entries 1 to 3, of terms 1, 1 and 4, in a vote of term 6; two are known as committed. */
+/** Creates a WAL with entries 1 to 3 in terms 1, 1 and 4, and a hard state with term 6 and commit index 2. */
 function dataDirFor(t: TestContext): string {
-  const dataDir = folderFor(t);
+  const dataDir = directoryFor(t);
   const memberDir = join(dataDir, "member");
   mkdirSync(memberDir);
   const options: LogOptions = { disk: nodeDisk, memberDir };
@@ -44,7 +44,7 @@ function dataDirFor(t: TestContext): string {
   return dataDir;
 }
 
-test("a log ends with its last entry, committed or not, whatever was voted on later", async (t) => {
+test("reports the term and index of the last WAL entry, even if it is uncommitted or the hard state has a later term", async (t) => {
   const dataDir = dataDirFor(t);
   const log = { lastTerm: 4, lastIndex: 3, commit: 2 };
   assert.deepEqual(endOfLog(dataDir), { log });
@@ -53,10 +53,10 @@ test("a log ends with its last entry, committed or not, whatever was voted on la
   assert.deepEqual(JSON.parse(readFileSync(join(dataDir, "result"), "utf8")), { log });
 });
 
-test("an empty disk has a log without entries; damage and a log that is gone are errors", (t) => {
+test("reports an empty log for an empty directory, and an error for a damaged or missing WAL", (t) => {
   const empty = { log: { lastTerm: 0, lastIndex: 0, commit: 0 } };
-  assert.deepEqual(endOfLog(folderFor(t)), empty);
-  assert.deepEqual(endOfLog(join(folderFor(t), "none")), empty);
+  assert.deepEqual(endOfLog(directoryFor(t)), empty);
+  assert.deepEqual(endOfLog(join(directoryFor(t), "none")), empty);
   const damaged = dataDirFor(t);
   const wal = join(damaged, "member", "wal");
   for (const name of readdirSync(wal)) truncateSync(join(wal, name), 10);

@@ -1,4 +1,4 @@
-// Finds the end of the log in a data directory. When a cluster has lost its quorum, its survivors are compared by this.
+// Finds the last Raft entry in a data directory. After a quorum loss, this decides which member is most up to date.
 
 import { etcdStorePath } from "../../datadir/etcd-store.ts";
 import { dataDirPaths } from "../../storage/data-dir.ts";
@@ -10,7 +10,7 @@ export type EndOfLog =
   | { readonly log: { readonly lastTerm: number; readonly lastIndex: number; readonly commit: number } }
   | { readonly error: string };
 
-/** Returns an `error` for a damaged log, whose end cannot be known. Takes no lock and changes nothing. */
+/** Returns an `error` if the WAL is damaged, so that its end is unknown. Takes no lock and changes nothing. */
 export function endOfLog(dataDir: string, walDir?: string): EndOfLog {
   const { member, wal } = dataDirPaths(dataDir);
   const directory = walDir ?? wal;

@@ -1,6 +1,6 @@
-// `etcdlike export-datadir` makes a data directory on which a real etcd starts as the same member. It writes the store
-// into a bbolt file with all of etcd's buckets. The segments of the log and the `.snap` files are copied unchanged,
-// since they have etcd's format already. The new directory appears as a whole at the end; the old one is not changed.
+// `etcdlike export-datadir` creates a data directory on which etcd starts as the same member. It writes the store into
+// a bbolt file with all of etcd's buckets. The WAL segments and the `.snap` files are copied unchanged, since they
+// already have etcd's format. The new directory appears atomically at the end; the source is not changed.
 
 import { rmSync } from "node:fs";
 import { dataVersionOf } from "../../core/membership/cluster-version.ts";
@@ -22,17 +22,17 @@ import { snapName } from "../../storage/wal/snap-file.ts";
 
 export interface ExportOptions {
   readonly dataDir: string;
-  /** The folder of the log, when it is not inside the data directory. */
+  /** The WAL directory, if it is not inside the data directory. */
   readonly walDir: string | undefined;
   /** The new data directory. It must be empty or not exist yet. */
   readonly out: string;
   readonly log: Logger;
 }
 
-/** Files are copied in blocks of this size: large enough for few calls, small enough for little memory. */
+/** Files are copied in blocks of this size, a tradeoff between system calls and memory. */
 const blockBytes = 4 << 20;
 
-/** Rejects with an Error or FatalError (LOCKED while a member runs on the directory) and then leaves no files. */
+/** On failure, leaves no files and rejects with an Error or FatalError (LOCKED if a member is using the directory). */
 export async function exportDataDir({ dataDir, walDir, out, log }: ExportOptions): Promise<void> {
   const { member, wal, snap } = dataDirPaths(dataDir);
   if (nodeDisk.stat(`${member}/CURRENT`) === undefined) {
@@ -47,13 +47,13 @@ export async function exportDataDir({ dataDir, walDir, out, log }: ExportOptions
   try {
     const walDirectory = walDir ?? wal;
     const { reading, generation } = await partsOf(member, walDirectory);
-    for (const folder of ["wal", "snap"]) makeDirectory(nodeDisk, `${building}/${folder}`);
-    copyLog(reading, walDirectory, `${building}/wal`);
+    for (const dir of ["wal", "snap"]) makeDirectory(nodeDisk, `${building}/${dir}`);
+    copyWal(reading, walDirectory, `${building}/wal`);
     copySnapFiles(reading, snap, `${building}/snap`);
     await withStore({ memberPath: member, generation }, (reader) =>
       writeNew(nodeDisk, `${building}/snap/db`, (file) => writeBuckets(reader, file)),
     );
-    for (const folder of ["wal", "snap"]) nodeDisk.fsyncDir(`${building}/${folder}`);
+    for (const dir of ["wal", "snap"]) nodeDisk.fsyncDir(`${building}/${dir}`);
     nodeDisk.rename(building, `${out}/member`);
     nodeDisk.fsyncDir(out);
   } catch (error) {
@@ -65,7 +65,7 @@ export async function exportDataDir({ dataDir, walDir, out, log }: ExportOptions
   log.info("exported data directory", { "data-dir": dataDir, out });
 }
 
-/** Returns the WAL and the folder of the live store. Rejects a directory on which a member of ours would not start. */
+/** Returns the WAL and the live store's directory. Rejects if an etcdlike member could not start on the directory. */
 async function partsOf(
   memberDir: string,
   walDir: string,
@@ -83,8 +83,8 @@ async function partsOf(
   return { reading, generation: own.path };
 }
 
-/** Copies the log without the zeros after the last record, and without what a torn write left there. */
-function copyLog({ segments, end }: WalReading, from: string, to: string): void {
+/** Copies the WAL, without the preallocated zeros or torn write after the last record. */
+function copyWal({ segments, end }: WalReading, from: string, to: string): void {
   for (const [i, segment] of segments.entries()) {
     const name = segmentName(segment);
     const isLast = i === segments.length - 1;
@@ -134,7 +134,7 @@ export function writeBuckets(reader: BackendReader, file: DiskFile): number {
   return position;
 }
 
-/** Returns a bucket's records in key order. The storage version follows the cluster's, whatever the store says. */
+/** Returns a bucket's records in key order. The storage version is recomputed from the cluster version. */
 function* recordsOf(reader: BackendReader, bucket: Bucket): Generator<readonly [Uint8Array, Uint8Array]> {
   const versionKey = utf8("storageVersion");
   const [clusterVersion, stored] = [

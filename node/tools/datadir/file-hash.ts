@@ -1,4 +1,4 @@
-// `etcdlike hashkv` computes the hash of the history in a file, which is the one that members answer for HashKV.
+// `etcdlike hashkv` computes the KV hash of a snapshot file, which equals the hash that a member returns for HashKV.
 
 import { keyOfRecord } from "../../core/mvcc/records.ts";
 import { isTombstoneKey, mainOf, type Revision, recordKeyBytes } from "../../core/mvcc/revision.ts";
@@ -14,7 +14,7 @@ export interface FileHash {
   readonly compactRevision: Revision;
 }
 
-/** Zero for `revision` means the last one. Throws an Error when the file does not have it, or cannot be read. */
+/** A `revision` of 0 means the latest. Throws an Error if the file lacks that revision, or cannot be read. */
 export function hashOfFile(file: ByteSource, revision: Revision): FileHash {
   const reader = new BoltReader(file);
   const lastKey = reader.lastRecord("key")?.key;
@@ -48,7 +48,7 @@ export function formatHash(file: FileHash, format: OutputFormat): string {
   }
 }
 
-/** The member itself has an index for this; here, one pass over the records finds which of them are kept. */
+/** A member uses its key index to find the records that compaction keeps. Here, an extra pass finds them. */
 function hashAt(reader: BoltReader, hashRevision: Revision, compactRevision: Revision): FileHash {
   const live = newestAt(reader, hashRevision);
   const kept = live.size > 0 ? live : newestAt(reader, compactRevision);
@@ -62,7 +62,7 @@ function hashAt(reader: BoltReader, hashRevision: Revision, compactRevision: Rev
   return { hash, hashRevision, compactRevision };
 }
 
-/** Returns the record keys of the newest versions at a revision of all keys that exist there. */
+/** Returns the record key of the latest version, as of `revision`, of each key that exists at that revision. */
 function newestAt(reader: BoltReader, revision: Revision): ReadonlySet<string> {
   const newest = new Map<string, string>();
   for (const { key, value } of reader.records("key")) {

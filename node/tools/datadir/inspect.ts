@@ -1,5 +1,5 @@
-// `etcdlike inspect` shows what a data directory of ours or of etcd holds, and what in it is damaged. It takes no lock,
-// changes nothing, and reads each part separately, so that damage in one does not hide the others.
+// `etcdlike inspect` reports the contents of an etcdlike or etcd data directory, and any damage. It takes no lock,
+// changes nothing, and reads each part separately, so that damage in one part does not hide the others.
 
 import { checkDataDir, type Place } from "../../datadir/check-data-dir.ts";
 import { etcdStorePath, withBolt } from "../../datadir/etcd-store.ts";
@@ -24,20 +24,20 @@ import { readSnapFile, snapName } from "../../storage/wal/snap-file.ts";
 
 export interface Inspection {
   readonly dataDir: string;
-  /** The program whose store counts here, which is the one that has applied more. */
+  /** The program whose store is authoritative, which is the store with the higher applied index. */
   readonly kind: "etcdlike" | "etcd" | "none";
   readonly log: LogFacts | null;
   readonly snapshot: SnapshotFacts | null;
   readonly store: StoreFacts | null;
-  /** The store of a real etcd that was kept when its directory was taken over. Null when it is the one that counts. */
+  /** The etcd store that was kept when etcdlike took over the directory. Null if it is the authoritative store. */
   readonly etcdStore: StoreFacts | null;
-  /** The damaged parts; the list is empty when everything is whole. */
+  /** The damaged parts; empty if everything is intact. */
   readonly problems: readonly Problem[];
   readonly warnings: readonly string[];
 }
 
 export interface LogFacts {
-  /** Ids are hexadecimal text. */
+  /** IDs are in hexadecimal. */
   readonly memberId: string | null;
   readonly clusterId: string | null;
   readonly term: number;
@@ -45,7 +45,7 @@ export interface LogFacts {
   readonly commit: number;
   readonly firstIndex: number;
   readonly lastIndex: number;
-  /** The term of the entry at `lastIndex`. It may be lower than `term`, which is that of the last vote or leader. */
+  /** The term of the entry at `lastIndex`. It may be lower than `term`, which is the hard state's current term. */
   readonly lastTerm: number | null;
 }
 
@@ -56,7 +56,7 @@ export interface SnapshotFacts {
 }
 
 export interface Problem {
-  /** "directory" means that the parts are whole but do not belong together. */
+  /** "directory" means that each part is intact, but the parts are inconsistent with each other. */
   readonly part: "log" | "snapshot" | "store" | "etcd store" | "directory";
   readonly message: string;
   readonly file: string;
@@ -65,8 +65,8 @@ export interface Problem {
 }
 
 /**
- * Reads all parts of a data directory. `walDir` is the folder of the log, when it is not inside. Throws an Error when
- * there is no data directory.
+ * Reads all parts of a data directory. `walDir` is the WAL directory, if it is not inside the data directory. Throws an
+ * Error if `dataDir` is not a data directory.
  */
 export async function inspectDataDir(dataDir: string, walDir?: string): Promise<Inspection> {
   const { member, wal, snap } = dataDirPaths(dataDir);
@@ -87,21 +87,21 @@ export async function inspectDataDir(dataDir: string, walDir?: string): Promise<
   const snapshot = attempt("snapshot", snap, () => newestSnapshot(snap, survey));
   const own = attempt("store", `${member}/CURRENT`, () => ownStore(member));
   const etcdPath = etcdStorePath(member);
-  const theirs =
+  const etcd =
     nodeDisk.stat(etcdPath) === undefined ? null : attempt("etcd store", etcdPath, () => etcdFacts(etcdPath));
   if (problems.length === 0)
-    problems.push(...(await conflictsIn({ memberDir: member, walDir }, [own, theirs])));
-  const isTheirs = theirs !== null && (theirs.appliedIndex ?? 0) > (own?.appliedIndex ?? 0);
+    problems.push(...(await conflictsIn({ memberDir: member, walDir }, [own, etcd])));
+  const usesEtcd = etcd !== null && (etcd.appliedIndex ?? 0) > (own?.appliedIndex ?? 0);
   const hasOwn = nodeDisk.stat(`${member}/CURRENT`) !== undefined;
   return {
     dataDir,
-    kind: isTheirs ? "etcd" : hasOwn ? "etcdlike" : nodeDisk.stat(etcdPath) === undefined ? "none" : "etcd",
+    kind: usesEtcd ? "etcd" : hasOwn ? "etcdlike" : nodeDisk.stat(etcdPath) === undefined ? "none" : "etcd",
     log: survey === undefined ? null : logFacts(survey),
     snapshot,
-    store: isTheirs ? theirs : (own ?? theirs),
-    etcdStore: isTheirs || own === null ? null : theirs,
+    store: usesEtcd ? etcd : (own ?? etcd),
+    etcdStore: usesEtcd || own === null ? null : etcd,
     problems,
-    warnings: isTheirs || own === null || theirs === null ? [] : [staleStoreMessage],
+    warnings: usesEtcd || own === null || etcd === null ? [] : [staleStoreMessage],
   };
 }
 
@@ -109,19 +109,19 @@ function etcdFacts(path: string): StoreFacts {
   return withBolt(nodeDisk, path, (reader) => factsOf(contentsOfBolt(reader)));
 }
 
-/** Judges the parts together, as a start does. `before` has our store and etcd's, as they were read a moment ago. */
+/** Runs the consistency checks of a member's startup. `before` holds the etcdlike and etcd stores as just read. */
 async function conflictsIn(place: Place, before: readonly (StoreFacts | null)[]): Promise<Problem[]> {
   try {
-    await checkDataDir(place, async (_memberDir, folder) => readStoreAside(folder).summary);
+    await checkDataDir(place, async (_memberDir, dir) => readStoreAside(dir).summary);
     return [];
   } catch (error) {
-    // The data of a newer version are not damaged.
+    // Data written by a newer release is not damaged.
     if (error instanceof FatalError && error.reason === "UNKNOWN_ENTRY") return [];
-    // A running member changes the files between two reads, so that they seem to conflict.
-    const [own, theirs] = before;
+    // A running member changes the files between two reads, which can look like a conflict.
+    const [own, etcd] = before;
     const hasMoved =
       own?.appliedIndex !== ownStore(place.memberDir)?.appliedIndex ||
-      (theirs != null && theirs.appliedIndex !== etcdFacts(etcdStorePath(place.memberDir)).appliedIndex);
+      (etcd != null && etcd.appliedIndex !== etcdFacts(etcdStorePath(place.memberDir)).appliedIndex);
     return hasMoved ? [] : [problemOf("directory", place.memberDir, error)];
   }
 }
@@ -141,29 +141,26 @@ function logFacts(survey: ReturnType<typeof surveyWal>): LogFacts {
   };
 }
 
-/** Returns the newest snapshot that the log counts as valid, which is one up to the commit index. */
-function newestSnapshot(
-  folder: string,
-  survey: ReturnType<typeof surveyWal> | undefined,
-): SnapshotFacts | null {
+/** Returns the newest valid snapshot in the WAL, which is the newest at or below the commit index. */
+function newestSnapshot(dir: string, survey: ReturnType<typeof surveyWal> | undefined): SnapshotFacts | null {
   const record = survey?.snapshots.findLast(({ index }) => index <= survey.hardState.commit);
   if (record === undefined || record.index === 0) return null;
-  const reading = readSnapFile(nodeDisk, folder, record);
-  const file = `${folder}/${snapName(record)}`;
+  const reading = readSnapFile(nodeDisk, dir, record);
+  const file = `${dir}/${snapName(record)}`;
   if (!reading.ok) throw new FatalError("WAL_DAMAGED", reading.what, { file, index: record.index });
   const { index, term, confState } = reading.snapshot;
   return { index, term, confState: confStateFacts(confState) };
 }
 
-/** Returns null when there is no store of ours. */
+/** Returns null if there is no etcdlike store. */
 function ownStore(member: string): StoreFacts | null {
   const current = readWhole(nodeDisk, `${member}/CURRENT`);
   if (current === undefined) return null;
   const name = /^(store-[1-9][0-9]{0,14})\n$/.exec(Buffer.from(current).toString("latin1"))?.[1];
   if (name === undefined)
     throw new Error(`it does not name a store: ${JSON.stringify(Buffer.from(current).toString())}`);
-  const folder = `${member}/${name}`;
-  const file = `${folder}/${dataFileName}`;
+  const dir = `${member}/${name}`;
+  const file = `${dir}/${dataFileName}`;
   if (nodeDisk.stat(file) === undefined)
     throw new FatalError("STORE_DAMAGED", "the file is missing", { file });
   const dataFile = readDataFile(nodeDisk, file);
@@ -175,7 +172,7 @@ function ownStore(member: string): StoreFacts | null {
     });
   }
   try {
-    return readStoreAside(folder).facts;
+    return readStoreAside(dir).facts;
   } catch (error) {
     throw new FatalError("STORE_DAMAGED", (error as Error).message, { file }, error);
   }

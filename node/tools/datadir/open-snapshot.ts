@@ -1,5 +1,5 @@
-// Opens what a user names as a snapshot, by its content and not by its name: a bbolt file, one that is compressed or
-// archived, or the data directory of a stopped member of ours. Every command that reads snapshots goes through here.
+// Opens a snapshot, detecting its format from its content rather than its name: a bbolt file, possibly compressed or
+// archived, or the data directory of a stopped etcdlike member. Every command that reads snapshots uses this file.
 
 import { randomUUID } from "node:crypto";
 import { existsSync, statSync } from "node:fs";
@@ -31,28 +31,28 @@ import { writeBuckets } from "./export-data-dir.ts";
 
 export interface OpenedSnapshot {
   readonly file: StoredSnapshot;
-  /** True for the file that etcd left in a data directory which etcdlike has taken over since. */
+  /** True for the member/snap/db that etcd left in a data directory which etcdlike has since taken over. */
   readonly isStale: boolean;
-  /** Says that the file is stale, or may be. */
+  /** A warning that the file is stale, or may be stale. */
   readonly warning: string | undefined;
 }
 
-export interface SnapshotPlace {
+export interface SnapshotInput {
   readonly path: string;
   readonly scratchDir: string;
   /** The private keys for a file that is encrypted with age. */
   readonly identities?: readonly string[] | undefined;
 }
 
-/** A tar.gz in a zip has three layers. The bound ends an archive that contains itself. */
+/** A tar.gz in a zip has 3 layers. The limit stops the recursion for an archive that contains itself. */
 const layersMax = 4;
 
 /**
- * Calls `use` with the snapshot and closes it afterwards. Unpacked data take space in `scratchDir`, in files without a
- * name, so that even a killed command leaves nothing. Rejects with an Error that says what the file is instead.
+ * Calls `use` with the snapshot and closes it afterwards. Unpacked data is kept in unlinked files in `scratchDir`, so
+ * even a killed command leaves nothing behind. If the file is not a snapshot, the error names its actual format.
  */
 export async function withSnapshot<T>(
-  { path, scratchDir, identities = [] }: SnapshotPlace,
+  { path, scratchDir, identities = [] }: SnapshotInput,
   use: (snapshot: OpenedSnapshot) => T | Promise<T>,
 ): Promise<T> {
   const files = new OpenFiles(scratchDir, identities);
@@ -66,28 +66,28 @@ export async function withSnapshot<T>(
       throw new Error(`${path} is a pipe or a device, not a file: save the snapshot to a file first`);
     }
     const file = new StoredSnapshot(nodeDisk, await unpack(files.open(path), path, files, layersMax));
-    return await use({ file, ...judge(file, path) });
+    return await use({ file, ...checkStale(file, path) });
   } finally {
     files.close();
   }
 }
 
-/** Throws for the stale store of etcd. Whatever else is wrong with the file is left to those who read it. */
-export function refuseStaleFile(path: string): void {
+/** Throws if the file is a stale etcd store. Any other problem is reported when the file is read. */
+export function rejectStaleFile(path: string): void {
   const file = new StoredSnapshot(nodeDisk, path);
   try {
-    refuseStale(judge(file, path));
+    rejectStale(checkStale(file, path));
   } finally {
     file.close();
   }
 }
 
-export function refuseStale({ isStale, warning }: Omit<OpenedSnapshot, "file">): void {
+export function rejectStale({ isStale, warning }: Omit<OpenedSnapshot, "file">): void {
   if (isStale)
     throw new Error(`${warning}. To use the old data anyway, copy this file alone to another directory`);
 }
 
-function judge(file: StoredSnapshot, path: string): Omit<OpenedSnapshot, "file"> {
+function checkStale(file: StoredSnapshot, path: string): Omit<OpenedSnapshot, "file"> {
   const index = file.hasDigest ? undefined : appliedIndexOf(file);
   const staleness = index === undefined ? "current" : stalenessOf(path, index);
   const warnings = {
@@ -126,9 +126,9 @@ async function unpack(range: FileRange, label: string, files: OpenFiles, layers:
         "mode: copy it again as binary data",
     );
   }
-  const refusal = `${label} is ${insteadOf(kind, "an etcd snapshot")}`;
-  if (layers === 0) throw new Error(refusal);
-  if (kind.packing === "age" && !files.canDecrypt) throw new KeyError(`${refusal}, or pass --age-identity`);
+  const message = `${label} is ${insteadOf(kind, "an etcd snapshot")}`;
+  if (layers === 0) throw new Error(message);
+  if (kind.packing === "age" && !files.canDecrypt) throw new KeyError(`${message}, or pass --age-identity`);
   const { packing } = kind;
   const attempt = async <T>(read: () => T | Promise<T>): Promise<T> => {
     try {
@@ -159,7 +159,7 @@ async function unpack(range: FileRange, label: string, files: OpenFiles, layers:
   return unpack(content, `${name} in ${label}`, files, layers - 1);
 }
 
-/** Every record of a key begins with the byte of a line feed, so an unchanged file has many without a CR before them. */
+/** Every KeyValue record begins with the byte 0x0a (LF), so an unconverted file has many LFs without a CR. */
 function hasCrlfOnly(range: FileRange): boolean {
   if ([0, 32].includes(range.bytes % 512)) return false;
   const text = readAt(range, 0, 1 << 20).toString("latin1");
@@ -178,7 +178,7 @@ function classify({ range, compression }: ArchivedFile): Classified {
   return { isBolt: hasBoltMagic(head), isPacked: fileKindOf(head)?.advice !== undefined };
 }
 
-/** Backup jobs put other files beside the snapshot. When there are several snapshots, the user has to choose. */
+/** Picks the snapshot among the other files that backup jobs add. Throws if there are several snapshots. */
 function snapshotAmong(all: readonly (ArchivedFile & Classified)[], what: string): ArchivedFile {
   const baseNames = all.map(({ name }) => name.slice(name.lastIndexOf("/") + 1));
   if (baseNames.includes("CURRENT") && baseNames.includes("data.mdb")) {
@@ -204,17 +204,17 @@ function snapshotAmong(all: readonly (ArchivedFile & Classified)[], what: string
   throw new Error(`${what} with several possible snapshots (${names}): extract the one that you want`);
 }
 
-/** Converts the live store. It needs no WAL, so it is the last resort that member/snap/db is with etcd. */
+/** Converts the live store to bbolt. No WAL is needed, so this is a last resort, like copying etcd's member/snap/db. */
 async function storeOfDataDir(dataDir: string, files: OpenFiles): Promise<FileRange> {
   const { member } = dataDirPaths(dataDir);
-  const theirs = etcdStorePath(member);
-  const ofEtcd = new Error(`read ${dataDir}: is a directory; the store of etcd in it is ${theirs}`);
-  if (findLiveStore(member, 0) === undefined) throw ofEtcd;
+  const etcdPath = etcdStorePath(member);
+  const etcdError = new Error(`read ${dataDir}: is a directory; the store of etcd in it is ${etcdPath}`);
+  if (findLiveStore(member, 0) === undefined) throw etcdError;
   const lock = openDataDir(dataDir, silentLogger);
   try {
     const generation = findLiveStore(member, 0) as string;
     const { index } = await summaryOfGeneration(member, generation);
-    if (existsSync(theirs) && indexOfEtcd(theirs) > index) throw ofEtcd;
+    if (existsSync(etcdPath) && indexOfEtcd(etcdPath) > index) throw etcdError;
     const file = files.create();
     const bytes = await withStore({ memberPath: member, generation }, (reader) => writeBuckets(reader, file));
     return { file, start: 0, bytes };
@@ -232,7 +232,7 @@ function indexOfEtcd(path: string): number {
   }
 }
 
-/** The files of one snapshot: the one that was named, and temporary ones. */
+/** The open files of one snapshot: the file that the user named, and temporary files. */
 class OpenFiles {
   readonly #scratchDir: string;
   readonly #files: DiskFile[] = [];

@@ -1,11 +1,11 @@
-// Gives the user root a new password in a store that is being restored, so that the old one is not needed.
+// Sets a new root password in a store that is being restored, so that the old password is not needed.
 
 import { AuthRecords } from "../../core/auth/auth-records.ts";
 import { root } from "../../core/auth/requester.ts";
 import type { Backend } from "../../lib/backend.ts";
 import { utf8 } from "../../lib/bytes.ts";
 
-/** bcrypt ignores all further bytes. */
+/** bcrypt ignores any bytes beyond this length. */
 const passwordBytesMax = 72;
 /** The default of --bcrypt-cost. */
 const cost = 10;
@@ -20,13 +20,13 @@ export async function hashRootPassword(password: string): Promise<Uint8Array> {
   return utf8((await hash(bytes, cost)).replace(/^\$2[by]\$/, "$2a$"));
 }
 
-/** Returns false, and changes nothing, when the store has no user root. */
+/** Returns false, and changes nothing, if the store has no root user. */
 export function setRootPassword(backend: Backend, hash: Uint8Array): boolean {
   const records = new AuthRecords(backend);
   const user = records.user(root);
   if (user === undefined) return false;
   records.putUser({ ...user, password: hash, options: { noPassword: false } });
-  // As after any password change, signed tokens from before it become invalid.
+  // As with any password change, a new auth revision invalidates earlier JWT tokens.
   records.revision++;
   return true;
 }

@@ -1,7 +1,7 @@
-// `etcdlike snapshot restore` makes the data directory of a new member of a new cluster, from a snapshot file of ours
-// or of etcd. Keys, leases and alarms come from the snapshot. The members come from the flags, with ids derived from
-// them, and the log begins with the entries that add them. The directory is built under another name and appears as a
-// whole at the end.
+// `etcdlike snapshot restore` creates the data directory for a member of a new cluster, from an etcdlike or etcd
+// snapshot file. Keys, leases and alarms come from the snapshot. The members and their IDs are derived from the flags,
+// and the WAL begins with the entries that add those members. The directory is built under a temporary name and renamed
+// atomically at the end.
 
 import { rmSync } from "node:fs";
 import { dirname } from "node:path";
@@ -32,33 +32,33 @@ import { createLog, saveSnapshot, walOptions } from "../../storage/wal/open-log.
 import { Wal } from "../../storage/wal/wal.ts";
 import type { ConfState, Entry } from "../../wire/raft.ts";
 import { raftCodecs } from "../../wire/raft-codec.ts";
-import { refuseStale, withSnapshot } from "./open-snapshot.ts";
+import { rejectStale, withSnapshot } from "./open-snapshot.ts";
 import { hashRootPassword, setRootPassword } from "./root-password.ts";
 
 export interface RestoreOptions {
   readonly path: string;
   readonly name: string;
   readonly dataDir: string;
-  /** The folder for the log, when it must not be inside the data directory. */
+  /** The WAL directory, if it should not be inside the data directory. */
   readonly walDir: string | undefined;
   readonly initialCluster: readonly InitialMember[];
   readonly initialClusterToken: string;
   readonly initialAdvertisePeerUrls: readonly string[];
   /** A file that was copied from a data directory does not end with a checksum, so it fails with "required". */
   readonly hashCheck: "required" | "ifPresent" | "skipped";
-  /** How much the revision is raised. Zero leaves it as it is; else everything up to the new revision is compacted. */
+  /** The amount to add to the revision. If nonzero, everything up to the new revision is marked as compacted. */
   readonly bumpRevision: number;
-  /** The new password of the user root. Without it, the one in the snapshot stays. */
+  /** The new root password. If undefined, the snapshot's password is kept. */
   readonly rootPassword?: string | undefined;
   /** The ID of the archive's range that the snapshot was replayed from. */
   readonly range?: string | undefined;
-  /** As in SnapshotPlace. */
+  /** The age private keys for an encrypted snapshot. */
   readonly identities?: readonly string[] | undefined;
   readonly log: Logger;
 }
 
 const firstTerm = 1;
-/** These buckets and keys are not copied, because the new cluster has its own. */
+/** These buckets and keys are not copied, because the restore writes new values for the new cluster. */
 const replacedBuckets: readonly Bucket[] = ["members", "members_removed"];
 const replacedMetaKeys = ["consistent_index", "term", "confState"];
 
@@ -70,7 +70,7 @@ interface NewCluster {
   readonly confState: ConfState;
 }
 
-/** Rejects with an Error or FatalError, and then leaves nothing behind. */
+/** On failure, leaves no files and rejects with an Error or FatalError. */
 export async function restoreSnapshot(options: RestoreOptions): Promise<void> {
   const { path, dataDir, walDir, identities, log } = options;
   const cluster = await newCluster(options);
@@ -83,7 +83,7 @@ export async function restoreSnapshot(options: RestoreOptions): Promise<void> {
   };
   log.info("restoring snapshot", fields);
   await withSnapshot({ path, scratchDir: nearestDirectory(dataDir), identities }, (snapshot) => {
-    refuseStale(snapshot);
+    rejectStale(snapshot);
     const reader = checkedReader(snapshot.file, options);
     checkContent(reader);
     if (snapshot.warning !== undefined) log.warn("the file may be stale", { path, reason: snapshot.warning });
@@ -92,7 +92,7 @@ export async function restoreSnapshot(options: RestoreOptions): Promise<void> {
   log.info("restored snapshot", fields);
 }
 
-/** Rejects as `restoreSnapshot` would for the new cluster and its directories, and changes nothing. */
+/** Validates the cluster settings and target directories as `restoreSnapshot` does, without changing anything. */
 export async function checkRestore(options: Omit<RestoreOptions, "path">): Promise<void> {
   await newCluster(options);
   checkTarget(options);
@@ -133,21 +133,21 @@ function checkTarget({ dataDir, walDir }: Omit<RestoreOptions, "path">): void {
     throw new Error(`wal-dir "${walDir}" exists`);
 }
 
-/** A packed file is unpacked on the volume of the data directory, since a container may have no other that is writable. */
+/** Returns the closest existing ancestor, for unpacking. The data volume may be a container's only writable volume. */
 export function nearestDirectory(path: string): string {
   return nodeDisk.stat(path) === undefined ? nearestDirectory(dirname(path)) : path;
 }
 
 function checkedReader(file: StoredSnapshot, { hashCheck }: RestoreOptions): BoltReader {
   if (file.hasDigest && hashCheck !== "skipped") file.verifyDigest();
-  // A truncated file has lost its checksum, too. The reader names the real problem, so it comes first.
+  // A truncated file also lacks its checksum. Open the reader first, because its error names the real problem.
   const reader = new BoltReader(file);
   if (!file.hasDigest && hashCheck === "required")
     throw new Error("snapshot missing hash but --skip-hash-check=false");
   return reader;
 }
 
-/** Refuses a file that is not a store of etcd, and one that this version could not serve correctly. */
+/** Rejects a file that is not an etcd store, or whose storage version is too new for this release. */
 function checkContent(reader: BoltReader): void {
   for (const bucket of ["key", "meta"]) {
     if (!reader.bucketNames.includes(bucket))
@@ -174,7 +174,7 @@ async function build(reader: BoltReader, cluster: NewCluster, options: RestoreOp
     const revision = await buildStore(reader, building, cluster, options);
     const { index, memberIds: members } = summaryOf(contentsOfBolt(reader));
     await writeOrigin(building, { members, index, revision, range: options.range ?? "" });
-    buildLog({ disk: nodeDisk, memberDir: building, walDir }, cluster);
+    buildWal({ disk: nodeDisk, memberDir: building, walDir }, cluster);
     nodeDisk.rename(building, `${dataDir}/member`);
     nodeDisk.fsyncDir(dataDir);
   } catch (error) {
@@ -231,8 +231,8 @@ function bump(records: RecordImport, { bumpRevision, log }: RestoreOptions): voi
   });
 }
 
-/** Writes the log with which a member would start: committed entries that add all members, then a snapshot. */
-function buildLog(options: Parameters<typeof createLog>[0], cluster: NewCluster): void {
+/** Writes the new member's WAL: committed entries that add all members, followed by a snapshot record. */
+function buildWal(options: Parameters<typeof createLog>[0], cluster: NewCluster): void {
   const { members, confState, self, id } = cluster;
   const { position } = createLog(options, { nodeId: self, clusterId: id });
   const wal = new Wal(walOptions(options), position);

@@ -1,4 +1,4 @@
-// `etcdlike snapshot status` shows what a snapshot file holds, in the output formats of etcdutl.
+// `etcdlike snapshot status` summarizes a snapshot file, in etcdutl's output formats.
 
 import { keyOfRecord } from "../../core/mvcc/records.ts";
 import { isTombstoneKey, mainOf, recordKeyBytes } from "../../core/mvcc/revision.ts";
@@ -9,27 +9,27 @@ import { plainLine } from "../../lib/text/plain-text.ts";
 import { BoltReader, type ByteSource } from "../../storage/bbolt/reader.ts";
 
 export interface SnapshotStatus {
-  /** The CRC-32C over the names, keys and values of all buckets, as in etcdutl. The Hash call gives another value. */
+  /** The CRC-32C over the names, keys and values of all buckets, as in etcdutl. The Hash RPC returns another value. */
   readonly hash: number;
   readonly revision: number;
   /** The number of keys that exist at the revision. */
   readonly totalKey: number;
   readonly totalSize: number;
-  /** The version of the store; empty in a snapshot of etcd 3.5. */
+  /** The storage version; empty in a snapshot from etcd 3.5. */
   readonly version: string;
 }
 
 const outputFormats = ["fields", "json", "simple", "table"] as const;
 export type OutputFormat = (typeof outputFormats)[number];
 
-/** Throws an Error for a word that names no format. */
+/** Throws an Error for an unknown format. */
 export function outputFormat(word: string): OutputFormat {
   const format = outputFormats.find((one) => one === word);
   if (format === undefined) throw new Error(`${word} not supported as output format`);
   return format;
 }
 
-/** Throws an Error that says what is wrong with the file. */
+/** Throws a descriptive Error if the file is damaged. */
 export function snapshotStatus(file: ByteSource): SnapshotStatus {
   const reader = new BoltReader(file);
   let hash = 0;

@@ -1,11 +1,11 @@
-// Keeps an artifact as a file. It is written under a temporary name, synced, and linked to its own if that is free.
+// Stores an artifact as a file. It is written under a temporary name, synced, and hard-linked to its final name.
 
 import { randomBytes } from "node:crypto";
 import { createReadStream } from "node:fs";
 import { link, mkdir, open, readdir, rename, rmdir, stat, unlink } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { nodeDisk, syncParent } from "../../storage/disk.ts";
-import { refuseStaleFile } from "../datadir/open-snapshot.ts";
+import { rejectStaleFile } from "../datadir/open-snapshot.ts";
 import {
   type ArtifactStore,
   isUnlistable,
@@ -20,15 +20,15 @@ import {
 const partSuffix = ".part";
 const partPattern = /\.[0-9a-f]{16}\.part$/;
 const blockBytes = 1 << 20;
-const linkUnknown = ["EPERM", "ENOTSUP", "EOPNOTSUPP", "ENOSYS"];
+const linkUnsupported = ["EPERM", "ENOTSUP", "EOPNOTSUPP", "ENOSYS"];
 
 export class FileStore implements ArtifactStore {
   readonly #path: string;
   readonly #cleansUp: boolean;
 
   /**
-   * With `cleansUp`, every write first removes what killed attempts have left, which reads the whole folder. Stores from
-   * `extendedBy` skip that, because an archive writes many files to a folder and calls `removeUnfinished` instead.
+   * With `cleansUp`, every write first removes the partial files of killed writers, which lists the whole directory.
+   * Stores from `extendedBy` skip that: an archive writes many files per directory, and calls `removeUnfinished`.
    */
   constructor(path: string, cleansUp = true) {
     this.#path = path;
@@ -39,8 +39,8 @@ export class FileStore implements ArtifactStore {
     return (await sizeOf(this.#path).catch(failed)) !== undefined;
   }
 
-  write(pieces: Pieces): Promise<boolean> {
-    return this.#writePart(pieces, (part) => this.#publish(part)).catch(failed);
+  write(chunks: Pieces): Promise<boolean> {
+    return this.#writePart(chunks, (part) => this.#publish(part)).catch(failed);
   }
 
   replace(bytes: Uint8Array): Promise<void> {
@@ -62,16 +62,16 @@ export class FileStore implements ArtifactStore {
     return new FileStore(this.#path + suffix, false);
   }
 
-  async #writePart<T>(pieces: Pieces, publish: (part: string) => Promise<T>): Promise<T> {
-    const folder = dirname(this.#path);
-    await mkdir(folder, { recursive: true });
+  async #writePart<T>(chunks: Pieces, publish: (part: string) => Promise<T>): Promise<T> {
+    const dir = dirname(this.#path);
+    await mkdir(dir, { recursive: true });
     if (this.#cleansUp) await this.#removeParts();
-    // Two archivers may write the same file, and in containers they can have the same process id.
+    // The name is random, because two archivers in containers may write the same file and have the same PID.
     const part = `${this.#path}.${randomBytes(8).toString("hex")}${partSuffix}`;
     try {
       const file = await open(part, "wx", 0o640);
       try {
-        for await (const piece of pieces) await file.writeFile(piece);
+        for await (const chunk of chunks) await file.writeFile(chunk);
         await file.sync();
       } finally {
         await file.close();
@@ -85,8 +85,8 @@ export class FileStore implements ArtifactStore {
   async *read(): AsyncGenerator<Uint8Array> {
     if (!(await this.exists())) throw new MissingArtifact(this.#path);
     try {
-      // The copy could no longer be recognised.
-      refuseStaleFile(this.#path);
+      // Check now, because a copy of a stale etcd store could no longer be recognized as stale.
+      rejectStaleFile(this.#path);
       yield* createReadStream(this.#path, { highWaterMark: blockBytes });
     } catch (cause) {
       // Retention may have deleted the file meanwhile.
@@ -97,7 +97,7 @@ export class FileStore implements ArtifactStore {
   }
 
   async remove({ isPermanent } = { isPermanent: false }): Promise<void> {
-    // A folder that is not empty stays.
+    // A directory that is not empty is kept.
     if (this.#path.endsWith("/")) return rmdir(this.#path).catch(() => {});
     await unlink(this.#path).catch(ignoreMissing).catch(failed);
     if (isPermanent) await this.#removeParts().catch(failed);
@@ -107,7 +107,7 @@ export class FileStore implements ArtifactStore {
     let nowMs: number | undefined;
     try {
       for await (const { name, modifiedMs } of filesBelow(this.#path, "", (one) => partPattern.test(one))) {
-        // A file server has its own clock, which only a new file shows.
+        // A network file server's clock may differ from this host's, so read it from a new file's mtime.
         nowMs ??= await this.extendedBy("clock")
           .#writePart([], async (part) => (await stat(part)).mtimeMs)
           .catch(failed);
@@ -143,51 +143,51 @@ export class FileStore implements ArtifactStore {
       return "linked";
     } catch (error) {
       if (isCode(error, "EEXIST")) return "exists";
-      // Some file systems have no links, such as those of Windows servers.
-      if (linkUnknown.some((code) => isCode(error, code))) return "unsupported";
+      // Some file systems, such as SMB shares, do not support hard links.
+      if (linkUnsupported.some((code) => isCode(error, code))) return "unsupported";
       throw error;
     }
   }
 
-  /** Removes what killed attempts have left. If somebody else is writing this file now, that attempt fails. */
+  /** Removes the partial files of killed writers. A concurrent write of the same file then fails. */
   async #removeParts(): Promise<void> {
-    const folder = dirname(this.#path);
-    const names = await readdir(folder).catch((error: unknown) => {
-      // A drop folder lets this user create files, but not list them.
+    const dir = dirname(this.#path);
+    const names = await readdir(dir).catch((error: unknown) => {
+      // A write-only directory lets this user create files, but not list them.
       if (!isCode(error, "EACCES")) ignoreMissing(error);
       return [];
     });
     const own = names.filter(
       (name) => name.startsWith(`${basename(this.#path)}.`) && name.endsWith(partSuffix),
     );
-    for (const name of own) await unlink(join(folder, name)).catch(ignoreMissing);
-    // A scheduled upload has a new name every time.
+    for (const name of own) await unlink(join(dir, name)).catch(ignoreMissing);
+    // Also remove old partial files with other names, because a scheduled upload uses a new name every time.
     for (const name of names.filter((one) => partPattern.test(one))) {
-      const found = await stat(join(folder, name)).catch(ignoreMissing);
+      const found = await stat(join(dir, name)).catch(ignoreMissing);
       if (found !== undefined && Date.now() - found.mtimeMs > unfinishedMsMax)
-        await unlink(join(folder, name)).catch(() => {});
+        await unlink(join(dir, name)).catch(() => {});
     }
   }
 }
 
-/** Follows no symbolic links, so that it ends. */
+/** Does not follow symbolic links, which could form a cycle. */
 async function* filesBelow(
-  folder: string,
+  dir: string,
   prefix: string,
   isWanted: (name: string) => boolean,
 ): AsyncGenerator<StoredFile> {
-  const entries = await readdir(join(folder, prefix), { withFileTypes: true }).catch((error: unknown) => {
-    // Retention may delete a subfolder meanwhile.
+  const entries = await readdir(join(dir, prefix), { withFileTypes: true }).catch((error: unknown) => {
+    // Retention may delete a subdirectory concurrently.
     if (prefix === "" || !isCode(error, "ENOENT")) failed(error);
     return [];
   });
   for (const entry of entries) {
     const name = prefix + entry.name;
     // At the root of a volume, lost+found is readable for root only.
-    if (entry.isDirectory() && entry.name !== "lost+found") yield* filesBelow(folder, `${name}/`, isWanted);
+    if (entry.isDirectory() && entry.name !== "lost+found") yield* filesBelow(dir, `${name}/`, isWanted);
     if (!entry.isFile() || !isWanted(name)) continue;
-    // Retention may delete a file meanwhile.
-    const found = await stat(join(folder, name)).catch(ignoreMissing).catch(failed);
+    // Retention may delete a file concurrently.
+    const found = await stat(join(dir, name)).catch(ignoreMissing).catch(failed);
     if (found !== undefined) yield { name, sizeBytes: found.size, modifiedMs: found.mtimeMs };
   }
 }
@@ -201,7 +201,7 @@ async function sizeOf(path: string): Promise<number | undefined> {
   }
 }
 
-/** Throws the StoreError for an error of the file system. Other errors, such as those of the bytes' source, pass through. */
+/** Rethrows a file system error as a StoreError. Other errors, such as those of the data source, pass through. */
 function failed(cause: unknown): never {
   const { code = "", syscall, message } = cause as NodeJS.ErrnoException;
   if (syscall === undefined) throw cause;

@@ -1,4 +1,4 @@
-// The flags that say how object storage is reached.
+// The flags that configure access to object storage.
 
 import type { Arguments, Flags } from "../../common/cli/flags.ts";
 import { fail } from "../command.ts";

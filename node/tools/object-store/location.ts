@@ -1,6 +1,6 @@
-// Artifacts are the files of snapshots and archives, kept in object storage or on a mounted volume. This folder parses their
-// locations and opens the store behind one. A new back end is one file and one row of `backEnds`, and has to pass
-// testing/store-contract.ts. Tested here on files and mocks, and in test/e2e/artifact on a real S3 server.
+// Artifacts are the files of snapshots and archives, kept in object storage or on a mounted volume. This directory
+// parses their locations and opens the matching back end. A new back end is one file and one row of `backEnds`, and
+// must pass testing/store-contract.ts. Tested here on files and mocks, and in test/e2e/artifact on a real S3 server.
 
 import { FileStore } from "./file-store.ts";
 import type { ArtifactLocation, ArtifactStore, S3Server } from "./store.ts";
@@ -12,7 +12,7 @@ const backEnds = new Map<string, (location: ArtifactLocation, stop: AbortSignal)
 
 const expected = `expected ${[...backEnds.keys()].map((scheme) => `${scheme}://BUCKET/KEY`).join(", ")} or a path`;
 
-/** Aborting `stop` ends a write to an object store. File stores ignore it: only complete files get their final name. */
+/** `stop` aborts a write to object storage. File stores ignore it: only complete files get their final name. */
 export async function openStore(
   location: ArtifactLocation,
   stop = new AbortController().signal,
@@ -20,13 +20,13 @@ export async function openStore(
   return backEnds.get(location.scheme)?.(location, stop) ?? new FileStore(location.key);
 }
 
-/** Parses SCHEME://BUCKET/KEY or a path. Throws an Error that says what is wrong. */
-export function parseLocation(text: string, server: S3Server, isFolder = false): ArtifactLocation {
+/** Parses SCHEME://BUCKET/KEY or a path. Throws an Error for an invalid location. */
+export function parseLocation(text: string, server: S3Server, isDirectory = false): ArtifactLocation {
   if (text === "") throw new Error(`the location of the snapshot is empty: ${expected}`);
-  const path = isFolder && !text.endsWith("/") ? `${text}/` : text;
+  const path = isDirectory && !text.endsWith("/") ? `${text}/` : text;
   const [, scheme, bucket = "", key = ""] = /^([a-z][a-z0-9+.-]*):\/\/([^/]*)\/?(.*)$/is.exec(path) ?? [];
   if (scheme === undefined) return { scheme: "file", bucket, key: path, server };
-  if (!backEnds.has(scheme) || bucket === "" || (key === "" && !isFolder))
+  if (!backEnds.has(scheme) || bucket === "" || (key === "" && !isDirectory))
     throw new Error(`invalid location "${text}": ${expected}`);
   return { scheme, bucket, key, server };
 }
@@ -36,14 +36,14 @@ export function parseFolder(text: string, server: S3Server): ArtifactLocation {
   return parseLocation(text, server, true);
 }
 
-/** Splits the location of a file into its folder, in the form of `parseFolder`, and its name. */
-export function splitLocation(location: ArtifactLocation): readonly [folder: ArtifactLocation, name: string] {
+/** Splits the location of a file into its directory, in the form of `parseFolder`, and its name. */
+export function splitLocation(location: ArtifactLocation): readonly [dir: ArtifactLocation, name: string] {
   const { scheme, key } = location;
   const at = key.lastIndexOf("/") + 1;
   return [{ ...location, key: key.slice(0, at) || (scheme === "file" ? "./" : "") }, key.slice(at)];
 }
 
-/** Returns the location of a file in a folder that `parseFolder` returned. */
-export function locationIn(folder: ArtifactLocation, name: string): ArtifactLocation {
-  return { ...folder, key: folder.key + name };
+/** Returns the location of a file in a directory that `parseFolder` returned. */
+export function locationIn(dir: ArtifactLocation, name: string): ArtifactLocation {
+  return { ...dir, key: dir.key + name };
 }

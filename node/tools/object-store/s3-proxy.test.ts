@@ -12,7 +12,7 @@ import { scratchFolder } from "../../lib/testing/scratch.ts";
 import { Authority } from "../../network/tls/testing/authority.ts";
 import { S3Store } from "./s3-store.ts";
 
-/** From 2 MiB on, the SDK sends a body over a connection of its own unless it has been given an agent. */
+/** For bodies of 2 MiB or more, the SDK opens a separate connection unless it has been given an agent. */
 const largeBody = new Uint8Array(3 << 20);
 
 async function listen(t: TestContext, server: Server): Promise<number> {
@@ -66,9 +66,9 @@ async function serverBehindProxy(t: TestContext, scheme: "http" | "https") {
 
 /** The client trusts only the intermediate CA, as it may with NODE_EXTRA_CA_CERTS. */
 async function certificate(t: TestContext) {
-  const { authority } = await (await Authority.create(scratchFolder(t))).intermediate("intermediate");
-  setDefaultCACertificates([readFileSync(authority.caFile, "utf8")]);
-  const { certFile, keyFile } = await authority.issue({ name: "server", hosts: ["127.0.0.1"] });
+  const { authority: ca } = await (await Authority.create(scratchFolder(t))).intermediate("intermediate");
+  setDefaultCACertificates([readFileSync(ca.caFile, "utf8")]);
+  const { certFile, keyFile } = await ca.issue({ name: "server", hosts: ["127.0.0.1"] });
   return { cert: readFileSync(certFile), key: readFileSync(keyFile) };
 }
 

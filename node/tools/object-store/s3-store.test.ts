@@ -1,5 +1,5 @@
-// Stores that speak S3 differ: each mock answers as the documentation of one of them says. A real server is in
-// test/e2e/artifact.
+// S3-compatible servers differ, so each mock responds as one provider's documentation describes. test/e2e/artifact uses
+// a real server.
 
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
@@ -16,13 +16,13 @@ import { type ArtifactStore, isRejectedCredentials, MissingArtifact } from "./st
 process.env["AWS_ACCESS_KEY_ID"] = "id";
 process.env["AWS_SECRET_ACCESS_KEY"] = "secret";
 
-interface Asked {
+interface MockRequest {
   readonly method: string;
   readonly url: URL;
   readonly headers: IncomingMessage["headers"];
   readonly body: Uint8Array;
 }
-interface Answer {
+interface MockResponse {
   readonly status: number;
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: string;
@@ -34,15 +34,19 @@ const serverTimeMs = Date.UTC(2020, 0, 10);
 const errorOf = (code: string, more = "") =>
   `<Error><Code>${code}</Code><Message>${code}</Message>${more}</Error>`;
 
-/** One bucket; `rule` answers in its place where it has something to say. */
-async function storeWith(t: TestContext, rule: (asked: Asked) => Answer | undefined, stop?: AbortSignal) {
+/** Serves one mock bucket. If `rule` returns a response, it overrides the default behavior. */
+async function storeWith(
+  t: TestContext,
+  rule: (requestLog: MockRequest) => MockResponse | undefined,
+  stop?: AbortSignal,
+) {
   const objects = new Map<string, Uint8Array>();
-  const asked: string[] = [];
-  const answer = (request: Asked): Answer => {
+  const requestLog: string[] = [];
+  const respond = (request: MockRequest): MockResponse => {
     const { method, url, headers, body } = request;
-    asked.push(`${method} ${url.search.replace(/[?&]x-id=\w+/, "")}`);
-    const ruled = rule(request);
-    if (ruled !== undefined) return ruled;
+    requestLog.push(`${method} ${url.search.replace(/[?&]x-id=\w+/, "")}`);
+    const override = rule(request);
+    if (override !== undefined) return override;
     const found = objects.get(url.pathname);
     if (method === "PUT") {
       if (found !== undefined && headers["if-none-match"] === "*") return { status: 412 };
@@ -57,15 +61,15 @@ async function storeWith(t: TestContext, rule: (asked: Asked) => Answer | undefi
     return { status: 200, headers: { "last-modified": new Date(serverTimeMs).toUTCString() } };
   };
   const server = createServer(async (request: IncomingMessage, response: ServerResponse) => {
-    const pieces: Uint8Array[] = [];
-    for await (const piece of request) pieces.push(piece as Uint8Array);
+    const chunks: Uint8Array[] = [];
+    for await (const chunk of request) chunks.push(chunk as Uint8Array);
     const { method = "", url = "", headers } = request;
     const {
       status,
       headers: more,
       body,
-    } = answer({
-      ...{ method, headers, body: concatBytes(pieces) },
+    } = respond({
+      ...{ method, headers, body: concatBytes(chunks) },
       url: new URL(url, "http://localhost"),
     });
     response.writeHead(status, { "content-type": "application/xml", ...more });
@@ -79,14 +83,14 @@ async function storeWith(t: TestContext, rule: (asked: Asked) => Answer | undefi
   const endpoint = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
   const at = { scheme: "s3", bucket: "backups", key: "a.db" } as const;
   const location = { ...at, server: { endpoint, region: "us-east-1", isPathStyle: true } };
-  return { store: new S3Store(location, stop ?? new AbortController().signal), objects, asked };
+  return { store: new S3Store(location, stop ?? new AbortController().signal), objects, requestLog };
 }
 
 async function* bytes(text: string): AsyncGenerator<Uint8Array> {
   yield utf8(text);
 }
 
-test("the rights to get, put and delete are enough: a missing object is 403 then", async (t) => {
+test("works with only get, put and delete permissions, where a missing object returns 403", async (t) => {
   const { store, objects } = await storeWith(t, ({ method }) =>
     method === "HEAD" && objects.size === 0 ? { status: 403 } : undefined,
   );
@@ -96,7 +100,7 @@ test("the rights to get, put and delete are enough: a missing object is 403 then
   assert.deepEqual([...objects.values()].map(String), [String(utf8("a"))]);
 });
 
-test("a server that knows no conditions is asked again without one", async (t) => {
+test("retries without If-None-Match when the server does not implement it", async (t) => {
   const { store, objects } = await storeWith(t, ({ headers }) =>
     headers["if-none-match"] === undefined
       ? undefined
@@ -106,7 +110,7 @@ test("a server that knows no conditions is asked again without one", async (t) =
   assert.equal(objects.size, 1);
 });
 
-test("a bucket with locked objects gets the sum of every body", async (t) => {
+test("sends Content-MD5 with every body, as Object Lock requires", async (t) => {
   const { store } = await storeWith(t, ({ method, headers, body }) => {
     const sum = createHash("md5").update(body).digest("base64");
     const isSummed = method !== "PUT" || headers["content-md5"] === sum;
@@ -115,7 +119,7 @@ test("a bucket with locked objects gets the sum of every body", async (t) => {
   assert.equal(await store.write(bytes("a")), true);
 });
 
-test("a bucket in another region is found there", async (t) => {
+test("follows a redirect to the bucket's region", async (t) => {
   const { store, objects } = await storeWith(t, ({ method, headers }) => {
     if (headers.authorization?.includes("/eu-central-1/s3/") === true) return undefined;
     const headersOfAws = { "x-amz-bucket-region": "eu-central-1" };
@@ -127,7 +131,7 @@ test("a bucket in another region is found there", async (t) => {
   assert.equal(objects.size, 1);
 });
 
-test("what a server refuses is told with the status", async (t) => {
+test("includes the HTTP status in the error for a rejected request", async (t) => {
   const { store } = await storeWith(t, ({ method }) =>
     method === "PUT" ? { status: 403, body: errorOf("AccessDenied") } : undefined,
   );
@@ -137,34 +141,34 @@ test("what a server refuses is told with the status", async (t) => {
   );
 });
 
-test("an upload that is stopped is taken back", async (t) => {
+test("aborts the multipart upload when the write is stopped", async (t) => {
   const stop = new AbortController();
   const begun = "<InitiateMultipartUploadResult><UploadId>u</UploadId></InitiateMultipartUploadResult>";
-  const rule = ({ method, url }: Asked) =>
+  const rule = ({ method, url }: MockRequest) =>
     method === "POST" && url.searchParams.has("uploads") ? { status: 200, body: begun } : undefined;
-  const { store, asked } = await storeWith(t, rule, stop.signal);
+  const { store, requestLog } = await storeWith(t, rule, stop.signal);
   async function* endless(): AsyncGenerator<Uint8Array> {
     yield new Uint8Array(17 << 20);
     stop.abort(new Error("told to stop"));
     await new Promise(() => {});
   }
   await assert.rejects(store.write(endless()), /told to stop/);
-  assert.match(asked.at(-1) ?? "", /^DELETE \?uploadId=u/);
+  assert.match(requestLog.at(-1) ?? "", /^DELETE \?uploadId=u/);
 });
 
-test("with the object go its versions and the parts of attempts that were killed", async (t) => {
+test("a permanent deletion also removes the object's versions and unfinished multipart uploads", async (t) => {
   const versions =
     "<ListVersionsResult><Version><Key>a.db</Key><VersionId>v1</VersionId></Version>" +
     "<Version><Key>a.db2</Key><VersionId>v2</VersionId></Version>" +
     "<DeleteMarker><Key>a.db</Key><VersionId>v3</VersionId></DeleteMarker></ListVersionsResult>";
   const uploads =
     "<ListMultipartUploadsResult><Upload><Key>a.db</Key><UploadId>u</UploadId></Upload></ListMultipartUploadsResult>";
-  const { store, asked } = await storeWith(t, ({ method, url: { searchParams } }) => {
+  const { store, requestLog } = await storeWith(t, ({ method, url: { searchParams } }) => {
     if (method !== "GET") return undefined;
     return { status: 200, body: searchParams.has("versions") ? versions : uploads };
   });
   await store.remove({ isPermanent: true });
-  const deleted = asked.filter((one) => one.startsWith("DELETE"));
+  const deleted = requestLog.filter((one) => one.startsWith("DELETE"));
   assert.deepEqual(deleted, [
     "DELETE ",
     "DELETE ?versionId=v1",
@@ -173,19 +177,19 @@ test("with the object go its versions and the parts of attempts that were killed
   ]);
 });
 
-test("who may not list removes the object all the same", async (t) => {
+test("a permanent deletion succeeds without the permission to list", async (t) => {
   const { store } = await storeWith(t, ({ method }) => (method === "GET" ? { status: 403 } : undefined));
   await store.remove({ isPermanent: true });
 });
 
-test("Google's servers accept what is signed, and ignore the condition that they do not know", async (t) => {
-  const { store, objects, asked } = await storeWith(t, ({ method, url, headers, body }) => {
-    // They add to this field before they check the signature.
+test("works with Google Cloud Storage, which checks signatures strictly and ignores If-None-Match", async (t) => {
+  const { store, objects, requestLog } = await storeWith(t, ({ method, url, headers, body }) => {
+    // Google's servers modify Accept-Encoding before they check the signature.
     const signed = /SignedHeaders=([^,]+)/.exec(headers.authorization ?? "")?.[1]?.split(";") ?? [];
     if (signed.includes("accept-encoding")) return { status: 403, body: errorOf("SignatureDoesNotMatch") };
     if (headers["x-amz-content-sha256"] !== createHash("sha256").update(body).digest("hex"))
       return { status: 400, body: errorOf("InvalidArgument") };
-    // Versions are told as generations, which S3's clients do not see.
+    // Google reports versions as generations, which S3 clients do not parse.
     const versions = "<Version><Key>a.db</Key><Generation>17</Generation></Version>";
     if (url.searchParams.has("versions"))
       return { status: 200, body: `<ListVersionsResult>${versions}</ListVersionsResult>` };
@@ -194,15 +198,15 @@ test("Google's servers accept what is signed, and ignore the condition that they
     return { status: 200, headers: { etag: '"e"' } };
   });
   assert.equal(await store.write(bytes("a")), true);
-  assert.equal(await store.write(bytes("b")), false, "the look before it keeps what is there");
+  assert.equal(await store.write(bytes("b")), false, "the existence check prevents the overwrite");
   assert.deepEqual([...objects.values()].map(String), [String(utf8("a"))]);
   await store.remove({ isPermanent: true });
-  assert.equal(asked.filter((line) => line.startsWith("DELETE")).length, 1);
+  assert.equal(requestLog.filter((line) => line.startsWith("DELETE")).length, 1);
 });
 
-test("Cloudflare's servers get parts of one size, no sums of newer kinds, and are not asked for versions twice", async (t) => {
+test("works with Cloudflare R2, which needs equal part sizes and supports neither new checksums nor versions", async (t) => {
   const parts: number[] = [];
-  const { store, asked } = await storeWith(t, ({ method, url, headers, body }) => {
+  const { store, requestLog } = await storeWith(t, ({ method, url, headers, body }) => {
     const unknown = Object.keys(headers).find((name) => /^x-amz-(sdk-)?checksum|^x-amz-trailer/.test(name));
     if (unknown !== undefined || headers["content-encoding"] === "aws-chunked")
       return { status: 501, body: errorOf("NotImplemented") };
@@ -230,7 +234,7 @@ test("Cloudflare's servers get parts of one size, no sums of newer kinds, and ar
     35 << 20,
   );
   await store.remove({ isPermanent: true });
-  assert.equal(asked.filter((line) => line.includes("versions")).length, 1);
+  assert.equal(requestLog.filter((line) => line.includes("versions")).length, 1);
 });
 
 test("a write leaves no listener on the signal, which would keep its bytes in memory", async (t) => {
@@ -244,14 +248,14 @@ test("a write leaves no listener on the signal, which would keep its bytes in me
   );
 });
 
-const failure = (status: number, code: string): Answer => ({ status, body: errorOf(code) });
+const failure = (status: number, code: string): MockResponse => ({ status, body: errorOf(code) });
 
 async function readAll(store: ArtifactStore): Promise<void> {
   for await (const _ of store.read());
 }
 
 test("the probe detects whether the server rejects a second create, and deletes its file", async (t) => {
-  const secondPuts: readonly (readonly [Answer, boolean])[] = [
+  const secondPuts: readonly (readonly [MockResponse, boolean])[] = [
     [failure(412, "PreconditionFailed"), true],
     [failure(403, "RetentionPolicyNotMet"), true],
     [{ status: 200 }, false],
@@ -274,13 +278,13 @@ test("the probe succeeds without the permission to delete, and fails without the
 });
 
 test("after the probe has seen a conditional write work, a small write is one request", async (t) => {
-  const { store, asked } = await storeWith(t, () => undefined);
+  const { store, requestLog } = await storeWith(t, () => undefined);
   await store.extendedBy("probe").probe();
-  asked.length = 0;
+  requestLog.length = 0;
   assert.equal(await store.extendedBy("1").write(bytes("a")), true);
   assert.equal(await store.extendedBy("1").write(bytes("b")), false);
   assert.equal(await store.extendedBy("1").write([new Uint8Array(17 << 20)]), false);
-  assert.deepEqual(asked, ["PUT ", "PUT ", "HEAD "]);
+  assert.deepEqual(requestLog, ["PUT ", "PUT ", "HEAD "]);
 });
 
 test("after the probe, a server that ignores conditions still does not overwrite a file", async (t) => {
@@ -303,7 +307,7 @@ test("a write that loses a race in a locked bucket reports that the file exists"
   assert.equal(await store.write(bytes("a")), false);
 });
 
-test("a write that finds the file closes its source", async (t) => {
+test("a write closes its source when the file already exists", async (t) => {
   const { store } = await storeWith(t, () => undefined);
   await store.write(bytes("a"));
   let isOpen = false;
@@ -319,11 +323,11 @@ test("a write that finds the file closes its source", async (t) => {
   await eventually("the source is closed", async () => !isOpen, 10_000);
 });
 
-test("deleting a file is one request, and deleting a folder is none", async (t) => {
-  const { store, asked } = await storeWith(t, () => undefined);
+test("deleting a file takes one request, and deleting a directory takes none", async (t) => {
+  const { store, requestLog } = await storeWith(t, () => undefined);
   await store.remove();
   await store.extendedBy("/").remove();
-  assert.deepEqual(asked, ["DELETE "]);
+  assert.deepEqual(requestLog, ["DELETE "]);
 });
 
 test("a permanent deletion keeps the delete marker while any version remains", async (t) => {
@@ -336,20 +340,20 @@ test("a permanent deletion keeps the delete marker while any version remains", a
     [version("null"), ["null", "marker"]],
   ];
   for (const [listed, deleted] of cases) {
-    const { store, asked } = await storeWith(t, ({ url: { searchParams } }) => {
+    const { store, requestLog } = await storeWith(t, ({ url: { searchParams } }) => {
       if (searchParams.get("versionId") === "locked") return failure(403, "AccessDenied");
       const body = `<ListVersionsResult>${marker}${listed}</ListVersionsResult>`;
       return searchParams.has("versions") ? { status: 200, body } : undefined;
     });
     await store.remove({ isPermanent: true });
     assert.deepEqual(
-      asked.flatMap((line) => /versionId=(\w+)/.exec(line)?.[1] ?? []),
+      requestLog.flatMap((line) => /versionId=(\w+)/.exec(line)?.[1] ?? []),
       deleted,
     );
   }
 });
 
-test("multipart uploads below the folder are aborted after a day by the server's clock", async (t) => {
+test("multipart uploads under the prefix are aborted after a day, measured by the server's clock", async (t) => {
   const upload = (key: string, id: string, ageHours: number) =>
     `<Upload><Key>${key}</Key><UploadId>${id}</UploadId>` +
     `<Initiated>${new Date(serverTimeMs - ageHours * 3_600_000).toISOString()}</Initiated></Upload>`;
@@ -368,7 +372,7 @@ test("multipart uploads below the folder are aborted after a day by the server's
   await denied.store.extendedBy("/").removeUnfinished();
 });
 
-test("wrong and expired credentials are told apart from other errors", async (t) => {
+test("distinguishes wrong and expired credentials from other errors", async (t) => {
   const cases: readonly (readonly [number, string, boolean])[] = [
     [400, "ExpiredToken", true],
     [400, "InvalidToken", true],
@@ -414,7 +418,7 @@ test("an object in Glacier counts as missing, and a missing bucket does not", as
   );
 });
 
-test("the region is learned once for all files, also by concurrent requests", async (t) => {
+test("the bucket's region is cached for all files, even after concurrent redirects", async (t) => {
   let redirectCount = 0;
   const { store } = await storeWith(t, ({ headers }) => {
     if (headers.authorization?.includes("/eu-central-1/s3/") === true) return undefined;
@@ -427,7 +431,7 @@ test("the region is learned once for all files, also by concurrent requests", as
   assert.equal(redirectCount, 0);
 });
 
-test("a manifest in Glacier is a problem of that snapshot, and does not fail the listing", async (t) => {
+test("a manifest in Glacier is reported for its snapshot, and does not fail the listing", async (t) => {
   const files = ["a.db/1.db", "a.db/1.db.manifest.json"].map(
     (key) => `<Contents><Key>${key}</Key></Contents>`,
   );

@@ -1,7 +1,7 @@
-// Keeps an artifact as an object in a store that speaks S3. A small one is written in one request. A larger one is sent
-// in parts, which become the object in one step at the end. Both ways fail when the object exists already. The rights
-// to get, put and delete objects are enough except for `list`; other steps that need more rights are skipped when the
-// server refuses them.
+// Stores an artifact as an object in S3-compatible storage. A small artifact is written with one PUT, and a large
+// artifact with a multipart upload, which creates the object atomically at the end. Both fail if the object already
+// exists. Permissions to get, put and delete objects are enough, except for `list`. Cleanup steps that need more
+// permissions are skipped if the server rejects them.
 
 import { createHash } from "node:crypto";
 import type { Readable } from "node:stream";
@@ -38,10 +38,10 @@ import {
 
 const https = process.getBuiltinModule("node:https");
 
-/** S3 accepts 10,000 parts, which makes 160 GB at this size. One part at a time is in memory. */
+/** S3 accepts 10,000 parts, which allows 160 GB at this size. One part at a time is in memory. */
 const partBytes = 16 << 20;
 const attemptsMax = 5;
-/** Without these, a connection whose packets are dropped hangs for a quarter of an hour. */
+/** Without these timeouts, a connection whose packets are dropped hangs for 15 minutes. */
 const timeoutsMs = { connectionTimeout: 20_000, socketTimeout: 120_000 };
 
 /** The state that a store shares with all stores that are derived from it. */
@@ -61,7 +61,7 @@ export class S3Store implements ArtifactStore {
   readonly #connection: Connection;
   readonly #client: S3Client;
 
-  /** After `stop` is aborted, nothing more is written, and an upload that was begun is aborted. */
+  /** After `stop` is aborted, nothing more is written, and any multipart upload in progress is aborted. */
   constructor(location: ArtifactLocation, stop: AbortSignal, shared?: Connection) {
     const { server, bucket: Bucket, key: Key } = location;
     this.#connection = shared ?? { server, client: clientOf(server), hasConditionalPut: false };
@@ -76,14 +76,14 @@ export class S3Store implements ArtifactStore {
       await this.#client.send(new HeadObjectCommand(this.#at));
       return true;
     } catch (error) {
-      // A missing object is answered with 403 when listing is not allowed. The write's condition then decides.
+      // Without the list permission, a missing object returns 403. The conditional write then detects a conflict.
       if (statusOf(error) === 404 || statusOf(error) === 403) return false;
       throw this.#failed("looking for", error);
     }
   }
 
-  async write(pieces: Pieces): Promise<boolean> {
-    const parts = untilStopped(partsOf(pieces), this.#stop);
+  async write(chunks: Pieces): Promise<boolean> {
+    const parts = untilStopped(partsOf(chunks), this.#stop);
     try {
       return await this.#writeParts(parts);
     } catch (error) {
@@ -99,14 +99,14 @@ export class S3Store implements ArtifactStore {
   async *read(): AsyncGenerator<Uint8Array> {
     const body = await this.#get();
     try {
-      for await (const piece of body) yield piece as Uint8Array;
+      for await (const chunk of body) yield chunk as Uint8Array;
     } catch (error) {
       throw this.#failed("reading", error);
     }
   }
 
   async remove({ isPermanent } = { isPermanent: false }): Promise<void> {
-    // Object storage has no folders.
+    // Object storage has no directories.
     if (this.#at.Key === "" || (this.#at.Key.endsWith("/") && !isPermanent)) return;
     try {
       await this.#client.send(new DeleteObjectCommand(this.#at));
@@ -119,7 +119,7 @@ export class S3Store implements ArtifactStore {
   }
 
   removeUnfinished(): Promise<void> {
-    // MinIO lists uploads only for a whole key, but it removes them by itself after a day.
+    // MinIO lists uploads only for an exact key, not a prefix, but it expires them itself after a day.
     return this.#abortUploads((key, ageMs) => key.startsWith(this.#at.Key) && ageMs > unfinishedMsMax);
   }
 
@@ -143,11 +143,11 @@ export class S3Store implements ArtifactStore {
 
   async replace(Body: Uint8Array): Promise<void> {
     const put = { ...this.#newObject, Body, ContentMD5: md5Of(Body) };
-    await this.#described("writing", this.#client.send(new PutObjectCommand(put)));
+    await this.#withContext("writing", this.#client.send(new PutObjectCommand(put)));
   }
 
   async modifiedMs(): Promise<number> {
-    const head = await this.#described("looking for", this.#client.send(new HeadObjectCommand(this.#at)));
+    const head = await this.#withContext("looking for", this.#client.send(new HeadObjectCommand(this.#at)));
     return head.LastModified?.getTime() ?? 0;
   }
 
@@ -156,9 +156,9 @@ export class S3Store implements ArtifactStore {
     let ContinuationToken: string | undefined;
     do {
       const request = { Bucket, Prefix, ContinuationToken };
-      const page = await this.#described("listing", this.#client.send(new ListObjectsV2Command(request)));
+      const page = await this.#withContext("listing", this.#client.send(new ListObjectsV2Command(request)));
       for (const { Key = "/", Size = 0, LastModified } of page.Contents ?? []) {
-        // Consoles represent a folder by an empty object whose key ends with a slash.
+        // Web consoles represent a directory by an empty object whose key ends with a slash.
         if (Key.endsWith("/")) continue;
         yield { name: Key.slice(Prefix.length), sizeBytes: Size, modifiedMs: LastModified?.getTime() ?? 0 };
       }
@@ -233,10 +233,10 @@ export class S3Store implements ArtifactStore {
     const firstPart = first.done === true ? new Uint8Array(0) : first.value;
     const abortSignal = this.#stop;
     const isSmall = firstPart.length < partBytes;
-    // This check keeps a server that ignores the condition from replacing an object, and saves a large upload.
+    // This check prevents an overwrite on a server that ignores If-None-Match, and avoids a useless large upload.
     if (!(isSmall && this.#connection.hasConditionalPut) && (await this.exists())) return false;
     if (isSmall) {
-      await this.#ifNothingIsThere((condition) => this.#put(firstPart, condition));
+      await this.#createOnly((condition) => this.#put(firstPart, condition));
       return true;
     }
     const { UploadId } = await this.#client.send(new CreateMultipartUploadCommand(this.#newObject));
@@ -245,7 +245,7 @@ export class S3Store implements ArtifactStore {
       const done = [await this.#uploadPart(UploadId, 1, firstPart)];
       for await (const part of parts) done.push(await this.#uploadPart(UploadId, done.length + 1, part));
       const upload = { ...this.#at, UploadId, MultipartUpload: { Parts: done } };
-      await this.#ifNothingIsThere((condition) =>
+      await this.#createOnly((condition) =>
         this.#client.send(new CompleteMultipartUploadCommand({ ...upload, ...condition }), {
           abortSignal,
         }),
@@ -269,7 +269,7 @@ export class S3Store implements ArtifactStore {
     return { PartNumber, ETag };
   }
 
-  /** Aborts an upload. Otherwise its parts would take space until the bucket's own rules remove them. */
+  /** Aborts a multipart upload. Otherwise its parts would take space until a lifecycle rule removes them. */
   async #abort(UploadId: string, reason: unknown): Promise<void> {
     try {
       await this.#client.send(new AbortMultipartUploadCommand({ ...this.#at, UploadId }));
@@ -280,17 +280,17 @@ export class S3Store implements ArtifactStore {
   }
 
   /** Adds the object and the action to the error of a request. */
-  #described<T>(doing: string, request: Promise<T>): Promise<T> {
+  #withContext<T>(action: string, request: Promise<T>): Promise<T> {
     return request.catch((error: unknown) => {
-      throw this.#failed(doing, error);
+      throw this.#failed(action, error);
     });
   }
 
   /**
-   * Makes a write fail when the object exists. A server that does not know the condition answers 501; the write is then
-   * repeated without it, since `write` has already checked that there was no object.
+   * Sends a write with If-None-Match, so that it fails if the object exists. A server that does not implement the
+   * header responds with 501; the write is then repeated without it, since `write` has already checked for the object.
    */
-  async #ifNothingIsThere<T>(call: (condition: Condition) => Promise<T>): Promise<T> {
+  async #createOnly<T>(call: (condition: Condition) => Promise<T>): Promise<T> {
     try {
       return await call({ IfNoneMatch: "*" });
     } catch (error) {
@@ -299,7 +299,7 @@ export class S3Store implements ArtifactStore {
     }
   }
 
-  /** Returns undefined when the server does not know or does not allow the request. */
+  /** Returns undefined if the server does not implement or does not allow the request. */
   #ifAllowed<T>(request: Promise<T>): Promise<T | undefined> {
     return request.catch((error: unknown) => {
       const status = statusOf(error) ?? 0;
@@ -308,22 +308,22 @@ export class S3Store implements ArtifactStore {
     });
   }
 
-  #failed(doing: string, cause: unknown): StoreError {
+  #failed(action: string, cause: unknown): StoreError {
     const [status, { name }] = [statusOf(cause) ?? 0, Object(cause)];
     const isMissing = status === 404 && name !== "NoSuchBucket";
     const reason = isMissing ? "missing" : [403, 404, 501].includes(status) ? "denied" : "failed";
     const options = { cause, isAboutCredentials: isAboutCredentials(cause) };
-    return new StoreError(`${doing} ${this.#uri} failed: ${messageOf(cause)}`, reason, options);
+    return new StoreError(`${action} ${this.#uri} failed: ${messageOf(cause)}`, reason, options);
   }
 }
 
-/** When the bucket turns out to be in another region, that request and all later ones go there. */
+/** If the bucket turns out to be in another region, the request is retried there, and later requests go there. */
 function clientOf({ endpoint, region, isPathStyle }: S3Server): S3Client {
   const client = new S3Client({
     region: async () => region,
     forcePathStyle: isPathStyle,
     maxAttempts: attemptsMax,
-    // Some servers do not know AWS' default checksums. All know Content-MD5, which buckets with object lock require.
+    // Some servers lack AWS's default checksums. All support Content-MD5, which Object Lock requires.
     requestChecksumCalculation: "WHEN_REQUIRED",
     responseChecksumValidation: "WHEN_REQUIRED",
     requestHandler: { ...agents(), ...timeoutsMs },
@@ -344,7 +344,7 @@ function clientOf({ endpoint, region, isPathStyle }: S3Server): S3Client {
   return client;
 }
 
-/** If the SDK gets only the options of an agent, it sends large bodies without them, and so bypasses the proxy. */
+/** Creates the agents. Given only agent options, the SDK would ignore them for large bodies, and bypass the proxy. */
 function agents() {
   // NODE_EXTRA_CA_CERTS may hold an intermediate CA without its root.
   const options = { keepAlive: true, maxSockets: 50, proxyEnv: process.env, allowPartialTrustChain: true };
@@ -360,7 +360,7 @@ function md5Of(bytes: Uint8Array): string {
   return createHash("md5").update(bytes).digest("base64");
 }
 
-/** Passes the parts on, and rejects as soon as `stop` is aborted, even while it waits for the next part. */
+/** Yields the parts, and rejects as soon as `stop` is aborted, even while it waits for the next part. */
 async function* untilStopped(
   parts: AsyncGenerator<Uint8Array>,
   stop: AbortSignal,
@@ -385,12 +385,12 @@ async function* untilStopped(
   }
 }
 
-/** Joins pieces to parts of the full size; the last one may be shorter. */
-async function* partsOf(pieces: Pieces): AsyncGenerator<Uint8Array> {
+/** Regroups chunks into parts of `partBytes`; the last part may be shorter. */
+async function* partsOf(chunks: Pieces): AsyncGenerator<Uint8Array> {
   let held: Uint8Array[] = [];
   let bytes = 0;
-  for await (const piece of pieces) {
-    let rest = piece;
+  for await (const chunk of chunks) {
+    let rest = chunk;
     while (bytes + rest.length >= partBytes) {
       const fitting = partBytes - bytes;
       yield concatBytes([...held, rest.subarray(0, fitting)]);
@@ -410,11 +410,11 @@ interface HttpResponse {
 
 interface ServiceError {
   readonly $response?: HttpResponse;
-  /** The bucket's region, from the body of the answer. */
+  /** The bucket's region, from the response body. */
   readonly Region?: string;
 }
 
-/** Returns the region of the bucket from the answer of a server in another region, or undefined. */
+/** Returns the bucket's region from a wrong-region error response, or undefined. */
 function regionOf(error: unknown): string | undefined {
   const { $response, Region } = error as ServiceError;
   const isElsewhere = [301, 307, 400].includes(statusOf(error) ?? 0);
@@ -444,13 +444,13 @@ function statusOf(error: unknown): number | undefined {
   return (Object(error) as { $metadata?: { httpStatusCode?: number } }).$metadata?.httpStatusCode;
 }
 
-/** Returns a text for an error. Some errors of the SDK have only a name and no message. */
+/** Returns a message for an error. Some SDK errors have only a name and no message. */
 function messageOf(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
   const { name, message } = error;
   if (isUnexplainedRejection(error))
     return `HTTP ${statusOf(error)} without a reason; the credentials may be wrong, or the session token may have expired`;
-  const said = message === "" || message === "UnknownError" ? name : message;
+  const text = message === "" || message === "UnknownError" ? name : message;
   const status = statusOf(error);
-  return status === undefined ? said : `${said} (HTTP ${status}${said === name ? "" : ` ${name}`})`;
+  return status === undefined ? text : `${text} (HTTP ${status}${text === name ? "" : ` ${name}`})`;
 }

@@ -1,7 +1,7 @@
-// The port for the place where artifacts are kept. A snapshot is written once and never changed; only its manifest is
-// replaced.
+// The interface to the storage for artifacts: snapshot and archive files. A snapshot is written once and never changed;
+// only its manifest is replaced.
 
-/** The place where one artifact is kept. A local file has the scheme "file", no bucket, and its path as the key. */
+/** The location of one artifact. A local file has the scheme "file", no bucket, and its path as the key. */
 export interface ArtifactLocation {
   readonly scheme: string;
   readonly bucket: string;
@@ -9,7 +9,7 @@ export interface ArtifactLocation {
   readonly server: S3Server;
 }
 
-/** A server that speaks S3. Credentials come from the places in which AWS' libraries look, such as the environment. */
+/** An S3-compatible server. Credentials come from the AWS SDK's default chain, such as the environment. */
 export interface S3Server {
   /** The URL of the server; undefined for AWS itself. */
   readonly endpoint: string | undefined;
@@ -26,10 +26,10 @@ export function uriOf({ scheme, bucket, key }: ArtifactLocation): string {
 }
 
 export interface StoredFile {
-  /** The path below the folder that was listed. */
+  /** The path relative to the directory that was listed. */
   readonly name: string;
   readonly sizeBytes: number;
-  /** When it was written, in Unix time. */
+  /** The modification time, in Unix time. */
   readonly modifiedMs: number;
 }
 
@@ -37,7 +37,7 @@ export type Pieces = AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
 
 /** Every failure of a store is a StoreError. Callers never look at its cause, which belongs to the back end. */
 export class StoreError extends Error {
-  /** "missing": there is no such file or folder. "denied": the storage does not allow or implement the request. */
+  /** "missing": no such file or directory. "denied": the storage does not allow or implement the request. */
   readonly reason: "missing" | "denied" | "failed";
   readonly isAboutCredentials: boolean;
 
@@ -58,7 +58,7 @@ export class MissingArtifact extends StoreError {
   }
 }
 
-/** The object exists, but cannot be read until somebody restores it from a storage class such as Glacier. */
+/** The object exists, but cannot be read until it is restored from a storage class such as Glacier. */
 export class ArchivedArtifact extends MissingArtifact {
   constructor(uri: string, options?: ErrorOptions) {
     super(uri, options);
@@ -73,41 +73,41 @@ export interface Probe {
   readonly modifiedMs: number;
 }
 
-/** A write that has not finished after this long belongs to a process that was killed. */
+/** A write that is still unfinished after this time is assumed to belong to a killed process. */
 export const unfinishedMsMax = 24 * 3_600_000;
 
 export interface ArtifactStore {
-  /** Says whether there is an artifact. Rejects when that cannot be found out. */
+  /** Returns whether the artifact exists. Rejects if that cannot be determined. */
   exists(): Promise<boolean>;
-  /** Writes the artifact as a whole or not at all. Returns false, and changes nothing, when there is one already. */
-  write(pieces: Pieces): Promise<boolean>;
-  /** Returns the bytes in order. Rejects with MissingArtifact when there is none. */
+  /** Writes the artifact atomically. Returns false, and changes nothing, if the artifact already exists. */
+  write(chunks: Pieces): Promise<boolean>;
+  /** Streams the artifact's bytes. Rejects with MissingArtifact if the artifact does not exist. */
   read(): AsyncIterable<Uint8Array>;
   /**
-   * Removes the artifact, if there is one. If this location is a folder, removes it if it is empty. `isPermanent` also
-   * removes the artifact's old versions and unfinished writes as far as that is allowed, which takes more requests.
+   * Removes the artifact if it exists. If this location is a directory, removes it only if it is empty. `isPermanent`
+   * also removes old versions and unfinished writes where permitted, which takes more requests.
    */
   remove(options?: { readonly isPermanent: boolean }): Promise<void>;
-  /** Removes writes below this folder that have been unfinished for `unfinishedMsMax`, as far as that is allowed. */
+  /** Removes partial writes under this directory that are older than `unfinishedMsMax`, where permitted. */
   removeUnfinished(): Promise<void>;
-  /** Creates a small file at this location, which must be unused, tries that again, and removes the file if allowed. */
+  /** Tests conditional writes: creates a small file at this unused location twice, then removes it if permitted. */
   probe(): Promise<Probe>;
-  /** Writes a small file as a whole, in place of any that is there. */
+  /** Atomically creates or overwrites a small file. */
   replace(bytes: Uint8Array): Promise<void>;
-  /** Returns when the artifact was written, in Unix time. Rejects with the reason "missing" when there is none. */
+  /** Returns the artifact's modification time, in Unix time. Rejects with the reason "missing" if it does not exist. */
   modifiedMs(): Promise<number>;
-  /** Returns all files below this location, which must be a folder, in any order. A missing folder is empty or "missing". */
+  /** Lists all files under this directory, in any order. A missing directory is empty, or rejects with "missing". */
   list(): AsyncIterable<StoredFile>;
   /** Returns the store for this location with `suffix` appended. */
   extendedBy(suffix: string): ArtifactStore;
 }
 
-/** Says whether `list` failed because the folder is missing or may not be listed, rather than by accident. */
+/** Whether `list` failed because the directory is missing or listing is denied, rather than with a transient error. */
 export function isUnlistable(error: Error): boolean {
   return error instanceof StoreError && error.reason !== "failed";
 }
 
-/** Says whether `error`, or one of its causes, means that the storage rejected the credentials. */
+/** Whether `error`, or one of its causes, means that the storage rejected the credentials. */
 export function isRejectedCredentials(error: unknown): boolean {
   if (!(error instanceof Error)) return false;
   return (error instanceof StoreError && error.isAboutCredentials) || isRejectedCredentials(error.cause);

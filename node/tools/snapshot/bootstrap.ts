@@ -1,22 +1,22 @@
-// Makes the data directory of a new cluster's first member from an artifact.
+// Creates the data directory of a new cluster's first member from a stored snapshot.
 
 import { join } from "node:path";
 import type { ArtifactStore } from "../object-store/store.ts";
-import { type Bootstrapped, type FirstMemberOptions, formFirstMember } from "./first-member.ts";
+import { type Bootstrapped, bootstrapMember, type FirstMemberOptions } from "./first-member.ts";
 import { digestFault, fetchTo, hashCheckOf } from "./verify.ts";
 
 export interface BootstrapOptions extends FirstMemberOptions {
   /**
-   * Chooses the artifact, with its SHA-256 in lower-case hexadecimal if that is known. It is called only when there is
-   * something to restore, so a member restarts while the storage is out of reach.
+   * Chooses the snapshot, with its SHA-256 in lower-case hexadecimal if that is known. It is called only if a restore
+   * is needed, so a member can restart while the storage is unreachable.
    */
   readonly choose: () => Promise<{ readonly store: ArtifactStore; readonly sha256: string | undefined }>;
 }
 
 /** Rejects with an Error when the restore fails; the data directory is then empty. */
 export function bootstrap(options: BootstrapOptions): Promise<Bootstrapped> {
-  return formFirstMember(options, async (folder) => {
-    const path = join(folder, "artifact.db");
+  return bootstrapMember(options, async (dir) => {
+    const path = join(dir, "artifact.db");
     const { store, sha256 } = await options.choose();
     const digest = await fetchTo(store, path);
     const fault = digestFault(digest, sha256);

@@ -1,38 +1,38 @@
-// Lists the snapshots in a folder with their manifests, and chooses among them.
+// Lists the snapshots in a directory with their manifests, and chooses among them.
 
 import { isArchiveFile } from "../archive/format.ts";
 import type { ArtifactStore, StoredFile } from "../object-store/store.ts";
 import { type Manifest, ManifestError, manifestSuffix, readManifest } from "./manifest.ts";
 
-/** The list is sorted in memory. */
+/** Bounds memory use, because the list is sorted in memory. */
 const filesMax = 200_000;
 const parallelReads = 16;
 
 export interface ListedSnapshot extends StoredFile {
-  /** Absent for files of etcd or of earlier releases, and when there is a `problem`. */
+  /** Absent for snapshots from etcd or from earlier releases, and when there is a `problem`. */
   readonly manifest?: Manifest;
-  /** Why the manifest beside the file does not count. */
+  /** The reason why the file's manifest was ignored. */
   readonly problem?: string;
 }
 
-/** Returns all files below `folder` except manifests and the files of archives, oldest first. Rejects with the store's error. */
-export async function listSnapshots(folder: ArtifactStore): Promise<readonly ListedSnapshot[]> {
-  const files = await filesOf(folder);
+/** Returns all files under `dir` except manifests and continuous archive files, oldest first. */
+export async function listSnapshots(dir: ArtifactStore): Promise<readonly ListedSnapshot[]> {
+  const files = await filesOf(dir);
   const names = new Set(files.map(({ name }) => name));
   const snapshots = files.filter(({ name }) => !name.endsWith(manifestSuffix));
   const listed: ListedSnapshot[] = [];
   for (let i = 0; i < snapshots.length; i += parallelReads) {
     const reads = snapshots
       .slice(i, i + parallelReads)
-      .map((file) => (names.has(file.name + manifestSuffix) ? withManifest(folder, file) : file));
+      .map((file) => (names.has(file.name + manifestSuffix) ? withManifest(dir, file) : file));
     listed.push(...(await Promise.all(reads)));
   }
   return listed.sort((a, b) => takenMsOf(a) - takenMsOf(b) || (a.name < b.name ? -1 : 1));
 }
 
-async function filesOf(folder: ArtifactStore): Promise<readonly StoredFile[]> {
+async function filesOf(dir: ArtifactStore): Promise<readonly StoredFile[]> {
   const files: StoredFile[] = [];
-  for await (const file of folder.list()) {
+  for await (const file of dir.list()) {
     if (!isArchiveFile(file.name) && files.push(file) > filesMax) {
       throw new Error(`the location has more than ${filesMax} files: name a folder below it`);
     }
@@ -40,9 +40,9 @@ async function filesOf(folder: ArtifactStore): Promise<readonly StoredFile[]> {
   return files;
 }
 
-async function withManifest(folder: ArtifactStore, file: StoredFile): Promise<ListedSnapshot> {
+async function withManifest(dir: ArtifactStore, file: StoredFile): Promise<ListedSnapshot> {
   try {
-    const manifest = await readManifest(folder.extendedBy(file.name));
+    const manifest = await readManifest(dir.extendedBy(file.name));
     if (manifest === undefined) return file;
     if (manifest.sizeBytes === file.sizeBytes) return { ...file, manifest };
     return { ...file, problem: `the file has ${file.sizeBytes} bytes, expected ${manifest.sizeBytes}` };
@@ -52,7 +52,7 @@ async function withManifest(folder: ArtifactStore, file: StoredFile): Promise<Li
   }
 }
 
-/** Without a manifest, the time when the file was written stands in for the time of the snapshot. */
+/** Without a manifest, the file's modification time is used as the time of the snapshot. */
 export function takenMsOf({ manifest, modifiedMs }: ListedSnapshot): number {
   return manifest === undefined ? modifiedMs : Date.parse(manifest.takenAt);
 }
@@ -97,20 +97,20 @@ function isOfCluster({ cluster: own }: Manifest, wanted: string | undefined): bo
 const uuidSuffix = /-[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}\.db$/;
 
 /**
- * The operator stores a snapshot as NAME-UUID.db. Returns the newest file in `folder` that differs from `name` only in
+ * The operator stores a snapshot as NAME-UUID.db. Returns the newest file in `dir` that differs from `name` only in
  * the UUID and was taken before the given time, or undefined.
  */
-export async function earlierNamesake(
-  folder: ArtifactStore,
+export async function findEarlierUpload(
+  dir: ArtifactStore,
   name: string,
   { cluster, beforeMs }: Choice & { readonly beforeMs: number },
 ): Promise<ListedSnapshot | undefined> {
   const stem = name.replace(uuidSuffix, "");
-  const files = (await filesOf(folder)).filter(
+  const files = (await filesOf(dir)).filter(
     (file) => file.name !== stem && file.name.replace(uuidSuffix, "") === stem,
   );
   const listed: ListedSnapshot[] = [];
-  for (const file of files) listed.push(await withManifest(folder, file));
+  for (const file of files) listed.push(await withManifest(dir, file));
   return listed
     .filter((one) => takenMsOf(one) < beforeMs)
     .filter(({ manifest }) => manifest === undefined || isOfCluster(manifest, cluster))

@@ -1,4 +1,4 @@
-// Computes the size and SHA-256 of bytes while they are passed on.
+// Computes the size and SHA-256 of a stream as it passes through.
 
 import { createHash } from "node:crypto";
 
@@ -8,27 +8,27 @@ export interface Digest {
   readonly sha256: string;
 }
 
-export class DigestOf {
+export class Digester {
   readonly #sha = createHash("sha256");
   #sizeBytes = 0;
 
-  /** Passes the pieces on unchanged and adds them to the digest. */
-  async *through(pieces: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
-    for await (const piece of pieces) {
-      this.#sha.update(piece);
-      this.#sizeBytes += piece.length;
-      yield piece;
+  /** Yields the chunks unchanged and adds them to the digest. */
+  async *through(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+    for await (const chunk of chunks) {
+      this.#sha.update(chunk);
+      this.#sizeBytes += chunk.length;
+      yield chunk;
     }
   }
 
-  /** Returns the digest. Call this once, after the last piece. */
+  /** Returns the digest. Call this once, after the last chunk. */
   result(): Digest {
     return { sizeBytes: this.#sizeBytes, sha256: this.#sha.digest("hex") };
   }
 }
 
-export async function digestOf(pieces: AsyncIterable<Uint8Array>): Promise<Digest> {
-  const digest = new DigestOf();
-  for await (const _ of digest.through(pieces));
+export async function digestOf(chunks: AsyncIterable<Uint8Array>): Promise<Digest> {
+  const digest = new Digester();
+  for await (const _ of digest.through(chunks));
   return digest.result();
 }

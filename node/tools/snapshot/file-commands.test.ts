@@ -16,7 +16,7 @@ function snapshot(...argv: readonly string[]): Promise<CommandResult> {
   return runInProcess(["snapshot", ...argv]);
 }
 
-test("sizes print as etcd prints them", () => {
+test("sizes are formatted as etcd formats them", () => {
   const cases: [number, string][] = [
     [0, "0 B"],
     [9, "9 B"],
@@ -32,9 +32,9 @@ test("sizes print as etcd prints them", () => {
   for (const [bytes, text] of cases) assert.equal(humanBytes(bytes), text);
 });
 
-test("the status counts keys that exist, and a file of 3.5 has no version", async (t) => {
-  const folder = scratchFolder(t);
-  const path = join(folder, "s.db");
+test("snapshot status counts live keys, and reports no storage version for an etcd 3.5 file", async (t) => {
+  const dir = scratchFolder(t);
+  const path = join(dir, "s.db");
   writeFileSync(path, snapshotFile({ ...small, meta: [] }));
   const { exitCode, stdout } = await snapshot("status", path, "-w", "json");
   assert.deepEqual(await snapshot("status", path, "-wjson"), { exitCode, stdout, stderr: "" });
@@ -46,7 +46,7 @@ test("the status counts keys that exist, and a file of 3.5 has no version", asyn
   );
 });
 
-test("text from a snapshot file stays text, and on its line", async (t) => {
+test("snapshot status escapes control characters and newlines from the snapshot file", async (t) => {
   const path = join(scratchFolder(t), "s.db");
   const version = "3\x1b]0;title\x07\x1b[2J\x9b31m\n| 1 | 2 |";
   writeFileSync(path, snapshotFile({ ...small, meta: [[utf8("storageVersion"), utf8(version)]] }));
@@ -58,9 +58,9 @@ test("text from a snapshot file stays text, and on its line", async (t) => {
   }
 });
 
-test("arguments that make no sense end with etcdutl's texts and exit codes", async (t) => {
-  const folder = scratchFolder(t);
-  const file = join(folder, "s.db");
+test("invalid arguments fail with etcdutl's messages and exit codes", async (t) => {
+  const dir = scratchFolder(t);
+  const file = join(dir, "s.db");
   writeFileSync(file, snapshotFile(small));
   const other = "--initial-cluster=other=http://localhost:2380";
   const cases: [readonly string[], number, RegExp][] = [
@@ -73,8 +73,8 @@ test("arguments that make no sense end with etcdutl's texts and exit codes", asy
     [["restore", file, "--name"], 1, /flag needs an argument: --name/],
     [["restore", file, other], 1, /couldn't find local name "default" in the initial cluster/],
     [["status", file, "-w", "xml"], 1, /xml not supported as output format/],
-    [["status", join(folder, "none")], 1, /stat .*none: no such file or directory/],
-    [["status", folder], 1, /is a directory/],
+    [["status", join(dir, "none")], 1, /stat .*none: no such file or directory/],
+    [["status", dir], 1, /is a directory/],
     [["defrag"], 1, /unknown command "defrag"/],
   ];
   for (const [argv, code, text] of cases) {
@@ -85,17 +85,17 @@ test("arguments that make no sense end with etcdutl's texts and exit codes", asy
   }
 });
 
-test("what is wrong with a command line stands behind how it is written", async () => {
+test("a usage error is printed after the usage line", async () => {
   const { stderr } = await snapshot("status", "f", "--nothing");
   assert.ok(stderr.startsWith("Usage:") && stderr.endsWith("\nError: unknown flag: --nothing\n"), stderr);
 });
 
-test("a restore writes the log of a new cluster, and refuses a directory that is not empty", async (t) => {
-  const folder = scratchFolder(t);
-  const path = join(folder, "s.db");
+test("a restore writes the WAL of a new cluster, and rejects a directory that is not empty", async (t) => {
+  const dir = scratchFolder(t);
+  const path = join(dir, "s.db");
   writeFileSync(path, snapshotFile(small));
-  const dataDir = join(folder, "data");
-  const walDir = join(folder, "wal");
+  const dataDir = join(dir, "data");
+  const walDir = join(dir, "wal");
   const cluster = "m1=http://a:2380,m2=http://b:2380,m3=http://c:2380";
   const options = ["--name", "m2", "--initial-cluster", cluster];
   const urls = ["--initial-advertise-peer-urls", "http://b:2380", "--wal-dir", walDir];
@@ -111,10 +111,10 @@ test("a restore writes the log of a new cluster, and refuses a directory that is
   assert.match((await snapshot(...args)).stderr, /data-dir ".*" not empty or could not be read/);
 });
 
-test("a restore that fails leaves nothing, so the next one may try", async (t) => {
-  const folder = scratchFolder(t);
-  const path = join(folder, "s.db");
-  const dataDir = join(folder, "data");
+test("a failed restore leaves no files, so it can be retried", async (t) => {
+  const dir = scratchFolder(t);
+  const path = join(dir, "s.db");
+  const dataDir = join(dir, "data");
   mkdirSync(dataDir);
   const cases: [Content, RegExp][] = [
     [{ key: small["key"] ?? [] }, /not a snapshot of etcd: no bucket "meta"/],
@@ -135,25 +135,25 @@ test("a restore that fails leaves nothing, so the next one may try", async (t) =
   assert.equal((await snapshot("restore", path, "--data-dir", dataDir)).exitCode, 0);
 });
 
-test("flipped bytes are refused by the sum, and end a status in an error or a status", async (t) => {
-  const folder = scratchFolder(t);
-  const path = join(folder, "s.db");
+test("after a bit flip, restore fails the checksum, and status either succeeds or prints a one-line error", async (t) => {
+  const dir = scratchFolder(t);
+  const path = join(dir, "s.db");
   const many = Array.from({ length: 300 }, (_, i) => kv(`key${i}`, "v".repeat(50), i + 2));
   writeFileSync(path, snapshotFile({ key: many, meta: [] }));
   const sound = readFileSync(path);
   const random = new SeededRandom(5);
-  let refused = 0;
+  let rejected = 0;
   for (let round = 0; round < 150; round++) {
     const bytes = Uint8Array.from(sound);
     const at = random.below(bytes.length);
     bytes[at] = (bytes[at] as number) ^ (1 << random.below(8));
     writeFileSync(path, bytes);
-    const restored = await snapshot("restore", path, "--data-dir", join(folder, "data"));
+    const restored = await snapshot("restore", path, "--data-dir", join(dir, "data"));
     assert.equal(restored.exitCode, 1);
     assert.match(restored.stderr, /expected sha256/);
     const { exitCode, stderr } = await snapshot("status", path);
-    if (exitCode === 1) refused++;
+    if (exitCode === 1) rejected++;
     assert.match(stderr, exitCode === 1 ? /^Error: [^\n]+\n$/ : /^$/);
   }
-  assert.ok(refused > 0);
+  assert.ok(rejected > 0);
 });

@@ -1,4 +1,4 @@
-// The commands `snapshot status`, `snapshot restore` and `hashkv`, with the flags, texts and exit codes of etcdutl.
+// The commands `snapshot status`, `snapshot restore` and `hashkv`, with etcdutl's flags, messages and exit codes.
 
 import { existsSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -68,7 +68,7 @@ export const hashKv: Command = {
     describe(context, (file, format) => formatHash(hashOfFile(file, uintOf(context.given, "rev")), format)),
 };
 
-/** Prints one text about a snapshot. A stale file is described, with a warning. */
+/** Opens the snapshot and prints the result of `textOf`. A stale file is accepted, with a warning. */
 function describe(
   context: Context,
   textOf: (file: OpenedSnapshot["file"], format: OutputFormat) => string,
@@ -81,7 +81,7 @@ function describe(
   }));
 }
 
-/** etcd's tools read member/snap/db in a data directory. Ours has no such file, and the error says how to get one. */
+/** etcd's tools read member/snap/db, which an etcdlike data directory lacks. The error explains how to export it. */
 function pathOf({ words: [path = ""] }: Context): string {
   const dataDir = /^(.*?)\/?member\/snap\/db$/.exec(path)?.[1];
   if (dataDir === undefined || existsSync(path) || !existsSync(join(dataDir, "member", "CURRENT")))

@@ -1,5 +1,5 @@
-// Makes the data directory of a new cluster's first member from a snapshot file. This runs at each start of the
-// member's Pod, before the member, so it must recognize when there is nothing to do. It never touches existing data.
+// Creates the data directory of a new cluster's first member from a snapshot file. This runs before the member at each
+// start of its Pod, so it must detect when there is nothing to do. It never touches existing data.
 
 import { mkdir, readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
@@ -15,9 +15,9 @@ export interface FirstMemberOptions {
   readonly clusterToken: string;
   /** "new", or "existing" when the member belongs to a cluster that already exists. */
   readonly clusterState: string;
-  /** How much the revision is raised. Zero leaves it as it is; else everything up to the new revision is compacted. */
+  /** The amount to add to the revision. If nonzero, everything up to the new revision is marked as compacted. */
   readonly bumpRevision: number;
-  /** The new password of the user root; undefined keeps the one in the snapshot. */
+  /** The new root password; undefined keeps the snapshot's password. */
   readonly rootPassword: string | undefined;
   /** The private keys for a snapshot that is encrypted with age. */
   readonly identities?: readonly string[];
@@ -28,7 +28,7 @@ export interface SnapshotFile {
   readonly path: string;
   readonly digest: Digest;
   readonly hashCheck: RestoreOptions["hashCheck"];
-  /** These take the place of the restore's own options. */
+  /** Values that override the restore's options. */
   readonly overrides?: Pick<RestoreOptions, "range" | "bumpRevision">;
 }
 
@@ -37,25 +37,25 @@ export type Bootstrapped =
   | { readonly restored: false; readonly reason: "ClusterExists" | "DataExists" };
 
 /**
- * Restores the file that `obtain` writes into the folder that it is given; that folder is removed afterwards. Rejects
- * with an Error when the restore fails; the data directory is then empty.
+ * Calls `obtain` to write a snapshot file into a temporary directory, restores that file, and removes the directory.
+ * Rejects with an Error if the restore fails; the data directory is then empty.
  */
-export async function formFirstMember(
+export async function bootstrapMember(
   options: FirstMemberOptions,
-  obtain: (folder: string) => Promise<SnapshotFile>,
+  obtain: (dir: string) => Promise<SnapshotFile>,
 ): Promise<Bootstrapped> {
   const { dataDir, name, peerUrl, clusterToken, bumpRevision, rootPassword, identities, log } = options;
   // If an existing cluster lost the disk of its first member, restoring old data here would start a second cluster.
   if (options.clusterState !== "new") return { restored: false, reason: "ClusterExists" };
   await mkdir(dataDir, { recursive: true, mode: 0o700 });
-  // The file does not fit into memory. This folder is beside the data directory, so it is in the same volume.
-  const folder = join(dataDir, "..", "first-member");
-  await rm(folder, { recursive: true, force: true });
+  // The snapshot may not fit into memory, so it goes next to the data directory, on the same volume.
+  const dir = join(dataDir, "..", "first-member");
+  await rm(dir, { recursive: true, force: true });
   await rm(restoringPath(dataDir), { recursive: true, force: true });
   if ((await readdir(dataDir)).length > 0) return { restored: false, reason: "DataExists" };
   try {
-    await mkdir(folder, { mode: 0o700 });
-    const { path, digest, hashCheck, overrides } = await obtain(folder);
+    await mkdir(dir, { mode: 0o700 });
+    const { path, digest, hashCheck, overrides } = await obtain(dir);
     await restoreSnapshot({
       path,
       name,
@@ -73,6 +73,6 @@ export async function formFirstMember(
     });
     return { restored: true, ...digest };
   } finally {
-    await rm(folder, { recursive: true, force: true });
+    await rm(dir, { recursive: true, force: true });
   }
 }

@@ -1,5 +1,5 @@
-// The flags that the commands on snapshots and archives share. The functions throw UsageError for a wrong value, and the file
-// system's error for a file that cannot be read.
+// The flags that the snapshot and archive commands share. The functions throw UsageError for an invalid value, and the
+// file system's error for an unreadable file.
 
 import { readFileSync } from "node:fs";
 import type { Arguments, Flags } from "../../common/cli/flags.ts";
@@ -54,7 +54,7 @@ const memberFlags = {
   "bump-revision": { value: "N", help: "increase the revision by N" },
 } satisfies Flags;
 
-/** As in etcdutl. */
+/** The same defaults as in etcdutl. */
 export const defaultMemberFlags: Flags = {
   name: { ...memberFlags.name, default: "default" },
   "initial-advertise-peer-urls": {
@@ -82,7 +82,7 @@ export const restoreFlags: Flags = {
   "root-password-file": { value: "FILE", help: `${passwordHelp}; the old password is not required` },
 };
 
-/** etcdutl accepts these for a restore. The second sizes the memory map of a bbolt file, which is not mapped here. */
+/** etcdutl accepts these flags for a restore. The second sizes bbolt's memory map, which etcdlike does not use. */
 export const ignoredByRestore: Flags = { ...formatFlag, ...ignoredFlags("initial-memory-map-size") };
 
 /** `Mismatch` is thrown if only one of --bump-revision and --mark-compacted is set. */
@@ -132,7 +132,7 @@ export function firstMemberOf({ given, environment, log }: Context) {
   };
 }
 
-/** Other users of the machine can see arguments, but not a file. Drops a byte order mark and one final line break. */
+/** Reads the password from a file, as other users can see arguments. Drops a BOM and one trailing newline. */
 function passwordInFile(given: Arguments): string | undefined {
   const path = given.value("root-password-file");
   return path && new TextDecoder().decode(readFileSync(path)).replace(/\r?\n$/, "");

@@ -1,4 +1,4 @@
-// Snapshots as backup jobs pack them, files that are no snapshots, and the stale store of etcd, in every command.
+// Tests every snapshot command on compressed and archived snapshots, on other file types, and on a stale etcd store.
 
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
@@ -17,12 +17,12 @@ const db = Buffer.from(snapshotFile(small));
 type Files = Readonly<Record<string, Uint8Array | string>>;
 
 function tar(t: TestContext, files: Files, ...options: readonly string[]): Buffer {
-  const folder = scratchFolder(t);
+  const dir = scratchFolder(t);
   for (const [name, content] of Object.entries(files)) {
-    mkdirSync(dirname(join(folder, name)), { recursive: true });
-    writeFileSync(join(folder, name), content);
+    mkdirSync(dirname(join(dir, name)), { recursive: true });
+    writeFileSync(join(dir, name), content);
   }
-  return execFileSync("tar", [...options, "-cf", "-", "."], { cwd: folder });
+  return execFileSync("tar", [...options, "-cf", "-", "."], { cwd: dir });
 }
 
 function zip(files: Files, { method = 8, flags = 0 } = {}): Buffer {
@@ -52,9 +52,9 @@ function agent(...argv: readonly string[]): Promise<CommandResult> {
   return runInProcess(["snapshot", ...argv]);
 }
 
-test("a compressed or archived snapshot is read as the plain one, whatever its name", async (t) => {
-  const folder = scratchFolder(t);
-  const path = join(folder, "backup.db");
+test("a compressed or archived snapshot gives the same results as the plain file, regardless of its name", async (t) => {
+  const dir = scratchFolder(t);
+  const path = join(dir, "backup.db");
   const described = async (bytes: Uint8Array): Promise<readonly CommandResult[]> => {
     writeFileSync(path, bytes);
     return [await snapshot("status", path), await runInProcess(["hashkv", path])];
@@ -79,19 +79,19 @@ test("a compressed or archived snapshot is read as the plain one, whatever its n
   for (const [name, bytes] of Object.entries(forms)) {
     assert.deepEqual(await described(bytes), expected, name);
     if (name !== "zip" && name !== "tar.gz") continue;
-    const restored = await snapshot("restore", path, "--data-dir", join(folder, "data"));
+    const restored = await snapshot("restore", path, "--data-dir", join(dir, "data"));
     assert.equal(restored.exitCode, 0, `${name}: ${restored.stderr}`);
-    rmSync(join(folder, "data"), { recursive: true });
-    assert.deepEqual(readdirSync(folder), ["backup.db"], name);
+    rmSync(join(dir, "data"), { recursive: true });
+    assert.deepEqual(readdirSync(dir), ["backup.db"], name);
   }
   writeFileSync(path, forms["tar.gz"]);
-  const { stdout } = await agent("verify", path, "--scratch-dir", folder);
+  const { stdout } = await agent("verify", path, "--scratch-dir", dir);
   assert.equal(JSON.parse(stdout).verification.totalKeys, 1, stdout);
 });
 
-test("a file that cannot be used is called what it is", async (t) => {
-  const folder = scratchFolder(t);
-  const path = join(folder, "backup.db");
+test("the error for an unusable file names its actual format or defect", async (t) => {
+  const dir = scratchFolder(t);
+  const path = join(dir, "backup.db");
   const starting = (hex: string): Buffer => Buffer.concat([Buffer.from(hex, "hex"), Buffer.alloc(600, 0xaa)]);
   let nested: Uint8Array = db;
   for (let i = 0; i < 5; i++) nested = gzipSync(nested);
@@ -130,7 +130,7 @@ test("a file that cannot be used is called what it is", async (t) => {
     writeFileSync(path, bytes);
     for (const { exitCode, stderr } of [
       await snapshot("status", path),
-      await snapshot("restore", path, "--data-dir", join(folder, "data")),
+      await snapshot("restore", path, "--data-dir", join(dir, "data")),
       await runInProcess(["hashkv", path]),
     ]) {
       assert.match(stderr, text);
@@ -138,16 +138,16 @@ test("a file that cannot be used is called what it is", async (t) => {
       assert.equal(exitCode, 1);
     }
   }
-  assert.deepEqual(readdirSync(folder), ["backup.db"]);
+  assert.deepEqual(readdirSync(dir), ["backup.db"]);
 });
 
-test("the store that etcd left is recognised as stale after a takeover", async (t) => {
-  const folder = scratchFolder(t);
-  const dataDir = join(folder, "data");
+test("etcd's member/snap/db is recognized as stale after etcdlike takes over the data directory", async (t) => {
+  const dir = scratchFolder(t);
+  const dataDir = join(dir, "data");
   const path = join(dataDir, "member/snap/db");
-  const target = join(folder, "new");
-  await withMember(join(folder, "first"), {}, (call) => put(call, "stock", "before"));
-  await runInProcess(["export-datadir", "--data-dir", join(folder, "first"), "--out", dataDir]);
+  const target = join(dir, "new");
+  await withMember(join(dir, "first"), {}, (call) => put(call, "stock", "before"));
+  await runInProcess(["export-datadir", "--data-dir", join(dir, "first"), "--out", dataDir]);
   assert.equal((await snapshot("status", path)).stderr, "");
   await withMember(dataDir, {}, (call) => put(call, "stock", "after"));
   assert.match(JSON.parse((await runInProcess(["inspect", dataDir])).stdout).warnings[0], /is stale/);
@@ -164,7 +164,7 @@ test("the store that etcd left is recognised as stale after a takeover", async (
     for (const { exitCode, stdout, stderr } of [
       await snapshot("restore", file, "--skip-hash-check", "--data-dir", target),
       await agent("fetch", file, "--out", join(scratchFolder(t), "out")),
-      await agent("verify", file, "--scratch-dir", folder),
+      await agent("verify", file, "--scratch-dir", dir),
       await agent("bootstrap", file, ...member),
     ]) {
       assert.match(stdout + stderr, /is stale: etcdlike took over its data directory at index \d+/);
@@ -173,18 +173,18 @@ test("the store that etcd left is recognised as stale after a takeover", async (
     assert.ok(!existsSync(join(target, "member")));
   };
   await expectStale(path);
-  symlinkSync(path, join(folder, "link"));
-  await expectStale(join(folder, "link"));
-  cpSync(dirname(path), join(folder, "copied"), { recursive: true });
-  await expectStale(join(folder, "copied/db"));
-  // An earlier version took the directory over.
+  symlinkSync(path, join(dir, "link"));
+  await expectStale(join(dir, "link"));
+  cpSync(dirname(path), join(dir, "copied"), { recursive: true });
+  await expectStale(join(dir, "copied/db"));
+  // An earlier release took over the directory without writing the marker file.
   rmSync(`${path}.STALE.txt`);
   assert.match((await snapshot("status", path)).stderr, /is stale/);
 
-  cpSync(path, join(folder, "alone"));
+  cpSync(path, join(dir, "alone"));
   const warnings: unknown[] = [];
   const log: Logger = { ...silentLogger, warn: (_text, fields) => warnings.push(fields?.["reason"]) };
-  const restore = ["restore", join(folder, "alone"), "--skip-hash-check", "--data-dir", target];
+  const restore = ["restore", join(dir, "alone"), "--skip-hash-check", "--data-dir", target];
   assert.equal((await runInProcess(["snapshot", ...restore], { log })).exitCode, 0);
   assert.match(warnings.join(), /If etcdlike had taken over that data directory, the copy is stale/);
 });

@@ -1,4 +1,4 @@
-// Manifests beside snapshot files: what `list` prints, and which file `--latest` chooses.
+// Tests snapshot manifests: the output of `snapshot list`, and the file that `--latest` chooses.
 
 import assert from "node:assert/strict";
 import { mkdirSync, readdirSync, readFileSync, utimesSync, writeFileSync } from "node:fs";
@@ -10,14 +10,14 @@ import { small, snapshotFile } from "./testing/snapshots.ts";
 
 const run = (...argv: readonly string[]) => runInProcess(["snapshot", ...argv]);
 
-/** Returns a folder, and a function that stores a file of that day in March and records its verification. */
+/** Returns a directory, and a function that stores a snapshot dated on a given day in March and verifies it. */
 function bucketOf(t: TestContext) {
   const scratch = scratchFolder(t);
-  const folder = join(scratch, "bucket");
+  const dir = join(scratch, "bucket");
   const record = (name: string, ...flags: readonly string[]) =>
-    run("verify", join(folder, name), "--scratch-dir", scratch, "--record", ...flags);
+    run("verify", join(dir, name), "--scratch-dir", scratch, "--record", ...flags);
   const store = async (name: string, day: number, cluster?: string) => {
-    const path = join(folder, name);
+    const path = join(dir, name);
     mkdirSync(dirname(path), { recursive: true });
     writeFileSync(path, snapshotFile(small));
     const time = new Date(Date.UTC(2026, 2, day));
@@ -28,7 +28,7 @@ function bucketOf(t: TestContext) {
   const latest = async (...flags: readonly string[]) => {
     const { stdout, stderr } = await run(
       "fetch",
-      folder,
+      dir,
       "--latest",
       "--out",
       join(scratch, `${fetches++}`),
@@ -37,16 +37,16 @@ function bucketOf(t: TestContext) {
     const { artifact, error } = JSON.parse(stdout || "{}");
     return String(error ?? artifact?.name ?? stderr);
   };
-  return { folder, store, record, latest };
+  return { dir, store, record, latest };
 }
 
-test("list prints files with and without a manifest, oldest first, and their names as text", async (t) => {
-  const { folder, store } = bucketOf(t);
+test("list prints files with and without a manifest, oldest first, and escapes their names", async (t) => {
+  const { dir, store } = bucketOf(t);
   await store("c/new.db", 3, "db/c");
   await store("old\x1b[2J.db", 1);
   await store("broken.db", 2);
-  writeFileSync(join(folder, "broken.db.manifest.json"), '{"format":2}');
-  const rows = (await run("list", folder)).stdout.trimEnd().split("\n");
+  writeFileSync(join(dir, "broken.db.manifest.json"), '{"format":2}');
+  const rows = (await run("list", dir)).stdout.trimEnd().split("\n");
   const cells = rows.map((row) => row.split(/ {2,}/).toSpliced(6, 1));
   assert.deepEqual(cells, [
     ["TAKEN", "CLUSTER", "REVISION", "BYTES", "VERSION", "VERIFIED", "FILE"],
@@ -62,14 +62,14 @@ test("list prints files with and without a manifest, oldest first, and their nam
     ],
     ["2026-03-03T00:00:00Z", "db/c", "4", "20512", "3.6.0", "yes", "c/new.db"],
   ]);
-  const [, , last] = JSON.parse((await run("list", folder, "-w", "json")).stdout);
+  const [, , last] = JSON.parse((await run("list", dir, "-w", "json")).stdout);
   assert.deepEqual([last.name, last.verified, last.sha256.length], ["c/new.db", true, 64]);
-  const missing = await run("list", join(folder, "none"));
+  const missing = await run("list", join(dir, "none"));
   assert.deepEqual([missing.exitCode, missing.stdout], [1, ""]);
 });
 
-test("the latest snapshot is the newest verified one of one cluster, before a time if one is given", async (t) => {
-  const { folder, store, record, latest } = bucketOf(t);
+test("--latest chooses one cluster's newest verified snapshot, optionally before a given time", async (t) => {
+  const { dir, store, record, latest } = bucketOf(t);
   await store("unknown.db", 9);
   assert.match(await latest(), /no verified snapshot among 1 files; 1 have no manifest/);
   await store("z.db", 1, "db/c");
@@ -82,21 +82,21 @@ test("the latest snapshot is the newest verified one of one cluster, before a ti
   assert.match(await latest("--cluster", "c"), /several clusters, so name one: db\/c, test\/c/);
   assert.equal(await latest("--cluster", "db/c"), "a.db");
 
-  const bytes = readFileSync(join(folder, "a.db"));
+  const bytes = readFileSync(join(dir, "a.db"));
   bytes[9_000] = (bytes[9_000] ?? 0) ^ 1;
-  writeFileSync(join(folder, "a.db"), bytes);
+  writeFileSync(join(dir, "a.db"), bytes);
   assert.match(
     await latest("--cluster", "db/c"),
     /its SHA-256 is/,
-    "damage is an error, not a reason to go back",
+    "damage is an error, not a reason to use an older snapshot",
   );
   await record("a.db");
-  assert.match((await run("list", folder)).stdout, /FAILED .* a\.db/);
+  assert.match((await run("list", dir)).stdout, /FAILED .* a\.db/);
   assert.equal(await latest("--cluster", "db/c"), "z.db");
 });
 
-test("an upload finds the earlier file of its name only, and delete removes the manifest", async (t) => {
-  const { folder, store } = bucketOf(t);
+test("upload --reuse-before reuses only an earlier file with the same name, and delete removes the manifest", async (t) => {
+  const { dir, store } = bucketOf(t);
   const named = (name: string, digit: string) =>
     `${name}-${"00000000-0000-0000-0000-000000000000".replaceAll("0", digit)}.db`;
   await store(named("monday", "1"), 1);
@@ -104,9 +104,9 @@ test("an upload finds the earlier file of its name only, and delete removes the 
   await store(named("monday", "3"), 3, "test/c");
   await store(named("monday", "4"), 9, "db/c");
   const flags = ["--endpoints=http://127.0.0.1:1", "--cluster=db/c", "--reuse-before=2026-03-05T00:00:00Z"];
-  const { reused } = JSON.parse((await run("upload", join(folder, named("monday", "5")), ...flags)).stdout);
+  const { reused } = JSON.parse((await run("upload", join(dir, named("monday", "5")), ...flags)).stdout);
   assert.deepEqual(reused, { name: named("monday", "1"), takenAt: "2026-03-01T00:00:00.000Z" });
-  for (const name of readdirSync(folder).filter((one) => one.endsWith(".db")))
-    await run("delete", join(folder, name));
-  assert.deepEqual(readdirSync(folder), []);
+  for (const name of readdirSync(dir).filter((one) => one.endsWith(".db")))
+    await run("delete", join(dir, name));
+  assert.deepEqual(readdirSync(dir), []);
 });

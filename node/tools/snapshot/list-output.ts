@@ -6,7 +6,7 @@ import { type ListedSnapshot, takenMsOf } from "./catalog.ts";
 
 const headings = ["TAKEN", "CLUSTER", "REVISION", "BYTES", "VERSION", "VERIFIED", "SHA256", "FILE"];
 
-/** Returns one row for each snapshot. `-` stands for what only a manifest could tell. */
+/** Returns one row for each snapshot. Without a manifest, unknown values are printed as `-`. */
 export function snapshotTable(listed: readonly ListedSnapshot[]): string {
   return tableText([headings, ...listed.map(cellsOf)]);
 }
@@ -25,7 +25,7 @@ function cellsOf(one: ListedSnapshot): readonly (string | number | undefined)[] 
   ];
 }
 
-/** Returns one line: an array with the fields of each manifest, and the file's `name` below the location. */
+/** Returns a one-line JSON array with each manifest's fields, and the file's `name` relative to the location. */
 export function snapshotJson(listed: readonly ListedSnapshot[]): string {
   const items = listed.map((one) => {
     const { name, sizeBytes, manifest, problem } = one;

@@ -1,4 +1,4 @@
-// Finds out whether a cluster that is restored from a store would accept a login with the root role.
+// Checks whether a cluster restored from a store would accept the given credentials with the root role.
 
 import type { Login } from "../../common/etcd-client/member-client.ts";
 import { AuthRecords } from "../../core/auth/auth-records.ts";

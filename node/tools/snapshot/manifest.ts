@@ -17,20 +17,20 @@ export interface Manifest {
   /** When the snapshot was requested, in RFC 3339. */
   readonly takenAt: string;
   readonly sizeBytes: number;
-  /** Of the whole file, in lower-case hexadecimal. */
+  /** The SHA-256 of the whole file, in lower-case hexadecimal. */
   readonly sha256: string;
-  /** Known after a successful verification, like `storageVersion`. */
+  /** `revision` and `storageVersion` are set by a successful verification. */
   readonly revision?: number;
   readonly storageVersion?: string;
   /** The etcdlike release that wrote the manifest. */
   readonly release: string;
   /** Whether the last trial restore succeeded. */
   readonly verified: boolean;
-  /** When that trial ran, in RFC 3339; absent if there was none. */
+  /** When that trial restore ran, in RFC 3339; absent if there was none. */
   readonly verifiedAt?: string;
 }
 
-/** A file in the place of a manifest is not one that this release can read. */
+/** A manifest file is invalid, or has a format that this release cannot read. */
 export class ManifestError extends Error {
   override readonly name = "ManifestError";
 }
@@ -45,20 +45,20 @@ export function writeManifest(snapshot: ArtifactStore, manifest: Manifest): Prom
 export async function readManifest(snapshot: ArtifactStore): Promise<Manifest | undefined> {
   const store = snapshot.extendedBy(manifestSuffix);
   if (!(await store.exists())) return undefined;
-  const pieces: Uint8Array[] = [];
+  const chunks: Uint8Array[] = [];
   let bytes = 0;
   try {
-    for await (const piece of store.read()) {
-      bytes += piece.length;
+    for await (const chunk of store.read()) {
+      bytes += chunk.length;
       if (bytes > manifestBytesMax) throw new ManifestError(`the manifest exceeds ${manifestBytesMax} bytes`);
-      pieces.push(piece);
+      chunks.push(chunk);
     }
   } catch (error) {
     if (error instanceof ArchivedArtifact) throw new ManifestError(error.message);
     if (error instanceof MissingArtifact) return undefined;
     throw error;
   }
-  return parseManifest(new TextDecoder().decode(concatBytes(pieces)));
+  return parseManifest(new TextDecoder().decode(concatBytes(chunks)));
 }
 
 export async function removeManifest(snapshot: ArtifactStore): Promise<void> {

@@ -1,4 +1,4 @@
-// Compresses with zstd and then encrypts with age, so that `age --decrypt | zstd --decompress` gives the content back.
+// Compresses with zstd and then encrypts with age, so that `age --decrypt | zstd --decompress` recovers the content.
 
 import { pipeline, Readable, type Transform } from "node:stream";
 import { createZstdCompress, createZstdDecompress } from "node:zlib";
@@ -9,11 +9,11 @@ export const compressions = ["none", "zstd"] as const;
 
 export interface Packing {
   readonly compression: (typeof compressions)[number];
-  /** Public keys of age. Without any, nothing is encrypted. */
+  /** The age public keys. If empty, nothing is encrypted. */
   readonly recipients: readonly string[];
 }
 
-/** How stored bytes were packed. */
+/** The compression and encryption of a stored file. */
 export interface Packed {
   readonly compression: Packing["compression"];
   readonly encryption: "none" | "age";
@@ -26,27 +26,27 @@ export function packedBy({ compression, recipients }: Packing): Packed {
 }
 
 export async function* pack(
-  pieces: Pieces,
+  chunks: Pieces,
   { compression, recipients }: Packing,
 ): AsyncGenerator<Uint8Array> {
-  const compressed = compression === "none" ? pieces : through(pieces, createZstdCompress({ chunkSize }));
+  const compressed = compression === "none" ? chunks : through(chunks, createZstdCompress({ chunkSize }));
   yield* recipients.length === 0 ? compressed : encrypted(compressed, recipients);
 }
 
-/** Rejects with an Error if the identities do not fit, or if the bytes are damaged. */
+/** Rejects with an Error if no identity can decrypt the data, or if the data is damaged. */
 export async function* unpack(
-  pieces: Pieces,
+  chunks: Pieces,
   { compression, encryption }: Packed,
   identities: readonly string[],
 ): AsyncGenerator<Uint8Array> {
   if (encryption === "age" && identities.length === 0) {
     throw new Error("it is encrypted: pass the private key with --age-identity");
   }
-  const plain = encryption === "none" ? pieces : decrypted(pieces, identities);
+  const plain = encryption === "none" ? chunks : decrypted(chunks, identities);
   yield* compression === "none" ? plain : through(plain, createZstdDecompress({ chunkSize }));
 }
 
-/** An error of either side reaches the reader of the result. */
-function through(pieces: Pieces, transform: Transform): AsyncIterable<Uint8Array> {
-  return pipeline(Readable.from(pieces, { highWaterMark: 1 }), transform, () => {});
+/** Errors from both the source and the transform propagate to the consumer. */
+function through(chunks: Pieces, transform: Transform): AsyncIterable<Uint8Array> {
+  return pipeline(Readable.from(chunks, { highWaterMark: 1 }), transform, () => {});
 }

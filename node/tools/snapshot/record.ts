@@ -1,4 +1,4 @@
-// Creates and updates the manifest of a snapshot from what an upload or a verification found.
+// Creates or updates a snapshot's manifest with the results of an upload or a verification.
 
 import { buildVersion } from "../../lib/version.ts";
 import type { ArtifactStore } from "../object-store/store.ts";
@@ -11,14 +11,14 @@ export interface Findings {
   readonly digest: Digest | undefined;
   readonly cluster: string | undefined;
   readonly clusterId: string | undefined;
-  /** Unix time; undefined when the file was there already. */
+  /** Unix time; undefined if the file already existed. */
   readonly takenMs: number | undefined;
   /** Undefined when the file was not verified. */
   readonly verdict: Verdict | undefined;
   readonly nowMs: number;
 }
 
-/** An existing manifest keeps what it says about the origin and the checksum of the file. Rejects with an Error. */
+/** An existing manifest keeps its recorded origin and checksum. Rejects with an Error. */
 export async function recordFindings(store: ArtifactStore, findings: Findings): Promise<void> {
   const { verdict, nowMs } = findings;
   const known = (await readManifest(store)) ?? (await firstManifest(store, findings));

@@ -1,4 +1,4 @@
-// The commands that the operator runs end with one line of JSON, on standard output and in the termination log.
+// Commands that the operator runs print their result as one line of JSON, to stdout and to the termination log.
 
 import { existsSync, writeFileSync } from "node:fs";
 import { type Flags, UsageError } from "../../common/cli/flags.ts";
@@ -6,7 +6,7 @@ import { plainText } from "../../lib/text/plain-text.ts";
 import type { CommandResult, Context } from "../command.ts";
 
 const defaultResultFile = "/dev/termination-log";
-/** Kubernetes keeps only a part of this size of a container's termination message. */
+/** Stays below Kubernetes' size limit for a container's termination message. */
 const messageCharsMax = 3_000;
 
 export type Result = Readonly<Record<string, unknown>>;
@@ -18,7 +18,7 @@ export const resultFlag: Flags = {
   },
 };
 
-/** Returns a command's `run`. Without --check, exit code 0 means that there is a verdict, and `verification` says which. */
+/** Wraps a command's `run`. Without --check, a failed verification exits with 0 and is reported in `verification`. */
 export function reporting<C extends Context>(work: (context: C) => Promise<Result>) {
   return async (context: C): Promise<CommandResult> => {
     const { given } = context;

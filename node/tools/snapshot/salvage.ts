@@ -1,6 +1,6 @@
-// Makes the data directory of a new cluster's first member from that of a survivor, when a cluster has lost its quorum.
-// The old directory is only read. A copy of it is started as a cluster of this member alone, which applies everything
-// in its log. Its store is then written as a snapshot, and restored like any other. No step needs a login.
+// Creates the data directory of a new cluster's first member from a surviving member's, after a quorum loss. The old
+// directory is only read. A copy of it is started as a single-member cluster, which applies every entry in its WAL. Its
+// store is then written as a snapshot, and restored like any other snapshot. No step needs credentials.
 
 import { spawn } from "node:child_process";
 import { once } from "node:events";
@@ -18,30 +18,30 @@ import { logExists } from "../../storage/wal/open-log.ts";
 import { commitLog } from "../datadir/commit-log.ts";
 import { writeBuckets } from "../datadir/export-data-dir.ts";
 import { digestOf } from "./digest.ts";
-import { type Bootstrapped, type FirstMemberOptions, formFirstMember } from "./first-member.ts";
+import { type Bootstrapped, bootstrapMember, type FirstMemberOptions } from "./first-member.ts";
 
 export interface SalvageOptions extends FirstMemberOptions {
-  /** The data directory of the survivor. */
+  /** The data directory of the surviving member. */
   readonly from: string;
-  /** The program and first arguments with which this program was started, to start the temporary member likewise. */
+  /** The executable and script that started this process, used to start the temporary member. */
   readonly command: readonly [string, ...string[]];
 }
 
-/** Opening a large log takes a while. */
+/** Replaying a large WAL can take minutes. */
 const startTimeoutMs = 600_000;
 const pollMs = 200;
 const probeTimeoutMs = 10_000;
 
 /** Rejects with an Error when the restore fails; the data directory is then empty. */
 export function salvage(options: SalvageOptions): Promise<Bootstrapped> {
-  return formFirstMember(options, async (folder) => {
-    const data = join(folder, "data");
-    await copyFolder(options.from, data);
+  return bootstrapMember(options, async (dir) => {
+    const data = join(dir, "data");
+    await copyDirectory(options.from, data);
     const location = { disk: nodeDisk, memberDir: dataDirPaths(data).member };
     const count = logExists(location) ? commitLog(location) : 0;
     options.log.info("treating every entry of the survivor's log as committed", { "added-entries": count });
-    await applyLog(data, options);
-    const path = join(folder, "snapshot.db");
+    await applyWal(data, options);
+    const path = join(dir, "snapshot.db");
     const file = nodeDisk.create(path);
     try {
       await withStore({ memberPath: location.memberDir }, (store) => writeBuckets(store, file));
@@ -53,12 +53,12 @@ export function salvage(options: SalvageOptions): Promise<Bootstrapped> {
 }
 
 /** Copies contents only. Node's own copy also sets modes, which some volumes do not permit. */
-async function copyFolder(from: string, to: string): Promise<void> {
+async function copyDirectory(from: string, to: string): Promise<void> {
   await mkdir(to, { mode: 0o700 });
   // At the root of a volume, lost+found is readable for root only.
   for (const name of (await readdir(from)).filter((name) => name !== "lost+found")) {
     const [source, target] = [join(from, name), join(to, name)];
-    if ((await stat(source)).isDirectory()) await copyFolder(source, target);
+    if ((await stat(source)).isDirectory()) await copyDirectory(source, target);
     else {
       const contents = createReadStream(source, { highWaterMark: 1 << 20 });
       await pipeline(contents, createWriteStream(target, { flags: "wx", mode: 0o600 }));
@@ -66,8 +66,8 @@ async function copyFolder(from: string, to: string): Promise<void> {
   }
 }
 
-/** Runs a temporary member on the directory until its store holds the whole log. */
-async function applyLog(data: string, { from, command, log }: SalvageOptions): Promise<void> {
+/** Runs a temporary member on the directory until it has applied the whole WAL. */
+async function applyWal(data: string, { from, command, log }: SalvageOptions): Promise<void> {
   const [client, peer] = await freePorts();
   const [clientUrl, peerUrl] = [`http://127.0.0.1:${client}`, `http://127.0.0.1:${peer}`];
   const [program, ...first] = command;

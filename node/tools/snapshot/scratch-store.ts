@@ -1,4 +1,4 @@
-// Computes the revisions and the number of keys of a restored store, and the hash that HashKV would give for it.
+// Computes the revisions, the key count and the KV hash (as in HashKV) of a restored store.
 
 import { type HashKv, HashKvJob } from "../../core/mvcc/hash-kv.ts";
 import { Overlay } from "../../core/mvcc/overlay/overlay.ts";

@@ -1,5 +1,5 @@
-// Artifacts as files: what is written, verified, refused and restored. The same on a real S3 server with real members is
-// in test/e2e/artifact.
+// Tests uploading, verifying and restoring snapshots in local files. test/e2e/artifact does the same with a real S3
+// server and real members.
 
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
@@ -19,7 +19,7 @@ import { parseLocation } from "../object-store/location.ts";
 import { runInProcess } from "../testing/run.ts";
 import { chooseMember } from "./choose-member.ts";
 
-/** Revisions 2 to 4: a, b, and a without its key. */
+/** Revisions 2 to 4: put a, put b, delete a. */
 function snapshotFile(): Uint8Array {
   const pages: Uint8Array[] = [];
   const writer = new BoltWriter((page) => pages.push(page.slice()));
@@ -74,7 +74,7 @@ test("a location is a path or s3://BUCKET/KEY", () => {
   }
 });
 
-test("a follower that has caught up is asked, the leader only when there is no other", () => {
+test("takes a snapshot from an up-to-date follower, and from the leader only if there is none", () => {
   const member = (endpoint: string, given: Partial<MemberStatus> = {}): MemberStatus => ({
     ...{ endpoint, memberId: "1", clusterId: "c", isLeader: false, hasLeader: true, isLearner: false },
     ...{ raftIndex: 50_000, ...given },
@@ -86,21 +86,21 @@ test("a follower that has caught up is asked, the leader only when there is no o
   assert.equal(chooseMember([member("b", { hasLeader: false })]), undefined);
 });
 
-test("a file appears whole, is never replaced, and what cut attempts left goes", async (t) => {
+test("a file is written atomically and never overwritten, and partial files of interrupted writes are removed", async (t) => {
   const path = join(scratchFolder(t), "below", "a.db");
   const store = new FileStore(path);
-  const pieces = async function* (...texts: readonly string[]) {
+  const chunks = async function* (...texts: readonly string[]) {
     for (const one of texts) {
       yield utf8(one);
       if (one === "cut") throw new Error("the stream broke off");
     }
   };
   assert.equal(await store.exists(), false);
-  await assert.rejects(store.write(pieces("one", "cut")), /broke off/);
+  await assert.rejects(store.write(chunks("one", "cut")), /broke off/);
   assert.deepEqual(readdirSync(join(path, "..")), []);
   writeFileSync(`${path}.77.part`, "left");
-  assert.equal(await store.write(pieces("one", "two")), true);
-  assert.equal(await store.write(pieces("three")), false);
+  assert.equal(await store.write(chunks("one", "two")), true);
+  assert.equal(await store.write(chunks("three")), false);
   assert.equal(readFileSync(path, "utf8"), "onetwo");
   assert.deepEqual(readdirSync(join(path, "..")), ["a.db"]);
   await store.remove();
@@ -108,13 +108,13 @@ test("a file appears whole, is never replaced, and what cut attempts left goes",
   assert.deepEqual(readdirSync(join(path, "..")), []);
 });
 
-test("a sound artifact is verified with what it holds", async (t) => {
-  const folder = scratchFolder(t);
-  const path = join(folder, "a.db");
+test("verify reports the revision, key count and checksum of an intact snapshot", async (t) => {
+  const dir = scratchFolder(t);
+  const path = join(dir, "a.db");
   const bytes = snapshotFile();
   writeFileSync(path, bytes);
-  const result = join(folder, "result");
-  const options = ["--scratch-dir", join(folder, "scratch"), "--result-file", result];
+  const result = join(dir, "result");
+  const options = ["--scratch-dir", join(dir, "scratch"), "--result-file", result];
   const first = await run("verify", path, ...options, "--sha256", sha256(bytes));
   assert.equal(first.exitCode, 0, first.stderr);
   const { hash, ...rest } = first.result.verification ?? {};
@@ -130,12 +130,12 @@ test("a sound artifact is verified with what it holds", async (t) => {
   assert.deepEqual(JSON.parse(readFileSync(result, "utf8")), first.result);
   const known = ["--revision", "4", "--hash", String(hash)];
   assert.equal((await run("verify", path, ...options, ...known)).result.verification?.["isSound"], true);
-  assert.deepEqual(readdirSync(join(folder, "scratch")), []);
+  assert.deepEqual(readdirSync(join(dir, "scratch")), []);
 });
 
-test("other bytes, other content and what cannot be restored are told apart", async (t) => {
-  const folder = scratchFolder(t);
-  const path = join(folder, "a.db");
+test("verify distinguishes a wrong checksum, unexpected content and an unrestorable file", async (t) => {
+  const dir = scratchFolder(t);
+  const path = join(dir, "a.db");
   const bytes = snapshotFile();
   const changed = Uint8Array.from(bytes);
   const at = Buffer.from(bytes).indexOf("a value");
@@ -146,61 +146,61 @@ test("other bytes, other content and what cannot be restored are told apart", as
     [utf8("no snapshot at all"), [], "NotRestorable"],
     [bytes, ["--revision", "5"], "ContentDiffers"],
     [bytes, ["--hash", "5"], "ContentDiffers"],
-    // Without its own sum nothing says that the file is whole.
+    // Without etcd's trailing checksum, nothing shows that the file is complete.
     [bytes.subarray(0, bytes.length - 32), [], "NotRestorable"],
   ];
   for (const [content, known, reason] of cases) {
     writeFileSync(path, content);
-    const { result, exitCode } = await run("verify", path, "--scratch-dir", folder, ...known);
+    const { result, exitCode } = await run("verify", path, "--scratch-dir", dir, ...known);
     assert.equal(result.verification?.["reason"], reason, JSON.stringify([known, result]));
-    assert.equal(exitCode, 0, "the question was answered");
-    const checked = await run("verify", path, "--scratch-dir", folder, ...known, "--check");
+    assert.equal(exitCode, 0, "a failed verification is a result, not an error");
+    const checked = await run("verify", path, "--scratch-dir", dir, ...known, "--check");
     assert.deepEqual([checked.exitCode, checked.result], [1, result]);
   }
   const bare = bytes.subarray(0, bytes.length - 32);
   writeFileSync(path, bare);
-  const { result } = await run("verify", path, "--scratch-dir", folder, "--sha256", sha256(bare));
+  const { result } = await run("verify", path, "--scratch-dir", dir, "--sha256", sha256(bare));
   assert.equal(result.verification?.["isSound"], true);
   assert.equal(
-    (await run("verify", path, "--scratch-dir", folder, "--sha256", sha256(bare), "--check")).exitCode,
+    (await run("verify", path, "--scratch-dir", dir, "--sha256", sha256(bare), "--check")).exitCode,
     0,
   );
-  const missing = await run("verify", join(folder, "none"), "--scratch-dir", folder);
+  const missing = await run("verify", join(dir, "none"), "--scratch-dir", dir);
   assert.equal(missing.exitCode, 1);
   assert.match(missing.result.error ?? "", /there is no artifact at/);
 });
 
-test("a first member's data is restored once, and never over data or into a cluster that exists", async (t) => {
-  const folder = scratchFolder(t);
-  const path = join(folder, "a.db");
+test("bootstrap restores once, and never over existing data or for an existing cluster", async (t) => {
+  const dir = scratchFolder(t);
+  const path = join(dir, "a.db");
   const bytes = snapshotFile();
   writeFileSync(path, bytes);
-  const dataDir = join(folder, "volume", "data");
+  const dataDir = join(dir, "volume", "data");
   const url = ["--initial-advertise-peer-urls", "http://m:2380"];
   const options = [path, "--data-dir", dataDir, "--name", "m", ...url];
   const formed = await run("bootstrap", ...options, "--initial-cluster-state", "existing");
   assert.deepEqual(formed.result, { restored: false, reason: "ClusterExists" });
   assert.equal(existsSync(dataDir), false);
 
-  const refused = await run("bootstrap", ...options, "--sha256", "0".repeat(64));
-  assert.equal(refused.exitCode, 1);
-  assert.match(refused.result.error ?? "", /the artifact is refused: its SHA-256 is/);
+  const rejected = await run("bootstrap", ...options, "--sha256", "0".repeat(64));
+  assert.equal(rejected.exitCode, 1);
+  assert.match(rejected.result.error ?? "", /the artifact is refused: its SHA-256 is/);
   assert.deepEqual(readdirSync(dataDir), []);
 
-  // An attempt that was killed half-way.
+  // The leftovers of an attempt that was killed halfway.
   mkdirSync(join(dataDir, "member.restoring"));
   mkdirSync(join(dataDir, "..", "first-member"));
   writeFileSync(join(dataDir, "..", "first-member", "artifact.db"), "half");
   const done = await run("bootstrap", ...options, "--sha256", sha256(bytes));
   assert.deepEqual(done.result, { restored: true, sizeBytes: bytes.length, sha256: sha256(bytes) });
   assert.deepEqual(readdirSync(dataDir), ["member"]);
-  assert.deepEqual(readdirSync(join(folder, "volume")), ["data"]);
+  assert.deepEqual(readdirSync(join(dir, "volume")), ["data"]);
 
   const again = await run("bootstrap", ...options);
   assert.deepEqual(again.result, { restored: false, reason: "DataExists" });
 });
 
-test("names of files stay text in a result, also in the one that is kept", async (t) => {
+test("control characters in file names are escaped in the JSON result and in the result file", async (t) => {
   const resultFile = join(scratchFolder(t), "result");
   const { stdout } = await runInProcess([
     "snapshot",
@@ -215,7 +215,7 @@ test("names of files stay text in a result, also in the one that is kept", async
   assert.equal(readFileSync(resultFile, "utf8"), stdout);
 });
 
-test("arguments that make no sense are named", async () => {
+test("invalid arguments are rejected with a specific error", async () => {
   for (const [argv, message] of [
     [["verify"], /snapshot verify requires exactly one argument, got none/],
     [
@@ -240,18 +240,18 @@ test("arguments that make no sense are named", async () => {
   }
 });
 
-test("each command reads the variables that the help names for it", async (t) => {
-  const folder = scratchFolder(t);
-  const path = join(folder, "a.db");
+test("each command reads the environment variables that its help lists", async (t) => {
+  const dir = scratchFolder(t);
+  const path = join(dir, "a.db");
   writeFileSync(path, snapshotFile());
   const closed = `http://127.0.0.1:${await freePort()}`;
-  const member = ["--data-dir", join(folder, "data"), "--name", "m", "--initial-advertise-peer-urls", closed];
+  const member = ["--data-dir", join(dir, "data"), "--name", "m", "--initial-advertise-peer-urls", closed];
   const commands: Readonly<Record<string, readonly string[]>> = {
-    upload: [path, "--scratch-dir", folder],
-    verify: [path, "--scratch-dir", folder, "--endpoints", closed],
-    fetch: [folder, "--latest", "--out", join(folder, "out")],
-    bootstrap: [folder, "--latest", ...member],
-    salvage: [join(folder, "none"), ...member],
+    upload: [path, "--scratch-dir", dir],
+    verify: [path, "--scratch-dir", dir, "--endpoints", closed],
+    fetch: [dir, "--latest", "--out", join(dir, "out")],
+    bootstrap: [dir, "--latest", ...member],
+    salvage: [join(dir, "none"), ...member],
   };
   const named: string[] = [];
   for (const word of Object.keys(commands)) {
@@ -275,13 +275,13 @@ test("each command reads the variables that the help names for it", async (t) =>
     await runInProcess(["snapshot", word, ...argv], { environment });
   }
   assert.deepEqual(
-    // The flag replaces this variable, and only upload uses it without the flag.
+    // --endpoints overrides this variable, and only upload reads the variable without the flag.
     named.filter((one) => !read.has(one) && one !== "verify ETCDCTL_ENDPOINTS"),
     [],
   );
 });
 
-test("upload logs a warning for a mix of classic and post-quantum recipients, and goes on", async (t) => {
+test("upload logs a warning for a mix of classic and post-quantum recipients, and continues", async (t) => {
   const path = join(scratchFolder(t), "a.db");
   writeFileSync(path, snapshotFile());
   const keys = [await newIdentity(), await newIdentity(["age1pq1"])];

@@ -1,4 +1,4 @@
-// The commands `snapshot list|fetch|bootstrap|salvage|delete`, and what they share with those in verify-commands.ts.
+// The commands `snapshot list|fetch|bootstrap|salvage|delete`, and helpers that they share with verify-commands.ts.
 
 import type { Flags } from "../../common/cli/flags.ts";
 import {
@@ -31,8 +31,8 @@ import { digestFault, fetchTo } from "./verify.ts";
 
 export const locationHelp = `LOCATION is the snapshot file: s3://BUCKET/KEY or a local path. The result is one line of JSON.\n${storageHelp}`;
 
-/** Release 0.2.0 accepted all of these for each of the seven commands. */
-export const sharedInRelease: Flags = {
+/** Release 0.2.0 accepted all of these flags for each of the 7 commands on stored snapshots. */
+export const legacyFlags: Flags = {
   ...{ ...storageFlags, ...packingFlags, ...identityFlag, ...firstMemberFlags, ...formatFlag, ...resultFlag },
   ...ignoredFlags(
     "endpoints trusted-ca-file cert-file key-file user password scratch-dir sha256 revision hash",
@@ -61,10 +61,10 @@ export const list: Command = {
   details: `FOLDER is s3://BUCKET[/PREFIX] or a local directory.\n${storageHelp}`,
   wordCount: [1, 1],
   flags: { ...formatFlag, ...storageFlags },
-  ignores: { ...sharedInRelease, ...choiceFlags },
-  async run({ given, words: [folder = ""] }) {
+  ignores: { ...legacyFlags, ...choiceFlags },
+  async run({ given, words: [dir = ""] }) {
     const format = wantsJson(given) ? snapshotJson : snapshotTable;
-    return printed(format(await listSnapshots(await openStore(parseFolder(folder, serverOf(given))))));
+    return printed(format(await listSnapshots(await openStore(parseFolder(dir, serverOf(given))))));
   },
 };
 
@@ -79,7 +79,7 @@ export const fetchCommand: Command = {
     ...resultFlag,
     ...storageFlags,
   },
-  ignores: sharedInRelease,
+  ignores: legacyFlags,
   run: reporting(async (context) => {
     const { store, sha256, artifact } = await choose(context);
     const digest = await fetchTo(store, context.given.required("out"));
@@ -94,7 +94,7 @@ export const bootstrapCommand: Command = {
   details: locationHelp,
   wordCount: [1, 1],
   flags: { ...firstMemberFlags, ...choiceFlags, ...identityFlag, ...resultFlag, ...storageFlags },
-  ignores: sharedInRelease,
+  ignores: legacyFlags,
   run: reporting(async (context) => {
     checkChoice(context);
     let chosen: Chosen | undefined;
@@ -117,7 +117,7 @@ export const salvageCommand: Command = {
     "Does not modify DIR, and does nothing if --data-dir already contains data. The result is one line of JSON.",
   wordCount: [1, 1],
   flags: { ...firstMemberFlags, ...resultFlag },
-  ignores: sharedInRelease,
+  ignores: legacyFlags,
   run: reporting(async (context) => {
     const [program = process.execPath, script = ""] = process.argv;
     return salvage({ ...firstMemberOf(context), from: context.words[0] ?? "", command: [program, script] });
@@ -130,7 +130,7 @@ export const deleteCommand: Command = {
   details: locationHelp,
   wordCount: [1, 1],
   flags: { ...resultFlag, ...storageFlags },
-  ignores: sharedInRelease,
+  ignores: legacyFlags,
   run: reporting(async (context) => {
     const { store, artifact } = await choose(context);
     await store.remove({ isPermanent: true });
@@ -142,7 +142,7 @@ export const deleteCommand: Command = {
 interface Chosen {
   readonly store: ArtifactStore;
   readonly sha256: string | undefined;
-  /** `name` is the path below the folder, for a file that was chosen from one. */
+  /** With --latest, `name` is the chosen file's path relative to the directory. */
   readonly artifact: { readonly uri: string; readonly name?: string };
 }
 
@@ -161,8 +161,8 @@ export async function choose(context: Context): Promise<Chosen> {
   }
   const choice = { cluster: given.value("cluster"), beforeMs: given.timeMs("before") };
   const location = parseFolder(text, serverOf(given));
-  const folder = await openStore(location);
-  const { name, manifest } = latestVerified(await listSnapshots(folder), choice);
+  const dir = await openStore(location);
+  const { name, manifest } = latestVerified(await listSnapshots(dir), choice);
   const artifact = { uri: uriOf(locationIn(location, name)), name };
-  return { store: folder.extendedBy(name), sha256: sha256 ?? manifest.sha256, artifact };
+  return { store: dir.extendedBy(name), sha256: sha256 ?? manifest.sha256, artifact };
 }

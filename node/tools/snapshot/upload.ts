@@ -1,4 +1,4 @@
-// Takes a snapshot from a member and sends it straight to the place where it is kept, without a copy on the local disk.
+// Takes a snapshot from a member and streams it directly to storage, without a copy on the local disk.
 
 import {
   type MemberAccess,
@@ -8,11 +8,11 @@ import {
 import type { Logger } from "../../lib/log.ts";
 import type { ArtifactStore } from "../object-store/store.ts";
 import { chooseMember } from "./choose-member.ts";
-import { type Digest, DigestOf, digestOf } from "./digest.ts";
+import { type Digest, Digester, digestOf } from "./digest.ts";
 import { type Packing, pack } from "./packing.ts";
 
 export interface Uploaded extends Digest {
-  /** The member that gave the snapshot. Undefined when an earlier attempt had already written the artifact. */
+  /** The member that sent the snapshot. Undefined if an earlier attempt had already written the file. */
   readonly member: MemberStatus | undefined;
   /** When the snapshot was requested from that member, in Unix time. */
   readonly takenMs?: number;
@@ -29,13 +29,13 @@ export interface UploadOptions {
 /** Rejects with an Error. In that case no artifact was written. */
 export async function upload(options: UploadOptions): Promise<Uploaded> {
   const { store, access, packing, log } = options;
-  // Each snapshot has its own location. So an artifact that is there comes from an attempt that could not report it.
+  // Each snapshot has a unique location, so an existing file comes from an attempt that could not report its result.
   if (await store.exists()) return { ...(await digestOf(store.read())), member: undefined };
-  const member = await memberToAsk(options);
+  const member = await sourceMember(options);
   log.info("taking a snapshot", { endpoint: member.endpoint, "is-leader": member.isLeader });
   const client = new MemberClient(member.endpoint, access);
   try {
-    const digest = new DigestOf();
+    const digest = new Digester();
     const takenMs = Date.now();
     const isWritten = await store.write(digest.through(pack(client.snapshot(), packing)));
     if (!isWritten) return { ...(await digestOf(store.read())), member: undefined };
@@ -45,11 +45,11 @@ export async function upload(options: UploadOptions): Promise<Uploaded> {
   }
 }
 
-async function memberToAsk({ endpoints, access }: UploadOptions): Promise<MemberStatus> {
-  const asked = await Promise.allSettled(endpoints.map((endpoint) => statusOf(endpoint, access)));
-  const chosen = chooseMember(asked.flatMap((one) => (one.status === "fulfilled" ? [one.value] : [])));
+async function sourceMember({ endpoints, access }: UploadOptions): Promise<MemberStatus> {
+  const requests = await Promise.allSettled(endpoints.map((endpoint) => statusOf(endpoint, access)));
+  const chosen = chooseMember(requests.flatMap((one) => (one.status === "fulfilled" ? [one.value] : [])));
   if (chosen !== undefined) return chosen;
-  const reasons = asked.map((one, i) =>
+  const reasons = requests.map((one, i) =>
     one.status === "rejected"
       ? String((one.reason as Error).message)
       : `${endpoints[i]} has no leader, is a learner or is far behind`,

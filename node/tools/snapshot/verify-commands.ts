@@ -1,18 +1,18 @@
 // The commands `snapshot upload` and `snapshot verify`, which verify a stored snapshot and record the result in its manifest.
 
 import type { Flags } from "../../common/cli/flags.ts";
-import { type ClusterAccess, type HashAnswer, MemberClient } from "../../common/etcd-client/member-client.ts";
+import { type ClusterAccess, type KvHash, MemberClient } from "../../common/etcd-client/member-client.ts";
 import { newIdentity } from "../../lib/age.ts";
 import type { Command, Context } from "../command.ts";
 import { connectionFlags, connectionOf, loginOf } from "../connection.ts";
 import { serverOf, storageFlags } from "../object-store/flags.ts";
 import { locationIn, openStore, parseLocation, splitLocation } from "../object-store/location.ts";
 import { type ArtifactLocation, type ArtifactStore, isUnlistable, uriOf } from "../object-store/store.ts";
-import { earlierNamesake, takenMsOf } from "./catalog.ts";
+import { findEarlierUpload, takenMsOf } from "./catalog.ts";
 import { identitiesOf, identityFlag, loginCheckFlag, packingFlags, packingOf } from "./flags.ts";
 import { type Findings, recordFindings } from "./record.ts";
 import { type Result, reporting, resultFlag } from "./result.ts";
-import { choiceFlags, choose, locationHelp, sharedInRelease } from "./stored-commands.ts";
+import { choiceFlags, choose, legacyFlags, locationHelp } from "./stored-commands.ts";
 import { upload } from "./upload.ts";
 import { type Verdict, verify } from "./verify.ts";
 
@@ -26,7 +26,7 @@ const verifyingFlags: Flags = {
   revision: { value: "N", help: "expected revision of the restored store" },
   hash: { value: "N", help: "expected KV hash of the restored store" },
   ...{ ...loginCheckFlag, ...identityFlag, ...resultFlag, ...storageFlags, ...connectionFlags },
-  // This replaces etcdctl's switch of the same name.
+  // This overrides etcdctl's boolean --cluster flag.
   cluster: { value: "NAME", variable: "ETCDLIKE_CLUSTER", help: "cluster name that the manifest records" },
 };
 
@@ -44,7 +44,7 @@ export const uploadCommand: Command = {
     },
     ...verifyingFlags,
   },
-  ignores: sharedInRelease,
+  ignores: legacyFlags,
   run: reporting(runUpload),
 };
 
@@ -59,7 +59,7 @@ export const verifyCommand: Command = {
     ...verifyingFlags,
     ...choiceFlags,
   },
-  ignores: sharedInRelease,
+  ignores: legacyFlags,
   run: reporting(async (context) => {
     const { given } = context;
     const { store, sha256, artifact } = await choose(context);
@@ -79,7 +79,7 @@ async function runUpload(context: Context): Promise<Result> {
   const { compression, recipients } = await packingOf(context);
   const isVerified = given.value("scratch-dir") !== undefined;
   const known = identitiesOf(context);
-  // Without the private key, the file is also encrypted to a key that exists only in this process, so that it can be verified.
+  // Without a private key, the file is also encrypted to an ephemeral key, so that this process can verify it.
   const own =
     isVerified && recipients.length > 0 && known.length === 0 ? [await newIdentity(recipients)] : [];
   const packing = { compression, recipients: [...recipients, ...own.map(({ recipient }) => recipient)] };
@@ -92,7 +92,7 @@ async function runUpload(context: Context): Promise<Result> {
   process.once("SIGTERM", stop);
   const taking = upload({ store, ...connection, packing, log });
   const { member, takenMs, ...digest } = await taking.finally(() => process.off("SIGTERM", stop));
-  // The cluster that runs now may have other data than an earlier file.
+  // The running cluster may have different data than a reused file, so their hashes are not compared.
   const cluster = earlier === undefined ? connection : undefined;
   const sha256 = earlier?.manifest?.sha256 ?? digest.sha256;
   const identities = [...known, ...own.map(({ identity }) => identity)];
@@ -106,19 +106,19 @@ async function runUpload(context: Context): Promise<Result> {
   };
 }
 
-/** Returns the file that --reuse-before finds. Without the permission to list, there is none. */
+/** Returns the file that --reuse-before finds. Returns undefined if listing is not permitted. */
 async function earlierFile({ given, log }: Context, location: ArtifactLocation) {
   const beforeMs = given.timeMs("reuse-before");
   if (beforeMs === undefined) return undefined;
-  const [folder, name] = splitLocation(location);
+  const [dir, name] = splitLocation(location);
   const choice = { cluster: given.value("cluster"), beforeMs };
-  const found = await earlierNamesake(await openStore(folder), name, choice).catch((error: Error) => {
+  const found = await findEarlierUpload(await openStore(dir), name, choice).catch((error: Error) => {
     if (!isUnlistable(error)) throw error;
     log.info("cannot list the folder; skipping the search for an earlier upload of this snapshot", {
       error: error.message,
     });
   });
-  return found ? { ...found, location: locationIn(folder, found.name) } : undefined;
+  return found ? { ...found, location: locationIn(dir, found.name) } : undefined;
 }
 
 /** A snapshot without a manifest can still be restored, so a failure here is only a warning in the result. */
@@ -139,7 +139,7 @@ interface Subject {
   readonly store: ArtifactStore;
   readonly sha256: string | undefined;
   readonly identities: readonly string[];
-  /** The cluster with whose KV hash the snapshot's is compared. */
+  /** The cluster whose KV hash is compared with the snapshot's. */
   readonly cluster: ClusterAccess | undefined;
 }
 
@@ -149,7 +149,7 @@ function verified(context: Context, { store, sha256, identities, cluster }: Subj
     store,
     expected: { sha256, revision: given.integer("revision", 0), hash: given.integer("hash", 0) },
     identities,
-    scratchFolder: given.required("scratch-dir"),
+    scratchDir: given.required("scratch-dir"),
     loginCheck: given.isSet("check-login") ? { login: loginOf(given) } : undefined,
     hashOfCluster: async (revision) => cluster && hashOfCluster(context, cluster, revision),
     log,
@@ -161,12 +161,12 @@ function resultOf(verdict: Verdict): Result {
   return { isSound: true, ...verdict.digest, ...verdict.content, loginProblem: verdict.loginProblem };
 }
 
-/** Returns the hash from the first member that has it, or undefined. Members that compacted the revision have none. */
+/** Returns the first KV hash that a member returns, or undefined, as when all members have compacted the revision. */
 async function hashOfCluster(
   { log }: Context,
   { endpoints, access }: ClusterAccess,
   revision: number,
-): Promise<HashAnswer | undefined> {
+): Promise<KvHash | undefined> {
   for (const endpoint of endpoints) {
     const client = new MemberClient(endpoint, access);
     try {

@@ -1,11 +1,11 @@
-// Proves that an artifact can be restored: it fetches the artifact, compares its SHA-256, restores it into a store, and
-// compares the content of that store with what is known about the artifact.
+// Verifies that a stored snapshot can be restored: it downloads the file, checks its SHA-256, restores it into a store,
+// and compares that store's revision and KV hash with the expected values.
 
 import { createWriteStream } from "node:fs";
 import { mkdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
-import type { HashAnswer, Login } from "../../common/etcd-client/member-client.ts";
+import type { KvHash, Login } from "../../common/etcd-client/member-client.ts";
 import { Overlay } from "../../core/mvcc/overlay/overlay.ts";
 import { contentsOfBolt } from "../../datadir/store-summary.ts";
 import { withStore } from "../../datadir/stored-state.ts";
@@ -17,11 +17,11 @@ import { dataDirPaths } from "../../storage/data-dir.ts";
 import { withSnapshot } from "../datadir/open-snapshot.ts";
 import { type RestoreOptions, restoreSnapshot } from "../datadir/snapshot-restore.ts";
 import type { ArtifactStore } from "../object-store/store.ts";
-import { type Digest, DigestOf } from "./digest.ts";
+import { type Digest, Digester } from "./digest.ts";
 import { loginProblemOf } from "./login-check.ts";
 import { hashOfStore } from "./scratch-store.ts";
 
-/** The facts that were recorded when the artifact was written. Undefined values are not compared. */
+/** The values that were recorded when the snapshot was written. Undefined values are not compared. */
 export interface Expected {
   /** The SHA-256 in lower-case hexadecimal. */
   readonly sha256: string | undefined;
@@ -50,8 +50,8 @@ export type Verdict =
   | { readonly isSound: false; readonly reason: Fault; readonly message: string };
 
 /**
- * `DigestDiffers`: the bytes are not those that were written. `NotRestorable`: no member can be made from the file.
- * `ContentDiffers`: the restored store has another revision or hash than expected.
+ * `DigestDiffers`: the SHA-256 does not match. `NotRestorable`: restoring the file failed. `ContentDiffers`: the
+ * restored store has a different revision or KV hash than expected.
  */
 export type Fault = "DigestDiffers" | "NotRestorable" | "ContentDiffers";
 
@@ -60,21 +60,21 @@ export interface VerifyOptions {
   readonly expected: Expected;
   /** The private keys for a snapshot that is encrypted with age. */
   readonly identities: readonly string[];
-  /** The folder for temporary files. Its subfolder `verify` is removed before and after. */
-  readonly scratchFolder: string;
+  /** The directory for temporary files. Its subdirectory `verify` is removed before and after. */
+  readonly scratchDir: string;
   /**
-   * Returns HashKV of a member of the cluster at a revision. Returns undefined when there is no member to ask, or when
-   * none has the revision any more.
+   * Returns a cluster member's HashKV result at a revision. Returns undefined if no member is available, or if all
+   * members have compacted the revision.
    */
-  readonly hashOfCluster: (revision: number) => Promise<HashAnswer | undefined>;
+  readonly hashOfCluster: (revision: number) => Promise<KvHash | undefined>;
   /** If this is set, the verdict says why the restored cluster would reject the login. */
   readonly loginCheck?: { readonly login: Login | undefined } | undefined;
   readonly log: Logger;
 }
 
-/** Checks the artifact. Rejects with an Error when this is not possible, for example because it cannot be reached. */
+/** Verifies the snapshot. Rejects with an Error if it cannot be checked, such as when the storage is unreachable. */
 export async function verify(options: VerifyOptions): Promise<Verdict> {
-  const work = join(options.scratchFolder, "verify");
+  const work = join(options.scratchDir, "verify");
   await rm(work, { recursive: true, force: true });
   await mkdir(work, { recursive: true });
   try {
@@ -109,7 +109,7 @@ async function verifyIn(work: string, options: VerifyOptions): Promise<Verdict> 
 
 /** Writes the artifact to a file. Rejects with the store's or the disk's error. */
 export async function fetchTo(store: ArtifactStore, file: string): Promise<Digest> {
-  const digest = new DigestOf();
+  const digest = new Digester();
   await pipeline(digest.through(store.read()), createWriteStream(file, { flags: "wx" }));
   return digest.result();
 }
@@ -153,7 +153,7 @@ async function restoredContent(
     const storageVersion = textOf(version ?? emptyBytes);
     return { revision: hashRevision, compactRevision, hash, totalKeys: keyCount, storageVersion };
   } catch (error) {
-    // An error of the disk, such as a full one, says nothing about the artifact. Nor does a missing or wrong key.
+    // A disk error, such as a full disk, says nothing about the snapshot. Nor does a missing or wrong key.
     if (!(error instanceof Error) || isSystemError(error) || error instanceof KeyError) throw error;
     return { isSound: false, reason: "NotRestorable", message: error.message };
   }
@@ -166,7 +166,7 @@ function isSystemError(error: Error): boolean {
   );
 }
 
-function contentFault(content: Content, expected: Expected, cluster: HashAnswer | undefined) {
+function contentFault(content: Content, expected: Expected, cluster: KvHash | undefined) {
   const fault = (message: string) => ({ isSound: false, reason: "ContentDiffers", message }) as const;
   const { revision, hash, compactRevision } = content;
   if (expected.revision !== undefined && revision !== expected.revision) {
@@ -177,8 +177,8 @@ function contentFault(content: Content, expected: Expected, cluster: HashAnswer 
       `the hash of the restored store at revision ${revision} is ${hash}, expected ${expected.hash}`,
     );
   }
-  // Hashes can be compared only after the same compaction, because they cover the records that it left. The hash at the
-  // compacted revision itself was computed by the compaction, under a slightly different rule.
+  // Hashes are comparable only at the same compact revision, because they cover the records that compaction kept. The
+  // hash at the compact revision itself was computed by the compaction, under a slightly different rule.
   if (cluster?.compactRevision !== compactRevision || compactRevision === revision) return undefined;
   if (cluster.hash === hash) return undefined;
   return fault(

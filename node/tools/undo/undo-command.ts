@@ -1,4 +1,4 @@
-// The command `etcdlike undo`: it finds the old state, prints the plan, asks, and applies it.
+// The command `etcdlike undo`: it finds the old state, prints the plan, asks for confirmation, and applies the plan.
 
 import { createInterface } from "node:readline";
 import type { Arguments } from "../../common/cli/flags.ts";
@@ -16,11 +16,11 @@ import { type Command, type CommandResult, type Context, fail, type Terminal } f
 import { connectionFlags, connectionOf, withMembers } from "../connection.ts";
 import { serverOf, storageFlags } from "../object-store/flags.ts";
 import { openStore, parseFolder } from "../object-store/location.ts";
-import { applyUndo, keysInCluster, type Outcome, planUndo, revisionIfKept } from "./undo.ts";
+import { applyUndo, keysInCluster, type Outcome, planUndo, tryReadAt } from "./undo.ts";
 import { type Past, type PastOptions, withPast } from "./undo-past.ts";
 import { UndoPlan } from "./undo-plan.ts";
 
-const exitCodes = { done: 0, notConfirmed: 1, keysLeftAlone: 3 } as const;
+const exitCodes = { done: 0, notConfirmed: 1, keysSkipped: 3 } as const;
 const keyFlagText =
   "beside --prefix, --key is the private key for --cert; without --prefix, it is the key to put back, and the private key is --key-file";
 const leaseGoneText = "its lease no longer exists";
@@ -60,22 +60,21 @@ In KEY and PREFIX, \\xff stands for a byte, and two backslashes for one.`,
 async function run(context: Context): Promise<CommandResult> {
   const { given } = context;
   const target = checkedTarget(given);
-  // Beside --prefix, --key is the private key of the client certificate, as in etcdctl.
+  // With --prefix, --key is the private key of the client certificate, as in etcdctl.
   const prefix = given.text("prefix");
   const connection = connectionOf(prefix === undefined ? given.without(["key"]) : given);
   const { certFile, keyFile } = connection.access.tls ?? {};
   if (given.has("key") && (certFile === undefined) !== (keyFile === undefined)) fail(keyFlagText);
   const key = keyOfText(given.list("key").at(-1) ?? "");
   const span = prefix === undefined ? { start: key, end: successor(key) } : spanOfPrefix(keyOfText(prefix));
-  const folder = given.text("archive");
+  const dir = given.text("archive");
   const sources = {
-    archive:
-      folder === undefined ? undefined : new Archive(await openStore(parseFolder(folder, serverOf(given)))),
+    archive: dir === undefined ? undefined : new Archive(await openStore(parseFolder(dir, serverOf(given)))),
     snapshotPath: given.text("snapshot"),
     allowsOtherCluster: given.isSet("allow-other-cluster"),
   };
   const cluster = await withMembers(given, connection);
-  const { client } = await firstResponding(cluster, (one) => revisionIfKept(one, span, 0));
+  const { client } = await firstResponding(cluster, (one) => tryReadAt(one, span, 0));
   return inWorkspace(context, (workspace) =>
     undo({ given, terminal: context, cluster, client, span, target, workspace, ...sources }),
   ).finally(() => client.close());
@@ -115,11 +114,11 @@ async function undo(context: Undo): Promise<CommandResult> {
       const stderr = "Nothing was changed. Answer yes, or pass --yes, to apply the changes.\n";
       return { exitCode: exitCodes.notConfirmed, stdout: "", stderr };
     }
-    let [done, leftAlone] = [0, leaseGone];
+    let [done, skipped] = [0, leaseGone];
     await applyUndo(plan.steps(), client, ({ kv }, outcome) => {
       if (outcome === "done") workspace.onProgress(`put back ${++done} of ${total} keys`);
       else {
-        leftAlone++;
+        skipped++;
         terminal.write(1, `skip    ${keyText(kv.key)} (${reasonOf(outcome)})\n`);
       }
     }).catch((error: Error) => {
@@ -127,8 +126,8 @@ async function undo(context: Undo): Promise<CommandResult> {
         `${error.message}. At least ${done} of ${total} keys were put back: run the command again for the rest`,
       );
     });
-    const exitCode = leftAlone === 0 ? exitCodes.done : exitCodes.keysLeftAlone;
-    return { exitCode, stdout: `Put back ${done} keys, and left ${leftAlone} alone.\n`, stderr: "" };
+    const exitCode = skipped === 0 ? exitCodes.done : exitCodes.keysSkipped;
+    return { exitCode, stdout: `Put back ${done} keys, and left ${skipped} alone.\n`, stderr: "" };
   } finally {
     plan.close();
   }
@@ -144,7 +143,7 @@ async function fillPlan(
   past: Past,
   { client, span, terminal, workspace }: Undo,
 ): Promise<void> {
-  const revision = (await revisionIfKept(client, span, 0)) ?? 0;
+  const revision = (await tryReadAt(client, span, 0)) ?? 0;
   const time = past.timeMs === undefined ? "an unknown time" : `or before ${timeText(past.timeMs)}`;
   terminal.write(
     1,

@@ -1,4 +1,4 @@
-// Finds the old state for an undo: in the cluster's own history, or in an archive or a snapshot that comes from this cluster.
+// Finds the old state for an undo: in the cluster's MVCC history, or in an archive or a snapshot of this cluster.
 
 import type { Span } from "../../common/etcd-client/key-pages.ts";
 import type { ClusterAccess, MemberClient } from "../../common/etcd-client/member-client.ts";
@@ -13,8 +13,8 @@ import { timeOfRevision } from "../archive/marks.ts";
 import { overviewOf, parentTimelineOf, timeText } from "../archive/overview.ts";
 import { findPoint, type Target } from "../archive/points.ts";
 import { type Workspace, withReplay, withStoreOf } from "../archive/replay.ts";
-import { differenceOf } from "../archive/source.ts";
-import { askMembers, type Keys, keysInCluster, keysInStore, revisionAt, revisionIfKept } from "./undo.ts";
+import { mismatchOf } from "../archive/source.ts";
+import { type Keys, keysInCluster, keysInStore, queryTimes, revisionAt, tryReadAt } from "./undo.ts";
 
 export interface PastOptions {
   readonly cluster: ClusterAccess;
@@ -30,16 +30,16 @@ export interface PastOptions {
 export interface Past {
   readonly keys: Keys;
   readonly revision: number;
-  /** The revision was written no later than this, if known. */
+  /** An upper bound on the time when the revision was written, if known. */
   readonly timeMs: number | undefined;
   readonly source: string;
-  /** For `planUndo`. Throws an Error if a key shows that the source has another history. */
+  /** For `planUndo`. Throws an Error if a key's versions show that the source has a different history. */
   readonly checkPair?: ((now: KeyValue, was: KeyValue | undefined) => void) | undefined;
 }
 
 type Use = (past: Past) => Promise<void>;
 
-/** The cluster's history comes first, unless a timeline is named: the cluster may be on another one. Rejects with an Error. */
+/** Prefers the cluster's MVCC history, unless a timeline is given, which may not be the cluster's timeline. */
 export async function withPast(options: PastOptions, use: Use): Promise<void> {
   const { cluster, client, span, target, archive, snapshotPath } = options;
   const revision =
@@ -51,7 +51,7 @@ export async function withPast(options: PastOptions, use: Use): Promise<void> {
   if (
     revision !== undefined &&
     target.timeline === undefined &&
-    (await revisionIfKept(client, span, revision)) !== undefined
+    (await tryReadAt(client, span, revision)) !== undefined
   ) {
     const timeMs = await timeInCluster(options, revision);
     return use({
@@ -75,10 +75,10 @@ export async function withPast(options: PastOptions, use: Use): Promise<void> {
 }
 
 async function timeInCluster({ cluster }: PastOptions, revision: number): Promise<number | undefined> {
-  return (await askMembers(cluster, { revision })).find(({ revisionMs }) => revisionMs > 0)?.revisionMs;
+  return (await queryTimes(cluster, { revision })).find(({ revisionMs }) => revisionMs > 0)?.revisionMs;
 }
 
-/** The point must be on the cluster's own timeline, or on one that it was restored from. */
+/** The target must be on the cluster's timeline, or on a timeline that the cluster was restored from. */
 async function fromArchive(archive: Archive, options: PastOptions, use: Use): Promise<void> {
   const { cluster, client, span, target, workspace } = options;
   const overview = await overviewOf(archive);
@@ -86,12 +86,12 @@ async function fromArchive(archive: Archive, options: PastOptions, use: Use): Pr
   const point = await findPoint(archive, target, { overview });
   const { timeline, clusterId } = point.range;
   const { header } = await client.call(services.cluster.memberList, { linearizable: false });
-  const members = [{ header, directory: "" }, ...(await askMembers(cluster, { revision: 1 }))].map((one) => ({
+  const members = [{ header, directory: "" }, ...(await queryTimes(cluster, { revision: 1 }))].map((one) => ({
     ...{ clusterId: hexId(one.header?.clusterId ?? 0n), memberId: hexId(one.header?.memberId ?? 0n) },
     directory: one.directory || undefined,
   }));
   const own = ranges.findLast(({ record }) =>
-    members.every((member) => differenceOf(member, record) === undefined),
+    members.every((member) => mismatchOf(member, record) === undefined),
   )?.record;
   let ancestor = own?.timeline;
   for (let left = ranges.length; ancestor !== undefined && ancestor !== timeline && left > 0; left--)
@@ -99,7 +99,7 @@ async function fromArchive(archive: Archive, options: PastOptions, use: Use): Pr
   const source = `timeline ${timeline} of the archive`;
   if (ancestor !== timeline) {
     const what = `cluster ${clusterId}, and this cluster (${members[0]?.clusterId}) is not known to descend from it`;
-    rejectOther(options, `${source} is the history of ${what}`);
+    failForeign(options, `${source} is the history of ${what}`);
   }
   return withReplay({ archive, point, workspace }, async ({ backend, store }) => {
     const revision = store.currentRevision;
@@ -109,7 +109,7 @@ async function fromArchive(archive: Archive, options: PastOptions, use: Use): Pr
   });
 }
 
-/** A snapshot does not name its cluster, so it must share a member with this one. */
+/** A snapshot does not contain its cluster ID, so it must share a member ID with this cluster. */
 function fromSnapshot(
   { path, revision: wanted }: { readonly path: string; readonly revision: number | undefined },
   options: PastOptions,
@@ -124,12 +124,12 @@ function fromSnapshot(
         throw new Error(
           `the snapshot has the revisions ${Math.max(1, compactRevision)} to ${currentRevision}, not ${revision}`,
         );
-      const theirs = new Members(backend).list().map(({ id }) => id);
+      const sourceIds = new Members(backend).list().map(({ id }) => id);
       const { members } = await client.call(services.cluster.memberList, { linearizable: false });
-      if (!members.some(({ ID }) => theirs.some((id) => hexId(id) === hexId(ID))))
-        rejectOther(
+      if (!members.some(({ ID }) => sourceIds.some((id) => hexId(id) === hexId(ID))))
+        failForeign(
           options,
-          `the snapshot comes from another cluster: none of its members (${theirs.map(hexId).join(", ")}) is in this one`,
+          `the snapshot comes from another cluster: none of its members (${sourceIds.map(hexId).join(", ")}) is in this one`,
         );
       const source = "the snapshot";
       const [timeMs, checkPair] = [
@@ -141,7 +141,7 @@ function fromSnapshot(
   );
 }
 
-/** Clusters that were created with the same flags have the same IDs. In one history, a key's past fits its revisions. */
+/** Clusters created with the same flags have the same IDs, so also check each key's create and mod revisions. */
 function pairCheckOf(options: PastOptions, source: string, revision: number): Past["checkPair"] {
   return (now, was) => {
     const isSameKey = now.createRevision > revision || was?.createRevision === now.createRevision;
@@ -149,14 +149,14 @@ function pairCheckOf(options: PastOptions, source: string, revision: number): Pa
       now.modRevision > revision ||
       (was !== undefined && was.modRevision === now.modRevision && equalBytes(was.value, now.value));
     if (!isSameKey || !isSameValue)
-      rejectOther(
+      failForeign(
         options,
         `${source} comes from another cluster or history: at revision ${revision}, it disagrees about ${keyText(now.key)}`,
       );
   };
 }
 
-function rejectOther({ allowsOtherCluster }: PastOptions, text: string): void {
+function failForeign({ allowsOtherCluster }: PastOptions, text: string): void {
   if (!allowsOtherCluster)
     throw new Error(`${text}. Nothing was changed; to use it anyway, pass --allow-other-cluster`);
 }

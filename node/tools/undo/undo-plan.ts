@@ -1,5 +1,5 @@
-// Keeps the steps of an undo between the preview and the confirmation. They hold the old values and may not fit into memory,
-// so they are in a file, which has no name and disappears with the process.
+// Stores the steps of an undo between the preview and the confirmation. They hold the old values and may not fit into
+// memory, so they are kept in an unlinked file, which disappears with the process.
 
 import { join } from "node:path";
 import { type DiskFile, nodeDisk } from "../../storage/disk.ts";

@@ -1,7 +1,7 @@
-// Puts a span of keys back as they were, with ordinary writes to a running cluster of etcdlike or etcd.
+// Reverts a span of keys to an earlier revision, with ordinary writes to a running etcdlike or etcd cluster.
 //
-// A plan compares the past with the cluster at one revision. Each write is conditional on the key's revision in the plan, so a
-// key that has changed since is left alone. Keys that are as they were need no write, so an undo can be repeated.
+// A plan compares the old state with the cluster at one revision. Each write is conditional on the key's mod revision
+// in the plan, so a key that has changed since is skipped. Unchanged keys need no write, so an undo is idempotent.
 
 import { pagesOf, rangeOf, type Span } from "../../common/etcd-client/key-pages.ts";
 import { type ClusterAccess, MemberClient, RequestError } from "../../common/etcd-client/member-client.ts";
@@ -27,29 +27,29 @@ const requestTimeoutMs = 60_000;
 const pageBytes = 4 << 20;
 const pageKeysMax = 2_000;
 const leasesKnownMax = 100_000;
-/** Within etcd's default limits of 128 operations, nested ones included, and 1.5 MiB. */
+/** Stays within etcd's default limits of 128 operations per transaction, including nested operations, and 1.5 MiB. */
 const batch = { stepsMax: 32, bytesMax: 512 * 1024 };
 
 export interface Step {
-  /** "leaseGone": the key had a lease that no longer exists. Without it the key would never expire, so it is left alone. */
+  /** "leaseGone": the key's lease no longer exists. Without the lease the key would never expire, so it is skipped. */
   readonly action: "create" | "change" | "delete" | "leaseGone";
-  /** The key, and the value and lease that it had. `modRevision` is the one that it has now, or 0. */
+  /** The key, with its old value and lease. `modRevision` is the key's current mod revision, or 0. */
   readonly kv: KeyValue;
 }
 
 /** In key order. */
 export type Keys = AsyncIterable<KeyValue> | Iterable<KeyValue>;
 
-/** A RequestError says why the cluster has rejected the write of this key. */
+/** A RequestError holds the reason why the cluster rejected the write of this key. */
 export type Outcome = "done" | "changedMeanwhile" | "leaseGone" | RequestError;
 
-/** Returns the current revision if the cluster can be read at `revision`, where 0 is now. Rejects with a RequestError. */
-export async function revisionIfKept(
+/** Returns the current revision if `revision` (0 = current) is readable, else undefined. Rejects with a RequestError. */
+export async function tryReadAt(
   client: MemberClient,
   span: Span,
   revision: number,
 ): Promise<number | undefined> {
-  // One key of the span, because the user may have no permission for others.
+  // Read a key within the span, because the user may have no permission for other keys.
   const request = codecs.RangeRequest.create({
     key: rangeOf(span).key,
     revision,
@@ -64,32 +64,32 @@ export async function revisionIfKept(
 }
 
 /**
- * Returns what the members say about a time or a revision. Leaves out members that do not remember it, as etcd never does, and
- * members whose clock differs from this machine's.
+ * Sends RevisionAt to all members, to map a time to a revision or back. Omits members that do not know the mapping
+ * (etcd never does), and members whose clock differs from this machine's.
  */
-export async function askMembers(
+export async function queryTimes(
   { endpoints, access }: ClusterAccess,
   { timeMs = 0, revision = 0 }: { readonly timeMs?: number; readonly revision?: number },
 ): Promise<readonly RevisionAtResponse[]> {
   const responses = await Promise.all(
     endpoints.map(async (endpoint) => {
       const client = new MemberClient(endpoint, access);
-      const askedMs = Date.now();
+      const sentMs = Date.now();
       const response = await client
         .call(services.archive.revisionAt, { timeMs, revision })
         .catch(() => undefined);
       client.close();
-      const nowMs = response?.nowMs || askedMs;
-      const isWrong = nowMs < askedMs - clockToleranceMs || nowMs > Date.now() + clockToleranceMs;
+      const nowMs = response?.nowMs || sentMs;
+      const isWrong = nowMs < sentMs - clockToleranceMs || nowMs > Date.now() + clockToleranceMs;
       return response === undefined || (isWrong && revision === 0) ? [] : [response];
     }),
   );
   return responses.flat();
 }
 
-/** Returns the revision at a time, if the members know it and belong to one cluster. A member that was behind has a lower one. */
+/** Returns the revision at a time, if the members of one cluster know it. Takes the highest, as a member may lag. */
 export async function revisionAt(cluster: ClusterAccess, timeMs: number): Promise<number | undefined> {
-  const responses = await askMembers(cluster, { timeMs });
+  const responses = await queryTimes(cluster, { timeMs });
   const isOneCluster = new Set(responses.map(({ header }) => header?.clusterId)).size === 1;
   return isOneCluster ? Math.max(...responses.map(({ revision }) => revision)) : undefined;
 }
@@ -104,7 +104,7 @@ export async function* keysInCluster(
   for await (const { kvs } of pagesOf(read, span, { revision })) yield* kvs;
 }
 
-/** Yields the keys of a span in a store that nobody writes to. The revision must not be compacted. */
+/** Yields the keys of a span in a store that is not being written. The revision must not be compacted. */
 export function* keysInStore(reader: BackendReader, span: Span, revision: number): Generator<KeyValue> {
   const walk = new VersionWalk(reader, { ...span, revision });
   while (!walk.isDone) {
@@ -121,8 +121,8 @@ export function* keysInStore(reader: BackendReader, span: Span, revision: number
 }
 
 /**
- * Yields the steps that turn `present` into `past`, in key order. `client` is asked which leases exist. `onPair` gets each
- * present key with its past version, if it had one.
+ * Yields the steps that turn `present` into `past`, in key order. `client` is used to check which leases exist.
+ * `onPair` gets each present key with its past version, if the key existed.
  */
 export async function* planUndo(
   { past, present }: { readonly past: Keys; readonly present: AsyncIterator<KeyValue> },
@@ -159,7 +159,7 @@ export async function* planUndo(
   for (; now !== undefined; now = await advance()) yield deletion(now);
 }
 
-/** Carries out the steps, and reports each. Rejects with a RequestError; the steps of that request may have been done. */
+/** Applies the steps, and reports each outcome. On a RequestError, the steps in that request may have been applied. */
 export async function applyUndo(
   steps: Iterable<Step> | AsyncIterable<Step>,
   client: MemberClient,
@@ -181,7 +181,7 @@ export async function applyUndo(
   await applyBatch(waiting, client, onOutcome);
 }
 
-/** These errors reject a whole request without any effect, although each of its steps alone may succeed. */
+/** These errors reject a whole transaction without any effect, although its steps may succeed individually. */
 const batchErrors =
   /requested lease not found|too many operations|request is too large|larger than max|permission denied/;
 

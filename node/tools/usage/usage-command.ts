@@ -26,7 +26,7 @@ import {
 const someMembersMissing = 3;
 const pageRowsMax = 1000;
 const rowLimits = { usual: 20, max: 100_000 };
-/** Each level that the table skips costs another scan. */
+/** Limits the descent through prefixes with a single child, because each level costs another scan. */
 const skippedLevelsMax = 8;
 /** A scan takes seconds for each million versions, and may wait for other scans. */
 const scanTimeoutMs = 3_600_000;
@@ -62,7 +62,7 @@ Keys are printed with backslashes, control characters and invalid UTF-8 escaped.
     const print = printerOf(given);
     const query = queryOf(given, words);
     const connection = await withMembers(given);
-    // A short request finds a member that responds, because the scan itself has a long deadline.
+    // Find a responsive member with a short request first, because the scan itself has a long deadline.
     const probe = { prefix: emptyBytes, pattern: emptyBytes, isGlob: false, limit: 1, startKey: emptyBytes };
     const { client } = await firstResponding(connection, (one) =>
       one.call(services.usage.search, probe, shortTimeoutMs(connection)).catch(throwExplained),

@@ -1,5 +1,5 @@
-// Connects to the API server with the credentials and the proxy that kubectl would use. client-node loads the certificates and
-// provides the agents. This folder knows nothing of clusters. test/k8s/plugin-*.test.ts compare it with the real kubectl.
+// Connects to the API server with the credentials and proxy that kubectl would use. client-node loads the certificates
+// and provides the HTTP agents. It knows nothing of etcd. test/k8s/plugin-*.test.ts compare it with kubectl.
 
 import { existsSync, readFileSync } from "node:fs";
 import type { Agent, RequestOptions } from "node:https";
@@ -24,7 +24,7 @@ export async function apiServerOf(given: Arguments, environment: NodeJS.ProcessE
   let selected = selectionOf(readKubeconfigs(given, environment), given);
   if (selected.cluster["server"] === undefined && environment["KUBERNETES_SERVICE_HOST"]) {
     config.loadFromCluster();
-    selected = selectionOf([{ folder: "/", content: JSON.parse(config.exportConfig()) }], given);
+    selected = selectionOf([{ dir: "/", content: JSON.parse(config.exportConfig()) }], given);
   }
   const { cluster, user, namespace } = selected;
   const [server, impersonation] = [serverOf(cluster, user, given), impersonationOf(user)];
@@ -68,11 +68,11 @@ export async function apiServerOf(given: Arguments, environment: NodeJS.ProcessE
     Object.assign(agent.options, {
       ...{ cert: clientCertificateData || options.cert, key: clientKeyData || options.key },
       ...{ servername: isIP(name) === 0 ? name : "", allowPartialTrustChain: true },
-      // Its HTTP agent needs the brackets of an IPv6 address.
+      // client-node's HTTP proxy agent needs the brackets around an IPv6 address.
       ...(proxy?.startsWith("http") && { host: server.hostname }),
       checkServerIdentity: (_: string, shown: tls.PeerCertificate) => tls.checkServerIdentity(name, shown),
     });
-    // As in kubectl, the cluster's CA also vouches for an https proxy.
+    // As in kubectl, the cluster's CA is also trusted for an https proxy.
     const ca = options.ca && [options.ca, ...tls.getCACertificates()];
     Object.assign(agent, {
       keepAlive: !proxy,
@@ -99,7 +99,7 @@ export async function apiServerOf(given: Arguments, environment: NodeJS.ProcessE
   };
 }
 
-/** A kubeconfig's server without a scheme uses TLS only if something about TLS is configured. */
+/** A server address without a scheme uses https only if --server or a TLS setting is given. */
 function serverOf(cluster: Fields, user: Fields, given: Arguments): URL {
   if (cluster["server"] === undefined)
     throw new Error(
@@ -128,7 +128,7 @@ function tokenIn(file: string, fallback: string | undefined): string {
   return fallback !== undefined && !existsSync(file) ? fallback : readFileSync(file, "utf8").trim();
 }
 
-/** Returns the cluster as a credential plugin gets it with provideClusterInfo. */
+/** Returns the cluster information that a credential plugin receives with provideClusterInfo. */
 function clusterInfoOf({ "certificate-authority": _, extensions, ...cluster }: Fields, ca: unknown): object {
   const own = extensions?.find(({ name }) => name === "client.authentication.k8s.io/exec");
   return {

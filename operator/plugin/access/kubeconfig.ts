@@ -35,7 +35,7 @@ export interface Exec {
 }
 
 export interface Kubeconfig {
-  readonly folder: string;
+  readonly dir: string;
   readonly content: Fields;
 }
 
@@ -44,14 +44,14 @@ const pathFields = ["certificate-authority", "client-certificate", "client-key",
 /** Throws an Error if a file cannot be read. Missing files in KUBECONFIG are skipped. */
 export function readKubeconfigs(given: Arguments, environment: NodeJS.ProcessEnv): readonly Kubeconfig[] {
   const named = given.text("kubeconfig");
-  const usual = environment["KUBECONFIG"] || join(homedir(), ".kube", "config");
-  return (named ? [named] : usual.split(delimiter).filter(existsSync)).map((path) => {
+  const fallback = environment["KUBECONFIG"] || join(homedir(), ".kube", "config");
+  return (named ? [named] : fallback.split(delimiter).filter(existsSync)).map((path) => {
     try {
       const [document] = parseAllDocuments(readFileSync(path, "utf8"), { merge: true, uniqueKeys: false });
       if (document?.errors[0] !== undefined) throw document.errors[0];
-      return { folder: dirname(path), content: document?.toJS() ?? {} };
+      return { dir: dirname(path), content: document?.toJS() ?? {} };
     } catch (error) {
-      // The further lines of a YAML error quote the file, which holds credentials.
+      // The remaining lines of a YAML error quote the file, which contains credentials.
       throw new Error(`cannot read the kubeconfig ${path}: ${(error as Error).message.split("\n")[0]}`);
     }
   });
@@ -61,12 +61,12 @@ export function readKubeconfigs(given: Arguments, environment: NodeJS.ProcessEnv
 export function selectionOf(files: readonly Kubeconfig[], given: Arguments) {
   const entryOf = (kind: string, fallback: string | undefined, isNeeded: boolean): Fields => {
     const name = given.text(kind) || fallback;
-    const entries = files.flatMap(({ folder, content }) =>
-      ((content[`${kind}s`] ?? []) as Fields[]).map((one) => ({ folder, name: one?.["name"], one })),
+    const entries = files.flatMap(({ dir, content }) =>
+      ((content[`${kind}s`] ?? []) as Fields[]).map((one) => ({ dir, name: one?.["name"], one })),
     );
     // The first file that defines a name wins.
     const found = name ? entries.find((entry) => entry.name === name) : undefined;
-    if (found !== undefined) return resolved((found.one[kind] ?? {}) as Fields, found.folder);
+    if (found !== undefined) return resolved((found.one[kind] ?? {}) as Fields, found.dir);
     if (!name || !(isNeeded || given.text(kind))) return {};
     const names = namesText(entries.map((entry) => String(entry.name)));
     throw new Error(`the kubeconfig has no ${kind} "${name}"; it has: ${names}`);
@@ -91,12 +91,12 @@ export function selectionOf(files: readonly Kubeconfig[], given: Arguments) {
 }
 
 /** Paths, and a command that has a slash, are relative to the kubeconfig. */
-function resolved(entry: Fields, folder: string): Fields {
+function resolved(entry: Fields, dir: string): Fields {
   const fields: Record<string, unknown> = withoutEmpty(entry);
-  for (const name of pathFields) fields[name] &&= resolve(folder, String(fields[name]));
+  for (const name of pathFields) fields[name] &&= resolve(dir, String(fields[name]));
   const { exec } = entry;
   return exec?.command?.includes("/")
-    ? { ...fields, exec: { ...exec, command: resolve(folder, exec.command) } }
+    ? { ...fields, exec: { ...exec, command: resolve(dir, exec.command) } }
     : fields;
 }
 

@@ -23,13 +23,13 @@ export function isExpired({ expirationTimestamp = "" }: Credential): boolean {
   return Date.parse(expirationTimestamp) <= Date.now();
 }
 
-/** Runs a credential plugin. `cluster` is what it gets with provideClusterInfo. Rejects with an Error if it fails. */
+/** Runs a credential plugin, and passes it `cluster` if provideClusterInfo is set. Rejects if the plugin fails. */
 export async function execCredential(exec: Exec, cluster: object, environment: NodeJS.ProcessEnv) {
   const { apiVersion, command = "", args, env, installHint, interactiveMode, provideClusterInfo } = exec;
   const interactive = interactiveMode !== "Never" && isatty(0);
   if (interactiveMode === "Always" && !interactive)
     throw new Error(`${command}: interactiveMode is Always, but standard input is not a terminal`);
-  // The kubeconfig's own PATH does not apply to this search.
+  // A PATH set in the kubeconfig's `env` does not apply to this lookup.
   const paths = [command, ...(environment["PATH"] ?? "").split(delimiter).map((one) => join(one, command))];
   const path = paths.find((one) => isAbsolute(one) && existsSync(one) && statSync(one).isFile());
   if (path === undefined)
@@ -62,7 +62,7 @@ export async function oidcCredential(user: Fields, given: Arguments, environment
     return { token, expirationTimestamp: new Date(Number(exp) * 1000).toJSON() };
   };
   if (!isExpired(storedIn(user))) return storedIn(user);
-  const args = ["get", "--raw=/version", ...given.passedOn(["kubeconfig", "context", "cluster", "user"])];
+  const args = ["get", "--raw=/version", ...given.toArgv(["kubeconfig", "context", "cluster", "user"])];
   await once(spawn("kubectl", args, { env: environment, stdio: ["ignore", "ignore", "inherit"] }), "exit");
   return storedIn(selectionOf(readKubeconfigs(given, environment), given).user);
 }

@@ -2,7 +2,7 @@
 
 import { BlockList, isIP } from "node:net";
 
-/** `configured` is the kubeconfig's proxy-url. Returns the URL for client-node. Throws an Error for a wrong one. */
+/** `configured` is the kubeconfig's proxy-url. Returns the proxy URL for client-node. Throws for an invalid URL. */
 export function proxyOf(server: URL, configured: string | undefined, environment: NodeJS.ProcessEnv) {
   const variable = (name: string) => environment[name.toUpperCase()] || environment[name] || "";
   const isTls = server.protocol === "https:";

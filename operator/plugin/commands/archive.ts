@@ -47,13 +47,13 @@ has to respond. "delete" needs the cluster's name and --timeline, and cannot be 
     const format = context.isJson ? ["--write-out=json"] : [];
     return runChild({
       program: "etcdlike",
-      args: ["archive", word, uri, ...args, ...format, ...context.given.passedOn(Object.keys(flags))],
+      args: ["archive", word, uri, ...args, ...format, ...context.given.toArgv(Object.keys(flags))],
       environment: { ...context.environment, ...environment },
     });
   },
 };
 
-/** Returns the URI, flags and variables with which the `etcdlike` command reaches the cluster's archive. Rejects if it cannot. */
+/** Returns the URI, flags and variables that `etcdlike` needs to access the cluster's archive. Rejects if it cannot. */
 export async function archiveAccessOf({ api, given }: Context, { metadata, spec }: Cluster) {
   const { destination, encryption } = spec.backup?.continuous ?? {};
   if (destination === undefined) throw new Error(`cluster ${metadata.name} has no spec.backup.continuous`);
@@ -63,7 +63,7 @@ export async function archiveAccessOf({ api, given }: Context, { metadata, spec 
   const environment: NodeJS.ProcessEnv = sseVariablesOf(s3);
   if (s3.credentialsSecretRef !== undefined) {
     const keys = await secretOf(api, s3.credentialsSecretRef.name);
-    // The user's own profile or session token would take precedence, or spoil these keys.
+    // The user's AWS profile would override these keys, and the user's session token would not match them.
     for (const name of ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN"])
       environment[name] = keys[name];
     environment["AWS_PROFILE"] = undefined;

@@ -9,7 +9,7 @@ import { secondTime } from "../../lib/time.ts";
 import type { Cluster } from "../../model/objects.ts";
 import { type Schedule, type Snapshot, takenMsOf } from "../../model/snapshot-objects.ts";
 import { namesOf } from "../api.ts";
-import { type Command, finish, patienceMsOf, waitFlags, waitFor } from "../command.ts";
+import { type Command, finish, waitFlags, waitFor, waitMsOf } from "../command.ts";
 import { commandText, conditionOf, failureOf, newestFirst } from "../status/facts.ts";
 import { timelineLines, windowText } from "../status/page.ts";
 import { note } from "../terminal.ts";
@@ -32,7 +32,7 @@ its newest good snapshot. No retention policy deletes the snapshot.`,
   },
   async run(context) {
     const { api, given, words } = context;
-    const [patienceMs, name, claimName] = [patienceMsOf(given), given.text("name"), given.text("pvc")];
+    const [waitMs, name, claimName] = [waitMsOf(given), given.text("name"), given.text("pvc")];
     given.oneOf("schedule", "pvc");
     const cluster = await api.cluster(words[0]);
     const { origin, ...storage } =
@@ -49,10 +49,10 @@ its newest good snapshot. No retention policy deletes the snapshot.`,
       spec: { clusterRef: { name: cluster.metadata.name }, ...storage },
     });
     const title = `EtcdLikeSnapshot ${created.metadata.name}`;
-    if (patienceMs === undefined) return finish(context, created, [`Created ${title}.`]);
+    if (waitMs === undefined) return finish(context, created, [`Created ${title}.`]);
     note(`Created ${title}, which goes to ${origin}.`);
     const snapshot = await waitFor(
-      patienceMs,
+      waitMs,
       () => api.get<Snapshot>(kinds.snapshot, created.metadata.name),
       progressOfRun,
     );
@@ -71,7 +71,7 @@ export function namePrefixOf({ metadata }: Cluster, word: string, lengthMax: num
   return `${metadata.name.slice(0, lengthMax - suffixLength - word.length - 2)}-${word}-`;
 }
 
-/** Returns the state of a snapshot or restore in words; undefined once it has ended. */
+/** Returns a progress message for a snapshot or restore; undefined once it has finished. */
 export function progressOfRun(
   run: Parameters<typeof conditionOf>[0] & { readonly status?: { readonly phase?: string } },
 ): string | undefined {

@@ -50,7 +50,7 @@ function hasFlag(args: readonly string[], name: string): boolean {
   );
 }
 
-/** etcdctl rejects a setting that is both a flag and a variable. Another user must not get root's password either. */
+/** Drops variables that a flag overrides, which etcdctl would reject. With --user, also drops root's password. */
 function withoutShadowed(environment: NodeJS.ProcessEnv, args: readonly string[]): NodeJS.ProcessEnv {
   const isShadowed = (variable: string) =>
     variable.startsWith("ETCDCTL_") &&
@@ -76,7 +76,7 @@ export const consoleCommand: Command = {
     const { api, given, words, isJson } = context;
     const port = given.integer("port", 0, 65_535);
     const cluster = await api.cluster(words[0]);
-    // Members that are down get a port too, so that the console shows them when they are back.
+    // Members that are down also get a forwarded port, so that the console shows them once they recover.
     const members = [
       ...new Set([...servingMembers(cluster), ...(cluster.status?.members ?? []).map(({ name }) => name)]),
     ];
@@ -148,7 +148,7 @@ is 3 if keys were skipped because they had changed again, had lost their lease o
       args: [
         "undo",
         ...(archive ? [`--archive=${archive.uri}`, ...archive.args] : []),
-        ...given.passedOn(Object.keys(undoFlags)),
+        ...given.toArgv(Object.keys(undoFlags)),
       ],
       environment: { ...connection, ...archive?.environment },
       onOutput: (output) => copyAsText(output, isJson ? process.stderr : process.stdout),

@@ -1,4 +1,4 @@
-// The command `logs`: the logs of several Pods as one, in the order of their times.
+// The command `logs`, which merges the logs of several Pods by timestamp.
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { ApiError, isStatus } from "../../kube/client.ts";
@@ -7,14 +7,14 @@ import { type Api, explain } from "../api.ts";
 import type { Command, Context } from "../command.ts";
 import { memberNamed } from "../connect/connection.ts";
 import { timeLimitMsOf } from "../flags.ts";
-import { agentObjects, concerns, type LogLine, logOf, memberPods, operatorPods, type Pod } from "../pods.ts";
+import { agentObjects, isAbout, type LogLine, logOf, memberPods, operatorPods, type Pod } from "../pods.ts";
 import { note, print } from "../terminal.ts";
 
 type Query = Readonly<Record<string, string>>;
 
 /** Each Pod takes one connection to the API server. */
 const podsMax = 50;
-const lookAgainMs = 2_000;
+const pollIntervalMs = 2_000;
 
 export const logs: Command = {
   synopsis: "[CLUSTER] [flags]",
@@ -44,7 +44,7 @@ export const logs: Command = {
     };
     const cluster = await api.cluster(words[0]);
     const show = async (line: LogLine) => {
-      if (source !== "operator" || concerns(cluster, line.text))
+      if (source !== "operator" || isAbout(cluster, line.text))
         await print([isJson ? JSON.stringify(line) : `${line.pod} ${line.text}`]);
     };
     const pods = await podsOf(context, cluster);
@@ -55,9 +55,9 @@ export const logs: Command = {
       await show(line);
     }
     if (given.isSet("follow")) {
-      // Without a line from a Pod, it is unknown where its log ended. The limits of the first read then apply again.
-      const quiet = new Map(pods.map(({ metadata }) => [metadata.name, query]));
-      return follow(api, { list: () => podsOf(context, cluster), lastTimes, quiet, show });
+      // A Pod that has printed no line has no timestamp to resume from, so the initial query is repeated for it.
+      const queries = new Map(pods.map(({ metadata }) => [metadata.name, query]));
+      return follow(api, { list: () => podsOf(context, cluster), lastTimes, queries, show });
     }
     if (pods.length === 0) note(`Cluster ${cluster.metadata.name} has no such Pods.`);
     return pods.length > 0 && failed.size === pods.length ? 1 : 0;
@@ -83,7 +83,7 @@ export function newestPods(pods: readonly Pod[], count: number): readonly Pod[] 
   return pods.toSorted((a, b) => createdMs(b) - createdMs(a)).slice(0, count);
 }
 
-/** A Pod on a lost node must not hide the logs of the others. A missing permission concerns them all. */
+/** Warns about a failure, so that a Pod on a lost node does not hide the other logs. Throws on 401 and 403. */
 async function* tolerantLog(api: Api, pod: Pod, query: Query, failed: Set<string>): AsyncGenerator<LogLine> {
   try {
     yield* logOf(api, pod, query);
@@ -95,7 +95,7 @@ async function* tolerantLog(api: Api, pod: Pod, query: Query, failed: Set<string
   }
 }
 
-/** Merges logs that are each in the order of time, and holds one line of each. */
+/** Merges logs that are each sorted by time. Buffers one line per log. */
 async function* merged(sources: readonly AsyncIterator<LogLine>[]): AsyncGenerator<LogLine> {
   const next = async (source: AsyncIterator<LogLine>) => {
     const { done, value } = await source.next();
@@ -109,27 +109,30 @@ async function* merged(sources: readonly AsyncIterator<LogLine>[]): AsyncGenerat
   }
 }
 
-interface Followed {
+interface FollowOptions {
   readonly list: () => Promise<readonly Pod[]>;
   /** The time of the last line that was printed, by Pod. */
   readonly lastTimes: Map<string, string>;
-  /** The query for a Pod that has no such time. */
-  readonly quiet: Map<string, Query>;
+  /** The query for each Pod that has no entry in `lastTimes`. */
+  readonly queries: Map<string, Query>;
   readonly show: (line: LogLine) => Promise<void>;
 }
 
-/** Runs until a signal ends the process. A log ends with its container, and is then read again from its last line. */
-async function follow(api: Api, { list, lastTimes, quiet, show }: Followed): Promise<never> {
+/** Runs until a signal terminates the process. When a container exits, its log is reopened from the last line. */
+async function follow(api: Api, { list, lastTimes, queries, show }: FollowOptions): Promise<never> {
   const [reading, failed, finished] = [new Set<string>(), new Set<string>(), new Set<string>()];
   const fatal = Promise.withResolvers<never>();
   const read = async (pod: Pod) => {
     const { name } = pod.metadata;
     const since = lastTimes.get(name);
-    const query = { ...(since ? { sinceTime: `${since.slice(0, 19)}Z` } : quiet.get(name)), follow: "true" };
+    const query = {
+      ...(since ? { sinceTime: `${since.slice(0, 19)}Z` } : queries.get(name)),
+      follow: "true",
+    };
     reading.add(name);
-    quiet.delete(name);
+    queries.delete(name);
     for await (const line of tolerantLog(api, pod, query, failed)) {
-      // A line without a time is the kubelet's, about a container that is gone.
+      // A line without a timestamp is the kubelet's message about a deleted container.
       if (line.time <= (since ?? "")) continue;
       lastTimes.set(name, line.time);
       failed.delete(name);
@@ -139,7 +142,7 @@ async function follow(api: Api, { list, lastTimes, quiet, show }: Followed): Pro
       finished.add(pod.metadata.uid ?? "");
     reading.delete(name);
   };
-  for (; ; await Promise.race([fatal.promise, sleep(lookAgainMs)])) {
+  for (; ; await Promise.race([fatal.promise, sleep(pollIntervalMs)])) {
     const pods = await list().catch((error) => {
       if (error instanceof ApiError && error.status < 429) throw error;
       note(`Warning: cannot list the Pods: ${explain(error)}`);

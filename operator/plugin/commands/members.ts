@@ -4,7 +4,7 @@ import { isStatus } from "../../kube/client.ts";
 import { kinds } from "../../kube/objects.ts";
 import type { Cluster } from "../../model/objects.ts";
 import { quorumOf } from "../../model/quorum.ts";
-import { type Command, type Context, finish, patienceMsOf, waitFlags, waitFor } from "../command.ts";
+import { type Command, type Context, finish, waitFlags, waitFor, waitMsOf } from "../command.ts";
 import { memberNamed } from "../connect/connection.ts";
 import { commandText } from "../status/facts.ts";
 import { isSettled, progressOf } from "../status/page.ts";
@@ -14,7 +14,7 @@ import { countText } from "../text.ts";
 const attemptsMax = 10;
 
 /** Throws an Error if the operator would not act on a request for this cluster. */
-export function assertOperated({ metadata: { name }, spec }: Cluster): void {
+export function assertManaged({ metadata: { name }, spec }: Cluster): void {
   if (spec.paused) throw new Error(`the operator does not change cluster ${name} while spec.paused is set`);
   if (spec.replicas === 0) throw new Error(`cluster ${name} is hibernated: raise spec.replicas first`);
 }
@@ -27,19 +27,18 @@ export const restart: Command = {
   flags: waitFlags,
   async run(context) {
     const { api, given, words } = context;
-    const patienceMs = patienceMsOf(given);
+    const waitMs = waitMsOf(given);
     const cluster = await api.cluster(words[0]);
     const { name } = cluster.metadata;
-    assertOperated(cluster);
+    assertManaged(cluster);
     if (cluster.spec.updateStrategy.type === "OnDelete")
       throw new Error(
         `cluster ${name} has the update strategy OnDelete: delete its Pods one at a time, the leader's last`,
       );
     const patched = await api.patchCluster({ name }, { restartedAt: new Date().toISOString() });
-    if (patienceMs === undefined)
-      return finish(context, patched, [`Requested a restart of cluster ${name}.`]);
+    if (waitMs === undefined) return finish(context, patched, [`Requested a restart of cluster ${name}.`]);
     const done = await waitFor(
-      patienceMs,
+      waitMs,
       () => api.get<Cluster>(kinds.cluster, name),
       (now) => {
         const { updatedReplicas, replicas, observedGeneration } = now.status ?? {};
@@ -77,7 +76,7 @@ export const unfence: Command = {
 /** Returns the new spec.fencedMembers. Throws an Error for an unknown member, and if fencing it would break quorum. */
 export function fencedMembersAfter(cluster: Cluster, member: string, isFenced: boolean): readonly string[] {
   const listed = cluster.spec.fencedMembers ?? [];
-  // A name that is no longer a member's can be removed.
+  // Unfencing also accepts a listed name that is no longer a member.
   if (isFenced || !listed.includes(member)) memberNamed(cluster, member);
   if (!isFenced) return listed.filter((name) => name !== member);
   if (listed.includes(member)) return listed;
@@ -95,10 +94,10 @@ export function fencedMembersAfter(cluster: Cluster, member: string, isFenced: b
 
 async function changeFence(context: Context, isFenced: boolean): Promise<number> {
   const { api, given, words } = context;
-  const [patienceMs, member = ""] = [patienceMsOf(given), words.at(-1)];
+  const [waitMs, member = ""] = [waitMsOf(given), words.at(-1)];
   const patch = async (attempt: number): Promise<Cluster> => {
     const cluster = await api.cluster(words.at(-2));
-    if (isFenced || patienceMs !== undefined) assertOperated(cluster);
+    if (isFenced || waitMs !== undefined) assertManaged(cluster);
     const { name, resourceVersion = "" } = cluster.metadata;
     const names = fencedMembersAfter(cluster, member, isFenced);
     return api
@@ -109,11 +108,11 @@ async function changeFence(context: Context, isFenced: boolean): Promise<number>
       });
   };
   const patched = await patch(1);
-  if (patienceMs === undefined)
+  if (waitMs === undefined)
     return finish(context, patched, [`Requested to ${isFenced ? "fence" : "unfence"} member ${member}.`]);
   const stateIn = ({ status }: Cluster) => status?.members?.find(({ name }) => name === member);
   const done = await waitFor(
-    patienceMs,
+    waitMs,
     () => api.get<Cluster>(kinds.cluster, patched.metadata.name),
     (now) => {
       const state = isFenced ? memberNamed(now, member) : stateIn(now);

@@ -1,4 +1,4 @@
-// The command `report`: one archive with what a maintainer needs to understand a problem.
+// The command `report`, which collects the diagnostics for a bug report in one tar archive.
 
 import { readFileSync, rmSync } from "node:fs";
 import { open } from "node:fs/promises";
@@ -15,15 +15,15 @@ import { type Api, explain } from "../api.ts";
 import { type Command, finish } from "../command.ts";
 import { packagePath } from "../connect/child.ts";
 import { metricsOf } from "../connect/tunnel.ts";
-import { agentObjects, concerns, logOf, memberPods, operatorPods, type Pod } from "../pods.ts";
-import { redactedLine, redactedObject, withoutLogins } from "../redact.ts";
+import { agentObjects, isAbout, logOf, memberPods, operatorPods, type Pod } from "../pods.ts";
+import { redactedLine, redactedObject, redactUrls } from "../redact.ts";
 import { pageLines, pageOf } from "../status/page.ts";
 import { note } from "../terminal.ts";
 import { countText } from "../text.ts";
 import { newestPods } from "./logs.ts";
 import { factsOf } from "./status.ts";
 
-/** These bound the memory: at most 35 Pods with three logs each. */
+/** These limits bound memory use: at most 35 Pods with 3 logs each. */
 const logLinesMax = 5_000;
 const logBytesMax = 4 << 20;
 const podsMax = { members: 20, jobs: 10, operator: 5 } as const;
@@ -43,8 +43,8 @@ and buckets, and addresses. What cannot be read is listed in its file omitted.tx
   async run(context) {
     const { api, given, words } = context;
     const cluster = await api.cluster(words[0]);
-    const folder = `etcdlike-report-${cluster.metadata.name}-${secondTime(Date.now()).replace(/[-:]/g, "")}`;
-    const file = given.text("file") ?? `${folder}.tar.gz`;
+    const dir = `etcdlike-report-${cluster.metadata.name}-${secondTime(Date.now()).replace(/[-:]/g, "")}`;
+    const file = given.text("file") ?? `${dir}.tar.gz`;
     const handle = await open(file, "wx", 0o600).catch((cause: NodeJS.ErrnoException) => {
       if (cause.code === "EEXIST")
         throw new Error(`${file} already exists: remove it, or name another with --file`);
@@ -56,10 +56,10 @@ and buckets, and addresses. What cannot be read is listed in its file omitted.tx
     const add: Add = async (path, read) => {
       try {
         const text = (await read()).map((line) => `${plainLine(line)}\n`).join("");
-        archive.entry({ name: `${folder}/${path}` }, text);
+        archive.entry({ name: `${dir}/${path}` }, text);
         files.push(path);
       } catch (error) {
-        omitted.push(`${path}: ${withoutLogins(explain(error))}`);
+        omitted.push(`${path}: ${redactUrls(explain(error))}`);
         note(`Warning: omitted ${omitted.at(-1)}`);
       }
     };
@@ -103,7 +103,7 @@ async function collect(api: Api, cluster: Cluster, add: Add): Promise<void> {
         api.listFor<KubeObject & { spec: { clusterRef: { name: string } } }>(resource, cluster),
       ),
     ),
-    add("status.txt", () => pageLines(pageOf(facts), facts.nowMs).map(withoutLogins)),
+    add("status.txt", () => pageLines(pageOf(facts), facts.nowMs).map(redactUrls)),
     add("versions.json", async () =>
       jsonOf({
         plugin: ownVersion(),
@@ -116,22 +116,22 @@ async function collect(api: Api, cluster: Cluster, add: Add): Promise<void> {
     const events = await api.list<KubeObject & { involvedObject: { uid?: string; name?: string } }>(
       kinds.event,
     );
-    // Events outlive the Pods that they are about, so those are found by their names.
+    // Events outlive their Pods, so members' Events are also matched by name, not only by UID.
     const names = new Set(cluster.status?.members?.map(({ name }) => name));
     return events.filter(({ involvedObject: { uid = "", name = "" } }) => uids.has(uid) || names.has(name));
   });
   note("Reading the logs and metrics.");
-  const logsOf = (folder: keyof typeof podsMax, pods: readonly Pod[]) =>
-    newestPods(pods, podsMax[folder]).flatMap((pod) =>
+  const logsOf = (dir: keyof typeof podsMax, pods: readonly Pod[]) =>
+    newestPods(pods, podsMax[dir]).flatMap((pod) =>
       logQueriesOf(pod).map(([suffix, query]) =>
-        add(`logs/${folder}/${pod.metadata.name}${suffix}.log`, async () => {
+        add(`logs/${dir}/${pod.metadata.name}${suffix}.log`, async () => {
           const lines: string[] = [];
           for await (const { text } of logOf(api, pod, {
             ...query,
             tailLines: `${logLinesMax}`,
             limitBytes: `${logBytesMax}`,
           }))
-            if (folder !== "operator" || concerns(cluster, text)) lines.push(redactedLine(text));
+            if (dir !== "operator" || isAbout(cluster, text)) lines.push(redactedLine(text));
           return lines;
         }),
       ),

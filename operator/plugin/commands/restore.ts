@@ -1,4 +1,4 @@
-// The command `restore`: it says what would be lost, asks, creates an EtcdLikeRestore, and follows it.
+// The command `restore`: it previews the data loss, asks for confirmation, creates an EtcdLikeRestore and waits for it.
 
 import { restoreNameMax } from "../../api/restore.ts";
 import { kinds } from "../../kube/objects.ts";
@@ -6,16 +6,16 @@ import { metricValueOf } from "../../member/metrics-page.ts";
 import type { Cluster } from "../../model/objects.ts";
 import type { Restore, Snapshot } from "../../model/snapshot-objects.ts";
 import { type Api, explain } from "../api.ts";
-import { type Command, finish, patienceMsOf, waitFlags, waitFor } from "../command.ts";
+import { type Command, finish, waitFlags, waitFor, waitMsOf } from "../command.ts";
 import { fromAny, memberNamed, servingMembers } from "../connect/connection.ts";
 import { metricsOf } from "../connect/tunnel.ts";
-import { planOf, wishOf } from "../restore-plan.ts";
+import { planOf, targetOf } from "../restore-plan.ts";
 import { conditionOf } from "../status/facts.ts";
 import { isSettled, progressOf } from "../status/page.ts";
 import { ask, note, print } from "../terminal.ts";
 import { tableLines } from "../text.ts";
 import { namePrefixOf, progressOfRun } from "./backup.ts";
-import { assertOperated } from "./members.ts";
+import { assertManaged } from "./members.ts";
 
 export const restore: Command = {
   synopsis: "CLUSTER (--snapshot NAME | --to-time TIME | --to-revision N | --latest | --survivor) [flags]",
@@ -44,22 +44,22 @@ To put back only some keys, without downtime, use "kubectl etcdlike undo".`,
   },
   async run(context) {
     const { api, given, words, isJson } = context;
-    const [wish, patienceMs] = [wishOf(given, Date.now()), patienceMsOf(given)];
+    const [target, waitMs] = [targetOf(given, Date.now()), waitMsOf(given)];
     const cluster = await api.cluster(words[0]);
     const { name, namespace } = cluster.metadata;
-    assertOperated(cluster);
-    if (wish.kind === "survivor" && wish.member !== undefined) memberNamed(cluster, wish.member);
+    assertManaged(cluster);
+    if (target.kind === "survivor" && target.member !== undefined) memberNamed(cluster, target.member);
     const earlier = (await api.listFor<Restore>(kinds.restore, cluster)).find(
       (one) => progressOfRun(one) !== undefined,
     );
     const snapshots = await api.list<Snapshot>(kinds.snapshot);
-    const revision = wish.kind === "survivor" ? undefined : await revisionOf(api, cluster);
-    const { source, restores, loses } = planOf(wish, { nowMs: Date.now(), cluster, snapshots, revision });
+    const revision = target.kind === "survivor" ? undefined : await revisionOf(api, cluster);
+    const { source, restores, loses } = planOf(target, { nowMs: Date.now(), cluster, snapshots, revision });
     const object = {
       metadata: { generateName: namePrefixOf(cluster, "restore", restoreNameMax) },
       spec: { clusterRef: { name }, consent: name, ...source },
     };
-    // A missing permission shows before the question.
+    // The dry run reveals a missing RBAC permission before the confirmation prompt.
     await api.create(kinds.restore, object, { isDryRun: true });
     const preview = tableLines([
       ["Cluster:", `${namespace}/${name}`],
@@ -83,13 +83,13 @@ To put back only some keys, without downtime, use "kubectl etcdlike undo".`,
     }
     const created = await api.create<Restore>(kinds.restore, object);
     const title = `EtcdLikeRestore ${created.metadata.name}`;
-    if (patienceMs === undefined) return finish(context, created, [`Created ${title}.`]);
+    if (waitMs === undefined) return finish(context, created, [`Created ${title}.`]);
     note(`Created ${title}. Ctrl-C stops only the waiting.`);
     const read = async () => ({
       run: await api.get<Restore>(kinds.restore, created.metadata.name),
       now: await api.get<Cluster>(kinds.cluster, name),
     });
-    const { run } = await waitFor(patienceMs, read, ({ run, now }) => {
+    const { run } = await waitFor(waitMs, read, ({ run, now }) => {
       if (run.status?.phase === "Restoring") return `replacing the data: ${progressOfRun(run)}`;
       if (run.status?.phase !== "Succeeded") return progressOfRun(run);
       return isSettled(now)

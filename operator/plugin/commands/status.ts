@@ -23,16 +23,16 @@ export const status: Command = {
   },
 };
 
-/** A list that cannot be read is empty, and `unread` says why. */
+/** If a list cannot be read, it is returned empty, and `listErrors` contains the error. */
 export async function factsOf(api: Api, cluster: Cluster): Promise<Facts> {
-  const unread = new Map<string, string>();
+  const listErrors = new Map<string, string>();
   const listed = <T extends Snapshot | Schedule | Restore>(resource: Resource) =>
     api.listFor<T>(resource, cluster).catch((error) => {
-      unread.set(resource.plural, explain(error));
+      listErrors.set(resource.plural, explain(error));
       return [];
     });
-  const ill = (cluster.status?.members ?? []).filter(({ health }) => health !== "Healthy");
-  const nodes = [...new Set(ill.flatMap(({ nodeName }) => nodeName ?? []))].map(async (name) => {
+  const unhealthy = (cluster.status?.members ?? []).filter(({ health }) => health !== "Healthy");
+  const nodes = [...new Set(unhealthy.flatMap(({ nodeName }) => nodeName ?? []))].map(async (name) => {
     try {
       const node = await api.request<object>({
         method: "GET",
@@ -41,7 +41,7 @@ export async function factsOf(api: Api, cluster: Cluster): Promise<Facts> {
       return conditionOf(node, "Ready")?.status === "True" ? [] : [[name, "is not ready"] as const];
     } catch (error) {
       if (isStatus(error, 404)) return [[name, "no longer exists"] as const];
-      unread.set("nodes", explain(error));
+      listErrors.set("nodes", explain(error));
       return [];
     }
   });
@@ -58,6 +58,6 @@ export async function factsOf(api: Api, cluster: Cluster): Promise<Facts> {
     schedules,
     restores,
     nodeProblems: new Map(nodeProblems.flat()),
-    unread,
+    listErrors,
   };
 }

@@ -1,4 +1,4 @@
-// Runs etcdctl or the `etcdlike` command, and keeps the files with their credentials.
+// Runs etcdctl or the `etcdlike` command as a child process, and manages its temporary credential files.
 
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
@@ -15,9 +15,9 @@ let directory: string | undefined;
 /** Writes a file that only this user can read, and returns its path. The file is removed when the process exits. */
 export function privateFile(name: string, content: string): string {
   if (directory === undefined) {
-    const made = mkdtempSync(join(tmpdir(), "kubectl-etcdlike-"));
-    process.on("exit", () => rmSync(made, { recursive: true, force: true }));
-    directory = made;
+    const created = mkdtempSync(join(tmpdir(), "kubectl-etcdlike-"));
+    process.on("exit", () => rmSync(created, { recursive: true, force: true }));
+    directory = created;
   }
   const path = join(directory, name);
   writeFileSync(path, content, { mode: 0o600, flag: "wx" });
@@ -36,7 +36,7 @@ export interface Child {
   readonly program: "etcdctl" | "etcdlike";
   readonly args: readonly string[];
   readonly environment: NodeJS.ProcessEnv;
-  /** Reads the standard output. Without this, a terminal gets it escaped, and a pipe or file gets the exact bytes. */
+  /** Consumes the child's stdout. By default, it is escaped for a terminal, and unchanged for a pipe or file. */
   readonly onOutput?: (output: Readable) => Promise<void>;
 }
 
@@ -71,7 +71,7 @@ export async function runChild({ program, args, environment, onOutput }: Child):
   return code ?? 128 + constants.signals[signal];
 }
 
-/** Returns the path of a file of the checkout or the package. In both, the launcher is one folder below the root. */
+/** Resolves a path within the checkout or the npm package. In both, the launcher is one directory below the root. */
 export function packagePath(path: string): string {
   return join(dirname(realpathSync(process.argv[1] ?? ".")), "..", path);
 }

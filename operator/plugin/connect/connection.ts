@@ -20,7 +20,7 @@ import { privateFile } from "./child.ts";
 import { forward, openTunnel } from "./tunnel.ts";
 
 const dayMs = 86_400_000;
-/** The user's own values for these are meant for another cluster. */
+/** These variables are dropped from the user's environment, because they refer to another cluster. */
 const connectionVariable =
   /^ETCDCTL_(ENDPOINTS|CACERT|CERT|KEY|USER|PASSWORD|CLUSTER|AUTH_JWT_TOKEN|INSECURE_.*|DISCOVERY_.*)$/;
 
@@ -34,7 +34,7 @@ export function memberNamed({ metadata, status }: Cluster, name: string): Member
   );
 }
 
-/** Returns the healthy voters, the leader first. Without quorum, these are the members that still serve local reads. */
+/** Returns the healthy voters, leader first. Without quorum, returns the members that still serve serializable reads. */
 export function servingMembers({ status }: Cluster): readonly string[] {
   const voters = (status?.members ?? []).filter(({ role }) => role !== "Learner");
   // The status may be outdated, so members that were unreachable are the last resort.
@@ -69,8 +69,8 @@ export async function secretOf(api: Api, name: string): Promise<Entries> {
 }
 
 /**
- * Forwards a port to each of the members, or with `isSingle` to the first that responds. Resolves with the environment for a
- * client. The ports and the files last until the process ends.
+ * Forwards a port to each member, or with `isSingle` to the first member that responds. Resolves with the environment
+ * for a client. The ports and the credential files last until the process exits.
  */
 export async function connectTo(
   { api, given, environment }: Context,
@@ -113,7 +113,7 @@ export async function connectTo(
   };
 }
 
-/** Returns the entries of the binding Secret, and what a binding leaves out. A cluster without TLS and users needs no Secret. */
+/** Returns the binding Secret's entries, plus credentials that it omits. Without TLS and auth, no Secret is read. */
 async function credentialsOf(api: Api, cluster: Cluster, user: string | undefined): Promise<Entries> {
   const { tls, auth } = cluster.spec;
   if (user !== undefined) {
@@ -151,8 +151,8 @@ function bindingOf(api: Api, name: string): Promise<Entries> {
 }
 
 /**
- * A certificate that the user provides need not be valid for 127.0.0.1, and etcdctl has no flag for the server name. The
- * plugin therefore verifies the member under its real name, and serves the client with a certificate made for this run.
+ * A user-provided certificate need not be valid for 127.0.0.1, and etcdctl has no flag for the server name. The plugin
+ * therefore verifies the member under its real name, and serves the client with a temporary certificate.
  */
 async function relayOf(api: Api, cluster: Cluster, entries: Entries) {
   const pki = createPki();

@@ -18,7 +18,7 @@ const connectionsMax = 256;
 /** This is many times the size of a member's metrics. */
 const bodyBytesMax = 4 << 20;
 
-/** Opens one connection to a port of a Pod. Rejects with ApiError if the API server does. */
+/** Opens one connection to a port of a Pod. Rejects with ApiError if the API server rejects the request. */
 export function openTunnel(api: Api, pod: string, port: number): Promise<Duplex> {
   const path = resourcePath(kinds.pod, { namespace: api.namespace, name: pod, subresource: "portforward" });
   const request = { method: "GET", path, query: { ports: String(port) } } as const;
@@ -28,7 +28,7 @@ export function openTunnel(api: Api, pod: string, port: number): Promise<Duplex>
 function upgrade({ url, options }: { url: URL; options: object }, timeoutMs: number): Promise<Duplex> {
   const socket = new WebSocket(url, ["v4.channel.k8s.io"], {
     ...(options as ClientOptions),
-    // The request goes on to the kubelet, which rejects one that accepts only JSON.
+    // The API server forwards the request to the kubelet, which rejects "Accept: application/json".
     headers: { ...(options as ClientOptions).headers, accept: "*/*" },
     handshakeTimeout: timeoutMs,
     perMessageDeflate: false,
@@ -47,7 +47,7 @@ function upgrade({ url, options }: { url: URL; options: object }, timeoutMs: num
   });
 }
 
-/** Each message begins with its channel, and each channel begins with the two bytes of the port. */
+/** Each message begins with its channel number. A channel's first message also has the 2-byte port number. */
 function streamOf(socket: WebSocket): Duplex {
   const stream = new Duplex({
     read: () => socket.resume(),
@@ -71,13 +71,13 @@ function streamOf(socket: WebSocket): Duplex {
   });
   socket.on("close", () => stream.push(null));
   socket.on("error", (error) => stream.destroy(error));
-  // Whoever takes the stream may attach its own handler only after the first error.
+  // An error may occur before the caller has attached its error handler.
   return stream.on("error", () => {});
 }
 
 /**
- * Makes `server` listen on a free port of 127.0.0.1 until the process ends, and connects each client to a stream from `open`.
- * Resolves with the port. A failure to connect is reported once, until a connection has succeeded again.
+ * Listens with `server` on a free port of 127.0.0.1 until the process exits, and connects each client to a stream from
+ * `open`. Resolves with the port. Of consecutive connection failures, only the first is reported.
  */
 export async function forward<S extends Socket>(
   pod: string,
@@ -87,7 +87,7 @@ export async function forward<S extends Socket>(
   let isFailing = false;
   server.maxConnections = connectionsMax;
   server.on(event, (client: S) => {
-    // A broken connection is the client's to report and to retry.
+    // The client reports and retries a broken connection itself.
     client.setNoDelay().on("error", () => {});
     open(client).then(
       (upstream) => {
@@ -106,7 +106,7 @@ export async function forward<S extends Socket>(
   return (server.address() as AddressInfo).port;
 }
 
-/** Resolves with a member's metrics, in Prometheus' text format. They need no credentials of the cluster. */
+/** Resolves with a member's metrics in Prometheus' text format. The endpoint needs no etcd credentials. */
 export async function metricsOf(api: Api, pod: string): Promise<string> {
   const tunnel = await openTunnel(api, pod, metricsPort);
   try {

@@ -1,5 +1,5 @@
-// The status page during a migration, and advice that must follow from its cause. The statuses are those that the operator
-// writes in the simulated world.
+// Tests the status page during a migration, and that each piece of advice matches its cause. The cluster statuses are
+// written by the operator in the simulator.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -15,7 +15,7 @@ import { pageLines, pageOf } from "./page.ts";
 
 function statusOf(cluster: Cluster, more: Partial<Facts> = {}) {
   const lists = { snapshots: [], schedules: [scheduleNamed("nightly")], restores: [] };
-  const facts = { nowMs, cluster, ...lists, nodeProblems: new Map(), unread: new Map(), ...more };
+  const facts = { nowMs, cluster, ...lists, nodeProblems: new Map(), listErrors: new Map(), ...more };
   const page = pageOf(facts);
   const problems = page.problems.map(({ severity, code }) => `${severity} ${code}`);
   return { page, summary: [page.state, ...problems], text: pageLines(page, facts.nowMs).join("\n") };
@@ -32,7 +32,7 @@ async function migrationIn(phase: "Checked" | "Paused") {
   return { run, old };
 }
 
-test("a dry run shows its checks, and is no warning", async () => {
+test("status shows the checks of a migration dry run without a warning", async () => {
   const { run, old } = await migrationIn("Checked");
   const { page, summary, text } = statusIn(run);
   assert.deepEqual(summary, ["Paused", "Notice MigrationPaused"], text);
@@ -42,7 +42,7 @@ test("a dry run shows its checks, and is no warning", async () => {
   assert.doesNotMatch(text, /cannot continue|Wait for the first member/);
 });
 
-test("a failed check is a warning that names it", async () => {
+test("status warns about a failed migration check and names it", async () => {
   const run = new Run({ spec: {} });
   new OldCluster(run).version = "3.4.37";
   await run.runFor(10);
@@ -51,7 +51,7 @@ test("a failed check is a warning that names it", async () => {
   assert.match(text, /^Versions +FAILED +.*3\.4\.37/m);
 });
 
-test("a paused or aborted migration is no warning, even with an update due or an archive that waits", async () => {
+test("status does not warn about a paused or aborted migration, even with a pending update or a waiting archive", async () => {
   const { run, old } = await migrationIn("Paused");
   run.set({ options: { logLevel: "debug" } });
   await run.runFor(5);
@@ -73,7 +73,7 @@ test("a paused or aborted migration is no warning, even with an update due or an
   assert.deepEqual(aborted.summary, ["Paused", "Notice MigrationPaused"], aborted.text);
 });
 
-test("a migration that goes well never warns, and shows the source's members leave", async () => {
+test("status never warns during a successful migration, and shows the removal of the source's members", async () => {
   const run = new Run({ spec: {} });
   new OldCluster(run).setGoal("Complete");
   const texts: string[] = [];
@@ -90,7 +90,7 @@ test("a migration that goes well never warns, and shows the source's members lea
   assert.match(texts.at(-1) ?? "", /State: +Healthy.*Migration: +Completed (?!.*SOURCE MEMBER)/s);
 });
 
-test("a lost member of the source is a warning, and a lost quorum is not met with a restore that would wait", async () => {
+test("status warns about a lost source member, and does not suggest a restore when a migration loses quorum", async () => {
   const { run } = await migrationIn("Paused");
   run.sim.kill(addressOfOld(0));
   await run.runFor(5);
@@ -103,7 +103,7 @@ test("a lost member of the source is a warning, and a lost quorum is not met wit
   assert.doesNotMatch(text, /etcdlike restore|NetworkPolicies/);
 });
 
-test("a restore suggests a forced deletion only for a Pod that has outlasted its grace period", async () => {
+test("status suggests force-deleting a Pod during a restore only after its grace period", async () => {
   const run = new Run({ spec: {} });
   await run.until(() => run.isReady());
   const [lost = ""] = run.sim.podNames();
@@ -118,7 +118,7 @@ test("a restore suggests a forced deletion only for a Pod that has outlasted its
   assert.doesNotMatch(text, /Wait for the restore/);
 });
 
-test("quarantined PVCs are not offered for adoption", () => {
+test("status does not suggest adopting quarantined PVCs", () => {
   const textWith = (...volumes: readonly (readonly [string, boolean])[]) => {
     const observation = observationOf({ members: [], volumes: ["a"], status: { clusterId: undefined } });
     const kept = volumes.flatMap(([clusterId, isQuarantined], i) =>
@@ -143,7 +143,7 @@ test("quarantined PVCs are not offered for adoption", () => {
 const archived: Situation = { spec: { backup: { continuous: {} } } };
 const down: Situation = { unreachable: ["c-1", "c-2"], hasQuorum: false };
 
-test("the archive's destination is suspected only if the archiver runs and the cluster is up", () => {
+test("status suggests checking the archive's destination only if the archiver runs and the cluster is available", () => {
   const textWith = (situation: Situation, message: string) => {
     const archive = { uri: "s3://b/a", enabledAt: secondTime(0), message };
     return statusOf(clusterIn({ ...archived, ...situation, status: { archive } })).text;
@@ -157,7 +157,7 @@ test("the archive's destination is suspected only if the archiver runs and the c
     assert.doesNotMatch(textWith({}, message), /destination/);
 });
 
-test("a snapshot that waits for the cluster does not point to a Job", () => {
+test("status does not point to Job logs for a snapshot that is waiting for the cluster", () => {
   const snapshots = [snapshotNamed("s", { ageMinutes: 1, failure: "no member of the cluster is healthy" })];
   assert.match(
     statusOf(clusterIn(down), { snapshots }).text,
@@ -165,13 +165,13 @@ test("a snapshot that waits for the cluster does not point to a Job", () => {
   );
 });
 
-test("a member is not offered for replacement while its Pod is recreated", () => {
+test("status does not suggest replacing a member while its Pod is being recreated", () => {
   const cluster = clusterIn({ withoutPod: ["c-2"] });
   assert.match(statusOf(cluster).text, /^(?!.*(delete elm|--member)).*The operator recreates its Pod/s);
   assert.match(statusOf(cluster, { nowMs: nowMs + 120_000 }).text, /delete elm c-2/);
 });
 
-test("a Pod that cannot be scheduled has no log, and a node that is gone cannot be brought back", () => {
+test("status suggests neither the log of an unschedulable Pod nor recovering a deleted node", () => {
   const pending = clusterIn({ unreachable: ["c-2"], unschedulable: { "c-2": "0/3 nodes are available" } });
   assert.match(statusOf(pending).text, /^(?!.*Read its log).*kubectl describe pod c-2 -n default/s);
   const nodeProblems = new Map([["node-c-2", "no longer exists"]]);
@@ -181,7 +181,7 @@ test("a Pod that cannot be scheduled has no log, and a node that is gone cannot 
   );
 });
 
-test("members that exit on healthy nodes are not met with advice about nodes", () => {
+test("status gives no advice about nodes when members exit on healthy nodes", () => {
   const exit = { reason: "DISK_FULL", restarts: 1 } as const;
   const { text } = statusOf(clusterIn({ exits: { "c-1": exit, "c-2": exit }, hasQuorum: false }));
   assert.match(text, /^ {2}- Raise spec.storage.size/m);
@@ -190,7 +190,7 @@ test("members that exit on healthy nodes are not met with advice about nodes", (
   assert.match(statusOf(clusterIn(down), { nodeProblems }).text, /- Bring back the nodes/);
 });
 
-test("a missing Secret is a warning before any member fails", () => {
+test("status warns about a missing Secret before any member fails", () => {
   const observation = {
     ...observationOf({ status: { quotaBackendBytes: 2 ** 28 } }),
     jwtProblem: "Secret key does not exist",

@@ -1,4 +1,4 @@
-// Finds what keeps a cluster from having a recent backup.
+// Finds the problems that prevent a cluster from having a recent backup.
 
 import { alerts } from "../../../node/common/alerts.ts";
 import { labels, resources } from "../../api/group.ts";
@@ -8,7 +8,7 @@ import { type Snapshot, takenMsOf } from "../../model/snapshot-objects.ts";
 import { durationText, timeText } from "../text.ts";
 import { commandText, conditionOf, type Facts, failureOf, newestFirst, type Problem } from "./facts.ts";
 
-/** By the reason of the condition ArchiveReady. */
+/** Advice for each reason of the ArchiveReady condition. */
 const remedies: Readonly<Record<string, string>> = {
   NotRestorable: "Wait for the archiver's next base snapshot, or correct the failure that the cause names.",
   KeyUnfit: "Put the private keys of all base snapshots into that Secret.",
@@ -16,9 +16,9 @@ const remedies: Readonly<Record<string, string>> = {
 };
 
 export function* backupProblems(facts: Facts): Generator<Problem> {
-  const { cluster, schedules, nowMs, unread } = facts;
+  const { cluster, schedules, nowMs, listErrors } = facts;
   const snapshots = newestFirst(facts.snapshots);
-  // A good snapshot taken by hand does not show that a schedule works again. Any good one supersedes a failure by hand.
+  // Only a schedule's own snapshot clears its failure. Any successful snapshot clears the failure of a manual snapshot.
   const scheduleOf = ({ metadata }: Snapshot) => metadata.labels?.[labels.schedule];
   const failing = (some: readonly Snapshot[]) => {
     const last = some.find((one) => one.status?.phase === "Succeeded" || failureOf(one) !== undefined);
@@ -62,7 +62,7 @@ export function* backupProblems(facts: Facts): Generator<Problem> {
   if (
     schedules.length === 0 &&
     cluster.spec.backup?.continuous === undefined &&
-    !unread.has(resources.schedule.plural)
+    !listErrors.has(resources.schedule.plural)
   ) {
     const advice = ["Create an EtcdLikeSnapshotSchedule, or set spec.backup.continuous."];
     yield { code: "NoBackup", severity: "Notice", cause: "Nothing backs up this cluster regularly", advice };
@@ -103,11 +103,11 @@ function* archiveProblems({ cluster, nowMs }: Facts): Generator<Problem> {
     };
   } else if (message !== undefined) {
     // The operator's own messages are about the archiver's Pod, its version or the rehearsal.
-    const isOperators = /^(starting the archiver|the archiver|an archive needs|(the )?rehearsal)/.test(
+    const isOwnError = /^(starting the archiver|the archiver|an archive needs|(the )?rehearsal)/.test(
       message,
     );
     const check = "If this lasts, check the destination in spec.backup.continuous and its credentials.";
-    const advice = whileDown ?? (isOperators ? [logs] : [check, logs]);
+    const advice = whileDown ?? (isOwnError ? [logs] : [check, logs]);
     yield {
       code: "ArchiveFailing",
       severity: "Warning",

@@ -1,4 +1,4 @@
-// The inputs of the status page, and a problem as the page reports it.
+// The types for the status page's inputs and for the problems that it reports.
 
 import type { Condition } from "../../api/conditions.ts";
 import { etcdDefaultQuotaBytes } from "../../model/disk-space.ts";
@@ -14,12 +14,12 @@ export interface Facts {
   readonly restores: readonly Restore[];
   /** The state of each member's node that is not ready, by name, such as "is not ready". */
   readonly nodeProblems: ReadonlyMap<string, string>;
-  /** Why some of the lists above could not be read, by the resource's plural. */
-  readonly unread: ReadonlyMap<string, string>;
+  /** The error for each list above that could not be read, keyed by the resource's plural name. */
+  readonly listErrors: ReadonlyMap<string, string>;
 }
 
 export interface Problem {
-  /** One word for programs, such as QuorumLost. */
+  /** A machine-readable reason, such as QuorumLost. */
   readonly code: string;
   /** Critical: the cluster rejects writes. Notice: the state may be intended. */
   readonly severity: "Critical" | "Warning" | "Notice";

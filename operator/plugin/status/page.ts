@@ -23,7 +23,7 @@ export interface StatusPage {
     | "Paused"
     | "Unknown";
   readonly problems: readonly Problem[];
-  /** What the operator is doing or waiting for. */
+  /** The operator's current activity, or what it is waiting for. */
   readonly activity: string;
   readonly release: string | null;
   readonly etcdVersion: string | null;
@@ -36,12 +36,12 @@ export interface StatusPage {
   readonly nextBackupAt: string | null;
   readonly archive: ArchiveStatus | null;
   readonly certificates: readonly PlaneStatus[];
-  /** Why parts of the page could not be checked. */
+  /** The errors that prevented some checks. */
   readonly unchecked: readonly string[];
 }
 
 export function pageOf(facts: Facts): StatusPage {
-  const { cluster, schedules, unread } = facts;
+  const { cluster, schedules, listErrors } = facts;
   const { metadata, spec, status = {} } = cluster;
   const problems = problemsOf(facts);
   return {
@@ -62,7 +62,7 @@ export function pageOf(facts: Facts): StatusPage {
     nextBackupAt: schedules.flatMap((one) => one.status?.nextScheduleTime ?? []).sort()[0] ?? null,
     archive: status.archive ?? null,
     certificates: status.certificates ?? [],
-    unchecked: [...unread].map(([plural, why]) => `${plural}: ${why}`),
+    unchecked: [...listErrors].map(([plural, why]) => `${plural}: ${why}`),
   };
 }
 
@@ -78,7 +78,7 @@ function stateOf(cluster: Cluster, problems: readonly Problem[]): StatusPage["st
   return isSettled(cluster) ? "Healthy" : "Progressing";
 }
 
-/** Returns whether the operator has seen the current spec, and the cluster is what it says. */
+/** Returns whether the Ready condition is true for the current generation of the spec. */
 export function isSettled(cluster: Cluster): boolean {
   const { status, observedGeneration } = conditionOf(cluster, "Ready") ?? {};
   return status === "True" && observedGeneration === cluster.metadata.generation;
@@ -192,7 +192,7 @@ function titledTable(titles: readonly string[], rows: Parameters<typeof tableLin
   return rows.length === 0 ? [] : ["", ...tableLines([titles, ...rows])];
 }
 
-/** Returns a table of the archive's ranges and gaps, after an empty line. */
+/** Returns an empty line and a table of the archive's restorable ranges and gaps. */
 export function timelineLines(archive: ArchiveStatus | null): readonly string[] {
   const { ranges = [] } = archive ?? {};
   const rows = ranges.flatMap(({ timeline, parentTimeline, clusterId, first, last }, i) => {

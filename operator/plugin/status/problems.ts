@@ -1,5 +1,5 @@
-// Turns a cluster's status into problems, each with its cause and what to do about it. Pure: the unit tests feed it the
-// statuses that the operator's own decisions write.
+// Derives problems from a cluster's status, each with its cause and advice. Pure: the unit tests use the statuses that
+// the operator's decision logic writes.
 
 import { alarmEffects, alerts } from "../../../node/common/alerts.ts";
 import type { MemberStatus } from "../../api/cluster-status.ts";
@@ -13,8 +13,8 @@ import { backupProblems } from "./backup-problems.ts";
 import { commandText, conditionOf, type Facts, type Problem, quotaBytesOf } from "./facts.ts";
 
 /** The operator writes `lastProbeTime` every minute. */
-const silenceMsMax = 3 * 60_000;
-/** A database can be this much larger than its size in the status. */
+const probeAgeMsMax = 3 * 60_000;
+/** The size in the status is updated lazily, so the database can be larger by this factor. */
 const staleSizeFactor = 1.1;
 /** Renewing a certificate can take a while, so a notice comes before the warning. */
 const certificateNoticeMs = 14 * 86_400_000;
@@ -33,7 +33,7 @@ export function problemsOf(facts: Facts): readonly Problem[] {
 
 function* operatorProblems({ cluster, nowMs }: Facts): Generator<Problem> {
   const probedAt = cluster.status?.lastProbeTime;
-  if (probedAt === undefined || nowMs - Date.parse(probedAt) > silenceMsMax) {
+  if (probedAt === undefined || nowMs - Date.parse(probedAt) > probeAgeMsMax) {
     const cause =
       probedAt === undefined
         ? "No operator has seen this cluster yet"
@@ -60,12 +60,12 @@ function* availabilityProblems(facts: Facts): Generator<Problem> {
     const awaited = operation.message ?? "";
     const advice = awaited.includes("--force")
       ? [sentenceOf(awaited)]
-      : patience(cluster, "the restore to finish");
+      : waitAdvice(cluster, "the restore to finish");
     yield { code: "Restoring", severity: "Critical", cause, advice };
     return;
   }
   if (status !== "False" || reason === undefined) return;
-  // A migration has no members of its own before they join.
+  // During a migration, the cluster has no members until they join the source cluster.
   if (reason === "Bootstrapping" && migrationOf(cluster) !== undefined) return;
   if (reason === "QuorumLost") {
     yield lostQuorum(facts);
@@ -73,7 +73,7 @@ function* availabilityProblems(facts: Facts): Generator<Problem> {
   }
   const advice: Readonly<Record<string, readonly string[]>> = {
     Hibernated: ["Raise spec.replicas to start the members again."],
-    Bootstrapping: patience(cluster, "the first member"),
+    Bootstrapping: waitAdvice(cluster, "the first member"),
     LoginRefused: ["Put the password of a user with the root role into the Secret that the cause names."],
     AlarmNoSpace: [
       ...spaceAdvice(cluster),
@@ -92,12 +92,12 @@ function* availabilityProblems(facts: Facts): Generator<Problem> {
   yield { code: reason, severity, cause, advice: advice[reason] ?? [] };
 }
 
-/** Waiting is no advice while the operator is stuck. The problem from the Progressing condition has the remedy. */
-function patience(cluster: Cluster, awaited: string): readonly string[] {
+/** Advises waiting, unless the operator is stuck. In that case, `progressProblems` reports the remedy. */
+function waitAdvice(cluster: Cluster, awaited: string): readonly string[] {
   return conditionOf(cluster, "Progressing")?.status === "False" ? [] : [`Wait for ${awaited}.`];
 }
 
-function lostQuorum({ cluster, nodeProblems, unread }: Facts): Problem {
+function lostQuorum({ cluster, nodeProblems, listErrors }: Facts): Problem {
   const { members = [], votingMembers = members.length, lastBackup, archive } = cluster.status ?? {};
   const down = members.filter(({ health }) => health !== "Healthy" && health !== "Lagging");
   const why = down.map((one) => `${one.name} (${nodeText(one, nodeProblems) ?? one.reason})`).join(", ");
@@ -112,7 +112,7 @@ function lostQuorum({ cluster, nodeProblems, unread }: Facts): Problem {
   ];
   const hasSource = isJoined(cluster) && cluster.status?.migration?.members?.some(({ leftAt }) => !leftAt);
   const steps = down.map((one) =>
-    nodeText(one, nodeProblems) !== undefined || (unread.has("nodes") && one.health !== "Failed")
+    nodeText(one, nodeProblems) !== undefined || (listErrors.has("nodes") && one.health !== "Failed")
       ? "Bring back the nodes and volumes of these members. The cluster then recovers by itself."
       : diagnosisOf(cluster, one),
   );
@@ -126,7 +126,7 @@ function lostQuorum({ cluster, nodeProblems, unread }: Facts): Problem {
     advice: [
       "Do not delete any PVC: each may hold the last copy of an acknowledged write.",
       ...new Set(steps),
-      // The operator does not restore while the source counts on the new members.
+      // The operator does not restore while the source cluster's quorum depends on the new members.
       ...(isJoined(cluster) && !isInPhase(cluster, "Removing", "Securing") ? [] : sources).map((text, i) =>
         i === 0 ? `If they are lost for good, ${text}` : `Alternatively, ${text}`,
       ),
@@ -146,10 +146,10 @@ function* memberProblems({ cluster, nodeProblems, nowMs }: Facts): Generator<Pro
   for (const member of members) {
     const { name, health, reason, since } = member;
     const node = nodeText(member, nodeProblems);
-    // The operator is starting or restarting it. If that is stuck, the Progressing condition says so.
+    // The operator is starting or restarting this member. If that gets stuck, the Progressing condition reports it.
     const isExpected = name === (operation?.type === "Replace" ? operation.replacement : operation?.member);
     if (health === "Healthy" || (isExpected && health !== "Failed" && node === undefined)) continue;
-    // An abort has taken it out of the member list.
+    // An aborted migration has removed this member from the member list.
     if (member.role === undefined && isInPhase(cluster, "Aborting")) continue;
     if (health === "Fenced") {
       const advice = [`Start it again with ${commandText(cluster, "unfence", name)}.`];
@@ -164,7 +164,7 @@ function* memberProblems({ cluster, nodeProblems, nowMs }: Facts): Generator<Pro
     const why = node === undefined ? reason : `${node} (${reason})`;
     const cause = `Member ${name} has been down for ${durationText(nowMs - Date.parse(since))}: ${why}. ${toleranceText(cluster)}`;
     const isRecreated =
-      health === "Stopped" && !cluster.spec.paused && !hasOutlastedShutdown(cluster, name, nowMs);
+      health === "Stopped" && !cluster.spec.paused && !isPastGracePeriod(cluster, name, nowMs);
     const back = node?.endsWith("is not ready") ? [`Bring node ${member.nodeName} back.`] : [];
     const advice =
       node === undefined && isRecreated
@@ -188,12 +188,12 @@ function diagnosisOf(cluster: Cluster, { name, health, reason = "" }: MemberStat
   return `Read its log with ${commandText(cluster, "logs", "--member", name)}; add --previous if it has restarted.`;
 }
 
-/** The status has no health for the source's members, but a voter that is down and not among `members` is one of them. */
+/** The status omits the source members' health. If a voter is down and is not in `members`, it is a source member. */
 function* sourceProblems({ cluster }: Facts): Generator<Problem> {
-  const isOwnFault = cluster.status?.members?.some(
+  const isOwnDown = cluster.status?.members?.some(
     ({ role, health }) => role !== "Learner" && role && health !== "Healthy",
   );
-  if (!isJoined(cluster) || isOwnFault || conditionOf(cluster, "Available")?.reason !== "QuorumDegraded")
+  if (!isJoined(cluster) || isOwnDown || conditionOf(cluster, "Available")?.reason !== "QuorumDegraded")
     return;
   const cause = `A member of the source is down. ${toleranceText(cluster)}`;
   yield {
@@ -244,7 +244,7 @@ const stuckAdvice: Readonly<Record<string, string>> = {
     "Give the operator the RBAC permission that the cause names, for example by upgrading its chart.",
 };
 
-/** Reports an update that waits, and any other operation that needs a person. */
+/** Reports a blocked rolling update, and any other operation that needs manual intervention. */
 function* progressProblems({ cluster }: Facts): Generator<Problem> {
   const { spec, status: { members = [], updatedReplicas = 0, operation } = {} } = cluster;
   const { status, reason = "Idle", message = "" } = conditionOf(cluster, "Progressing") ?? {};
@@ -352,8 +352,8 @@ function* certificateProblems({ cluster, nowMs }: Facts): Generator<Problem> {
   }
 }
 
-/** The remaining conditions that need a person when they are false, with the reasons that pass by themselves. */
-const otherConditions: Readonly<Record<string, readonly [advice: string, ...passing: string[]]>> = {
+/** Other conditions that need manual intervention when false: the advice, then the reasons that need no action. */
+const otherConditions: Readonly<Record<string, readonly [advice: string, ...benign: string[]]>> = {
   CertificatesReady: ["Correct the Secret that the cause names.", "Issuing"],
   AuthReady: ["Correct the Secret with root's password.", "Changing", "Disabled", "LoginRefused", "Unknown"],
   VersionsCompatible: ["Upgrade the operator, or raise spec.version, as the cause says."],
@@ -374,12 +374,12 @@ const otherConditions: Readonly<Record<string, readonly [advice: string, ...pass
 };
 
 function* conditionProblems({ cluster }: Facts): Generator<Problem> {
-  // This message says what to do.
+  // The condition's message already contains the advice.
   const { reason: code, message: cause = "" } = conditionOf(cluster, "Degraded") ?? {};
   if (code === "SecretMissing") yield { code, severity: "Warning", cause: sentenceOf(cause), advice: [] };
-  for (const [type, [advice, ...passing]] of Object.entries(otherConditions)) {
+  for (const [type, [advice, ...benign]] of Object.entries(otherConditions)) {
     const { status, reason = "", message = "" } = conditionOf(cluster, type) ?? {};
-    if (status === "False" && !passing.includes(reason))
+    if (status === "False" && !benign.includes(reason))
       yield { code: reason, severity: "Warning", cause: `${type} is false: ${message}`, advice: [advice] };
   }
 }
@@ -388,11 +388,11 @@ function sentenceOf(text: string): string {
   return text.charAt(0).toUpperCase() + text.slice(1);
 }
 
-/** The time that a kubelet and the operator get on top of a Pod's grace period. */
+/** Extra time for the kubelet and the operator, on top of a Pod's grace period. */
 const marginSeconds = 30;
 
 /** Returns whether a member has been down for longer than an ordinary shutdown takes. */
-function hasOutlastedShutdown({ spec, status }: Cluster, member: string, nowMs: number): boolean {
+function isPastGracePeriod({ spec, status }: Cluster, member: string, nowMs: number): boolean {
   const { since = "" } = status?.members?.find(({ name }) => name === member) ?? {};
   return !(nowMs - Date.parse(since) < (spec.template.terminationGracePeriodSeconds + marginSeconds) * 1000);
 }

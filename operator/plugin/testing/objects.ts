@@ -1,4 +1,4 @@
-// Custom resources for the plugin's tests. A cluster's status is the one that the operator decides on.
+// Custom resources for the plugin's tests. A cluster's status comes from the operator's `decide`.
 
 import type { Condition } from "../../api/conditions.ts";
 import { decide } from "../../clusters/decide/decide.ts";
@@ -15,7 +15,7 @@ export function clusterIn(situation: Situation): Cluster {
 const storedAs = (claimName: string) =>
   ({ destination: { pvc: { claimName } }, deletionPolicy: "Delete", activeDeadlineSeconds: 3_600 }) as const;
 
-/** Its destination is a PVC of the same name. */
+/** Returns a schedule whose destination is a PVC of the same name. */
 export function scheduleNamed(name: string): Schedule {
   return {
     metadata: { name, namespace: "apps", uid: name },
@@ -37,7 +37,7 @@ interface SnapshotOptions {
   readonly clusterId?: string;
 }
 
-/** It is verified at revision 10, unless it has failed or is running. */
+/** Returns a verified snapshot of revision 10, unless the options make it failed or running. */
 export function snapshotNamed(name: string, options: SnapshotOptions): Snapshot {
   const { ageMinutes, failure, isRunning, labels = {}, cluster = "c", clusterId = "0" } = options;
   const creationTimestamp = secondTime(nowMs - ageMinutes * 60_000);

@@ -1,4 +1,5 @@
-// Who may use the console and what they see: the token, Host and Origin, read-only mode, logins, and a user limited to a prefix.
+// Tests the console's access control: the token, Host and Origin checks, read-only mode, logins, and prefix
+// permissions.
 
 import assert from "node:assert/strict";
 import { request } from "node:http";
@@ -12,7 +13,7 @@ import { type Member, type MemberKind, startMember } from "../../tools/member.ts
 import { freePort, freePorts } from "../../tools/ports.ts";
 import { connect, put, valuesOf } from "../archive/support.ts";
 import { runCommand } from "../support/command.ts";
-import { ask, button, card, goTo, openPage, shows, startConsole, treeItem } from "./support.ts";
+import { api, button, card, goTo, openPage, shows, startConsole, treeItem } from "./support.ts";
 
 function post(
   url: string,
@@ -28,7 +29,7 @@ function post(
   });
 }
 
-test("a call needs the token, the console's own host and origin, and --allow-writes to write", async (t) => {
+test("an API request needs the token and the console's Host and Origin, and a write needs --allow-writes", async (t) => {
   const ports = await freePorts();
   const console = await startConsole(t, ["--endpoints", `127.0.0.1:${ports.client}`]);
   const { url } = console;
@@ -65,10 +66,10 @@ test("a call needs the token, the console's own host and origin, and --allow-wri
 
   const client = connect(t, member.clientUrl);
   const revision = await put(client, "a", "1");
-  await assert.rejects(ask(console, "put", { key: "a", revision, text: "2", format: "text" }), /read-only/);
-  await assert.rejects(ask(console, "delete", { key: "a", isPrefix: false, revision }), /read-only/);
+  await assert.rejects(api(console, "put", { key: "a", revision, text: "2", format: "text" }), /read-only/);
+  await assert.rejects(api(console, "delete", { key: "a", isPrefix: false, revision }), /read-only/);
   await assert.rejects(
-    ask(console, "undo", { prefix: "", revision: 1, previewRevision: revision }),
+    api(console, "undo", { prefix: "", revision: 1, previewRevision: revision }),
     /read-only/,
   );
   assert.deepEqual(await valuesOf(client), { a: "1" });
@@ -78,7 +79,7 @@ test("a call needs the token, the console's own host and origin, and --allow-wri
   assert.equal((await console.running.finished).code, 0);
 });
 
-test("wrong flags are rejected with the reason", async (t) => {
+test("invalid flags are rejected with a specific error", async (t) => {
   const endpoints = ["--endpoints", `127.0.0.1:${await freePort()}`];
   const { url } = await startConsole(t, endpoints);
   const cases = [
@@ -110,9 +111,9 @@ test("wrong flags are rejected with the reason", async (t) => {
 
 /** Three members with mutual TLS and authentication. The user "ada" may read and write /shop/ only. */
 async function securedCluster(t: TestContext, kind: MemberKind) {
-  const authority = await Authority.create(scratchFolder(t));
-  const server = await authority.issue({ name: "server", hosts: ["127.0.0.1"] });
-  const ada = await authority.issue({ name: "ada" });
+  const ca = await Authority.create(scratchFolder(t));
+  const server = await ca.issue({ name: "server", hosts: ["127.0.0.1"] });
+  const ada = await ca.issue({ name: "ada" });
   const cluster = await Cluster.start({ kinds: [kind, kind, kind], isVerified: false });
   t.after(() => cluster.stop());
   const member = cluster.member(0).process as Member;
@@ -146,21 +147,14 @@ async function securedCluster(t: TestContext, kind: MemberKind) {
         `${urls[i]}`,
         "--client-cert-auth",
       ],
-      ...[
-        "--cert-file",
-        server.certFile,
-        "--key-file",
-        server.keyFile,
-        "--trusted-ca-file",
-        authority.caFile,
-      ],
+      ...["--cert-file", server.certFile, "--key-file", server.keyFile, "--trusted-ca-file", ca.caFile],
     ]);
   }
   const connection = [
     "--endpoints",
     urls.join(),
     "--cacert",
-    authority.caFile,
+    ca.caFile,
     "--cert",
     ada.certFile,
     "--key",
@@ -170,31 +164,31 @@ async function securedCluster(t: TestContext, kind: MemberKind) {
 }
 
 for (const kind of ["etcdlike", "etcd"] as const) {
-  test(`${kind}: with TLS and authentication, a user limited to a prefix learns nothing about others`, async (t) => {
+  test(`${kind}: with TLS and authentication, a user limited to a prefix sees nothing outside that prefix`, async (t) => {
     const { connection, listen, hidden } = await securedCluster(t, kind);
     const byCertificate = await startConsole(t, [...connection, "--allow-writes"]);
-    assert.equal((await ask(byCertificate, "about", {})).user, "ada");
-    assert.equal((await ask(byCertificate, "usage", { prefix: "" })).root.keyCount, 1);
+    assert.equal((await api(byCertificate, "about", {})).user, "ada");
+    assert.equal((await api(byCertificate, "usage", { prefix: "" })).root.keyCount, 1);
     assert.deepEqual(
-      await ask(byCertificate, "count", { key: "/", isPrefix: true }).then(({ count }) => count),
+      await api(byCertificate, "count", { key: "/", isPrefix: true }).then(({ count }) => count),
       1,
     );
-    assert.deepEqual(await ask(byCertificate, "names", { prefix: "/hidden/", start: "", revision: 0 }), {
+    assert.deepEqual(await api(byCertificate, "names", { prefix: "/hidden/", start: "", revision: 0 }), {
       items: [],
       next: "",
     });
-    const { items } = await ask(byCertificate, "recent", { prefix: "" });
+    const { items } = await api(byCertificate, "recent", { prefix: "" });
     assert.deepEqual(
       items.flatMap(({ keys }) => keys),
       [{ key: "/shop/cart", version: 1 }],
     );
     for (const key of ["/hidden/1", "/hidden/absent"])
       await assert.rejects(
-        ask(byCertificate, "value", { key, revision: 0, format: "auto", reveal: false }),
+        api(byCertificate, "value", { key, revision: 0, format: "auto", reveal: false }),
         /permission denied/,
       );
     await assert.rejects(
-      ask(byCertificate, "delete", { key: "/", isPrefix: true, revision: 9_999 }),
+      api(byCertificate, "delete", { key: "/", isPrefix: true, revision: 9_999 }),
       /permission denied/,
     );
 
@@ -253,7 +247,7 @@ for (const kind of ["etcdlike", "etcd"] as const) {
   });
 }
 
-test("a store near its quota, and then its alarm, are explained", async (t) => {
+test("Overview explains a database near its quota and the NOSPACE alarm", async (t) => {
   const member = await startMember(t, { kind: "etcdlike", flags: ["--quota-backend-bytes", "20000000"] });
   const client = connect(t, member.clientUrl);
   const console = await startConsole(t, ["--endpoints", member.endpoint]);

@@ -7,7 +7,7 @@ import { parse } from "yaml";
 import { startControlPlane } from "../../k8s/support/control-plane.ts";
 import { kubernetesTool } from "../../tools/kubectl-helm.ts";
 import { startMember } from "../../tools/member.ts";
-import { ask, button, card, goTo, openPage, screenshot, shows, startConsole, treeItem } from "./support.ts";
+import { api, button, card, goTo, openPage, screenshot, shows, startConsole, treeItem } from "./support.ts";
 
 const password = "correct horse";
 const manifests = `
@@ -74,14 +74,14 @@ test("Kubernetes objects are decoded as kube-apiserver returns them, and Secrets
   const kinds = new Set<string>();
   let compared = 0;
   for (let start: string | undefined = ""; start !== undefined; ) {
-    const { items, next }: { items: readonly string[]; next: string } = await ask(console, "search", {
+    const { items, next }: { items: readonly string[]; next: string } = await api(console, "search", {
       pattern: "/registry/*",
       start,
     });
     start = next || undefined;
     for (const key of items) {
       const read = (format: "json" | "yaml", revision: number) =>
-        ask(console, "value", { key, revision, format, reveal: true });
+        api(console, "value", { key, revision, format, reveal: true });
       const object = served.get(JSON.parse((await read("json", 0))?.text ?? "{}").metadata?.uid);
       if (object === undefined) continue;
       const { resourceVersion, ...metadata } = object.metadata;
@@ -123,10 +123,10 @@ test("Kubernetes objects are decoded as kube-apiserver returns them, and Secrets
   const secretData = new RegExp(`${password}|${btoa(password)}|63 6f 72 72`);
   for (const format of ["auto", "text", "json", "yaml", "hex"] as const)
     assert.doesNotMatch(
-      JSON.stringify(await ask(console, "value", { key, revision: 0, format, reveal: false })),
+      JSON.stringify(await api(console, "value", { key, revision: 0, format, reveal: false })),
       secretData,
     );
-  await assert.rejects(ask(console, "download", { key, revision: 0, reveal: false }), /Reveal it first/);
+  await assert.rejects(api(console, "download", { key, revision: 0, reveal: false }), /Reveal it first/);
   for (const name of ["keys", "history"]) {
     await goTo(page, `#/${name}?key=${key}`);
     await shows(page.locator("pre"), /password: \(masked\)/);

@@ -6,9 +6,9 @@ import { codecs } from "../../../node/wire/codecs.ts";
 import { services } from "../../../node/wire/services.ts";
 import { startMember } from "../../tools/member.ts";
 import { connect } from "../archive/support.ts";
-import { ask, card, openPage, shows, startConsole } from "./support.ts";
+import { api, card, openPage, shows, startConsole } from "./support.ts";
 
-test("large and deeply nested values, and long keys, are shown in part and end nothing", async (t) => {
+test("large or deeply nested values and long keys are truncated for display, and do not crash the console", async (t) => {
   const member = await startMember(t, { kind: "etcdlike" });
   const client = connect(t, member.clientUrl);
   const laughs = Array.from({ length: 30 }, (_, i) => `a${i + 1}: &a${i + 1} [*a${i}, *a${i}]`);
@@ -29,7 +29,7 @@ test("large and deeply nested values, and long keys, are shown in part and end n
     );
     for (const format of ["auto", "text", "json", "yaml", "hex"] as const) {
       const began = performance.now();
-      const shown = await ask(console, "value", { key, revision: 0, format, reveal: false });
+      const shown = await api(console, "value", { key, revision: 0, format, reveal: false });
       assert.equal(shown?.bytes, value.length);
       assert.ok(
         shown.text.length <= 2 << 20,

@@ -1,4 +1,5 @@
-// Among a million keys (a tenth of them in the short form), the console finds a planted space hog and a planted hot client. The times are reported, not asserted.
+// With 1 million keys (100,000 in a short run), the console must find an oversized key and a hot client that the test
+// creates. Timings are reported, not asserted.
 
 import assert from "node:assert/strict";
 import { join } from "node:path";
@@ -14,19 +15,19 @@ import { card, goTo, openPage, screenshot, shows, startConsole, treeItem } from 
 
 const keyCount = isFull ? 1_000_000 : 100_000;
 const countText = (count: number) => count.toLocaleString("en");
-/** Each namespace has 1,000 keys. The Pods begin at three fifths of the keys. */
+/** Each namespace has 1,000 keys. The Pods begin at 60% of the keys. */
 const namespaceOf = (position: number) => `ns-${String(Math.floor(position / 1000)).padStart(4, "0")}`;
 const lastName = `${namespaceOf(keyCount - 1)}/object-0999`;
 const hog = "/registry/configmaps/ns-0042/build-cache";
 
 for (const kind of ["etcdlike", "etcd"] as const) {
-  test(`${kind}: the tree, search and usage of ${countText(keyCount)} keys`, async (t) => {
+  test(`${kind}: the tree, search and Usage page work with ${countText(keyCount)} keys`, async (t) => {
     const dataDir = join(scratchFolder(t), "data");
     const loaded = await startMember(t, { kind, dataDir });
     const client = connect(t, loaded.clientUrl);
     await putRegistryKeys(client, { count: keyCount, valueBytes: 64, isSorted: true });
     for (let i = 0; i < 60; i++) await put(client, hog, String(i % 10).repeat(1_000_000));
-    // A restart takes the client that has loaded the keys out of the figures.
+    // A restart removes the client that loaded the keys from the traffic statistics.
     await loaded.stop();
     const member = await startMember(t, { kind, dataDir, ports: loaded.ports, readyTimeoutMs: 120_000 });
     for (const user of ["root", "poller"]) {

@@ -4,9 +4,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { must } from "../../../node/lib/assert.ts";
 import { Cluster } from "../../tools/cluster.ts";
-import { ask, startConsole } from "./support.ts";
+import { api, startConsole } from "./support.ts";
 
-test("the console uses an etcdlike member wherever it is listed, and says why traffic is missing", async (t) => {
+test("the console prefers an etcdlike member at any position in --endpoints, and says why traffic is missing", async (t) => {
   const cluster = await Cluster.start({ kinds: ["etcd", "etcdlike", "etcdlike"] });
   t.after(() => cluster.stop());
   const endpoints = cluster.members.map(({ process }) => must(process, "the member runs").clientUrl);
@@ -14,13 +14,13 @@ test("the console uses an etcdlike member wherever it is listed, and says why tr
   await cluster.kill(cluster.member(2));
 
   const console = await startConsole(t, ["--endpoints", endpoints.join(",")]);
-  assert.equal((await ask(console, "about", {})).kind, "etcdlike");
-  assert.equal((await ask(console, "usage", { prefix: "" })).hasHistory, true);
-  assert.deepEqual((await ask(console, "top", {}))?.missing, [
+  assert.equal((await api(console, "about", {})).kind, "etcdlike");
+  assert.equal((await api(console, "usage", { prefix: "" })).hasHistory, true);
+  assert.deepEqual((await api(console, "top", {}))?.missing, [
     { endpoint: etcd, isSupported: false },
     { endpoint: stopped, isSupported: true },
   ]);
 
-  const withoutOurs = await startConsole(t, ["--endpoints", `${etcd},${stopped}`]);
-  assert.equal((await ask(withoutOurs, "about", {})).kind, "etcd");
+  const withoutEtcdlike = await startConsole(t, ["--endpoints", `${etcd},${stopped}`]);
+  assert.equal((await api(withoutEtcdlike, "about", {})).kind, "etcd");
 });

@@ -1,4 +1,4 @@
-// Every page of the console in Chromium: on three of our members, on three real etcd members, and on a snapshot of each.
+// Tests every page of the console in Chromium: on 3 etcdlike members, on 3 etcd members, and on a snapshot of each.
 
 import assert from "node:assert/strict";
 import { readdir } from "node:fs/promises";
@@ -17,12 +17,12 @@ import type { Member } from "../../tools/member.ts";
 import { connect, put, valuesOf } from "../archive/support.ts";
 import { Running } from "../support/command.ts";
 import {
-  ask,
+  api,
   button,
   card,
   goTo,
+  handleDialog,
   openPage,
-  replying,
   screenshot,
   shows,
   startConsole,
@@ -67,7 +67,7 @@ async function fill(t: TestContext, member: Member, client: MemberClient) {
 }
 
 for (const kind of ["etcdlike", "etcd"] as const) {
-  test(`${kind}: the pages`, async (t) => {
+  test(`${kind}: every page of the console works`, async (t) => {
     const cluster = await Cluster.start({ kinds: [kind, kind, kind], isVerified: false });
     t.after(() => cluster.stop());
     const member = cluster.member(0).process as Member;
@@ -81,7 +81,7 @@ for (const kind of ["etcdlike", "etcd"] as const) {
     const { url } = served;
     const step = (name: string, work: (t: TestContext) => Promise<void>) => t.test(`${kind}: ${name}`, work);
 
-    await step("Overview has the members, the leader and live charts", async (t) => {
+    await step("Overview shows the members, the leader and live charts", async (t) => {
       const page = await openPage(t, url);
       await shows(page.locator("main"), /no problem was found[\s\S]*3 of 3/);
       await shows(
@@ -100,7 +100,7 @@ for (const kind of ["etcdlike", "etcd"] as const) {
       await shows(card(page, "Latency"), /Linearizable read \d.*\s+WAL sync p99 \d/);
     });
 
-    await step("Keys has a tree for the keyboard, formats, search and live updates", async (t) => {
+    await step("Keys supports keyboard navigation, formats, search and live updates", async (t) => {
       const page = await openPage(t, url);
       await shows(page.locator("h1"), "Overview");
       await page.keyboard.press("2");
@@ -171,7 +171,7 @@ for (const kind of ["etcdlike", "etcd"] as const) {
       await button(page, "Save").click();
       await shows(dialog.getByRole("alert"), /Nothing was written: the key has changed since revision \d+/);
       assert.equal((await valuesOf(client))["/edits/a"], "theirs");
-      await replying(page, "accept", () => page.keyboard.press("Escape"));
+      await handleDialog(page, "accept", () => page.keyboard.press("Escape"));
       await button(page, "Edit").click();
       await dialog.locator("textarea").fill("mine");
       await button(page, "Save").click();
@@ -192,7 +192,7 @@ for (const kind of ["etcdlike", "etcd"] as const) {
       await shows(card(page, "Prefix"), /0 keys/);
     });
 
-    await step("History has differences, deleted keys, a past prefix and undo", async (t) => {
+    await step("History shows diffs, deleted keys and a past revision, and applies an undo", async (t) => {
       const page = await openPage(t, `${url}#/history?key=/app/config`);
       await shows(page.locator(".diff .removed, .diff .added"), '-   "replicas": 3,\n+   "replicas": 4,');
       await screenshot(page, `${kind} history`);
@@ -222,12 +222,12 @@ for (const kind of ["etcdlike", "etcd"] as const) {
     });
 
     await step(
-      "recent changes lead to a deleted key, which is restored alone; an undo covers what the form shows",
+      "a deleted key is restored from Recent changes, and an undo covers only the prefix in the form",
       async (t) => {
         const page = await openPage(t, `${url}#/history?prefix=routes/`);
         const dialog = page.getByRole("dialog");
         await shows(card(page, "Recent changes"), /no older changes/);
-        const { items, end } = await ask(served, "recent", { prefix: "/app/sessions/" });
+        const { items, end } = await api(served, "recent", { prefix: "/app/sessions/" });
         assert.deepEqual([items.length, items[0]?.keys[0]?.key, end], [50, "/app/sessions/249", "more"]);
         const created = await put(client, "routes/1", "one");
         await client.call(
@@ -292,7 +292,7 @@ for (const kind of ["etcdlike", "etcd"] as const) {
       for (let i = 1; i <= 30; i++) await put(client, "/counter", `count ${i}`);
       if (kind === "etcd") await shows(page.locator("main"), /by time needs an etcdlike server/);
       else {
-        // The field has whole seconds.
+        // The time field has a resolution of 1 second.
         await sleep(3_000);
         const time = await page.evaluate<string>(
           "new Date().toLocaleString('sv').replace(' ', 'T').replace(/:00$/, '')",
@@ -309,7 +309,7 @@ for (const kind of ["etcdlike", "etcd"] as const) {
       await shows(card(page, "Versions"), /version 1 [\s\S]*The key was created here/);
     });
 
-    await step("Usage has the treemap, and says what needs our server", async (t) => {
+    await step("Usage shows the treemap, and says which lists need etcdlike", async (t) => {
       const page = await openPage(t, `${url}#/usage`);
       await shows(
         card(page, "Largest keys").locator("tbody tr").first(),
@@ -324,7 +324,7 @@ for (const kind of ["etcdlike", "etcd"] as const) {
       await shows(card(page, "Treemap").locator(".card-head"), /\/app\/sessions\/\s+250 keys/);
     });
 
-    await step("Leases has TTLs, keys and locks, and Users has roles with their ranges", async (t) => {
+    await step("Leases shows TTLs, keys and locks, and Users shows roles and key ranges", async (t) => {
       const page = await openPage(t, `${url}#/leases`);
       await shows(
         card(page, "Leases"),
@@ -353,8 +353,8 @@ for (const kind of ["etcdlike", "etcd"] as const) {
         /of m0 were not checked\. It has a peer connection to m2[\s\S]*1 of 3 2 not checked/,
       );
       assert.equal(await partial.locator(".notice.good").count(), 0);
-      assert.equal((await ask(single, "top", {}))?.unaskedCount, kind === "etcd" ? undefined : 2);
-      assert.equal((await ask(single, "recent", { prefix: "/app/sessions/" })).end, "compacted");
+      assert.equal((await api(single, "top", {}))?.unaskedCount, kind === "etcd" ? undefined : 2);
+      assert.equal((await api(single, "recent", { prefix: "/app/sessions/" })).end, "compacted");
       await goTo(page, "#/overview");
       await cluster.kill(cluster.member(0));
       await shows(partial.locator(".notice.warning"), /m0 is unreachable from m2/);
@@ -370,7 +370,7 @@ for (const kind of ["etcdlike", "etcd"] as const) {
       await shows(page.locator("pre.value"), "last words");
     });
 
-    await step("its snapshot is shown read-only, and leaves no files", async (t) => {
+    await step("a snapshot is shown read-only, and leaves no temporary files", async (t) => {
       const scratch = scratchFolder(t);
       const { url, running } = await startConsole(t, ["--snapshot", snapshot, "--scratch-dir", scratch]);
       const page = await openPage(t, url);

@@ -65,9 +65,9 @@ export async function openPage(t: TestContext, url: string): Promise<Page> {
 }
 
 export async function screenshot(page: Page, name: string): Promise<void> {
-  const folder = process.env["CONSOLE_SCREENSHOTS"];
-  if (folder !== undefined)
-    await page.screenshot({ path: join(folder, `${name.replace(/\W+/g, "-").slice(0, 80)}.png`) });
+  const dir = process.env["CONSOLE_SCREENSHOTS"];
+  if (dir !== undefined)
+    await page.screenshot({ path: join(dir, `${name.replace(/\W+/g, "-").slice(0, 80)}.png`) });
 }
 
 export async function goTo(page: Page, hash: string): Promise<void> {
@@ -75,7 +75,7 @@ export async function goTo(page: Page, hash: string): Promise<void> {
 }
 
 /** Replies to the browser dialog that `action` opens, and returns its message. */
-export async function replying(
+export async function handleDialog(
   page: Page,
   reply: "accept" | "dismiss",
   action: () => Promise<unknown>,
@@ -102,8 +102,8 @@ export async function shows(element: Locator, expected: RegExp | string): Promis
       assert.fail(`expected ${expected}, but ${element} shows: ${(await read()).slice(0, 2000)}`);
 }
 
-/** Sends one of the page's calls without a browser. Rejects with the message that the page would show. */
-export async function ask<Name extends CallName>(
+/** Sends an API request without a browser. Rejects with the message that the web UI would show. */
+export async function api<Name extends CallName>(
   { url }: Console,
   name: Name,
   request: RequestOf<Name>,

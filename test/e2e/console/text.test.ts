@@ -1,5 +1,5 @@
-// Keys, values and names stay text in the page and in downloads, whatever bytes they hold. The editor and the
-// differences lose no byte, and no typed text.
+// Tests that keys, values and names are rendered as plain text, whatever bytes they hold, and that downloads, the
+// editor and diffs preserve every byte. Typed text must not be lost either.
 
 import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
@@ -12,7 +12,7 @@ import { services } from "../../../node/wire/services.ts";
 import { etcdctl } from "../../tools/etcdctl.ts";
 import { startMember } from "../../tools/member.ts";
 import { connect, put, valuesOf } from "../archive/support.ts";
-import { button, card, goTo, openPage, replying, screenshot, shows, startConsole } from "./support.ts";
+import { button, card, goTo, handleDialog, openPage, screenshot, shows, startConsole } from "./support.ts";
 
 const markup = '<img src=x onerror=alert(1)><script>alert(2)</script><b id="planted">';
 const hostile = [
@@ -25,7 +25,7 @@ const hostile = [
 ];
 
 for (const kind of isFull ? (["etcdlike", "etcd"] as const) : (["etcdlike"] as const)) {
-  test(`${kind}: markup, escape sequences and invalid UTF-8 stay text, and survive a download and an edit`, async (t) => {
+  test(`${kind}: markup, escape sequences and invalid UTF-8 are shown as text, and survive a download and an edit`, async (t) => {
     const member = await startMember(t, { kind });
     const client = connect(t, member.clientUrl);
     await client.call(services.lease.leaseGrant, { ID: leaseId(-2n), TTL: 600 });
@@ -81,7 +81,7 @@ for (const kind of isFull ? (["etcdlike", "etcd"] as const) : (["etcdlike"] as c
   });
 }
 
-test("the editor and the differences are exact", async (t) => {
+test("the editor and diffs preserve values exactly", async (t) => {
   const member = await startMember(t, { kind: "etcdlike" });
   const client = connect(t, member.clientUrl);
   const page = await openPage(
@@ -112,7 +112,7 @@ test("the editor and the differences are exact", async (t) => {
   });
 
   await t.test(
-    "on a stale page, a deletion and a download are for the shown version, and an edit for the loaded one",
+    "on a stale page, Delete and Download use the displayed version, and Edit loads the current version",
     async () => {
       await page.getByLabel("Live").uncheck();
       await put(client, "stale", "seen");
@@ -133,33 +133,36 @@ test("the editor and the differences are exact", async (t) => {
     },
   );
 
-  await t.test("typed text is not lost, and invalid JSON is not saved, without a question", async () => {
-    await editor.fill('{"a":2,}');
-    await shows(dialog.getByRole("note"), /not valid JSON/);
-    await screenshot(page, "invalid JSON");
-    const leavings = [
-      () => page.keyboard.press("Escape"),
-      () => page.keyboard.press("Escape"),
-      () => button(page, "Close").click(),
-      () => page.evaluate("history.back()"),
-      () => page.evaluate("setTimeout(() => location.reload())"),
-    ];
-    for (const leave of leavings) await replying(page, "dismiss", leave);
-    assert.match(page.url(), /key=stale$/);
-    await page.route(
-      "**/api/put",
-      (route) => route.fulfill({ status: 401, json: { needs: "login", error: "Log in." } }),
-      { times: 1 },
-    );
-    await replying(page, "accept", () => button(page, "Save").click());
-    await shows(dialog.getByRole("alert"), "Log in.");
-    assert.match(await replying(page, "dismiss", () => button(page, "Save").click()), /not valid JSON/);
-    assert.equal(await editor.inputValue(), '{"a":2,}');
-    assert.equal((await valuesOf(client))["stale"], '{"a":1}');
-    await editor.fill('{"a":2}');
-    await button(page, "Save").click();
-    await shows(page.locator("pre.value"), '{\n  "a": 2\n}');
-  });
+  await t.test(
+    "the editor asks for confirmation before it discards typed text or saves invalid JSON",
+    async () => {
+      await editor.fill('{"a":2,}');
+      await shows(dialog.getByRole("note"), /not valid JSON/);
+      await screenshot(page, "invalid JSON");
+      const leaveAttempts = [
+        () => page.keyboard.press("Escape"),
+        () => page.keyboard.press("Escape"),
+        () => button(page, "Close").click(),
+        () => page.evaluate("history.back()"),
+        () => page.evaluate("setTimeout(() => location.reload())"),
+      ];
+      for (const leave of leaveAttempts) await handleDialog(page, "dismiss", leave);
+      assert.match(page.url(), /key=stale$/);
+      await page.route(
+        "**/api/put",
+        (route) => route.fulfill({ status: 401, json: { needs: "login", error: "Log in." } }),
+        { times: 1 },
+      );
+      await handleDialog(page, "accept", () => button(page, "Save").click());
+      await shows(dialog.getByRole("alert"), "Log in.");
+      assert.match(await handleDialog(page, "dismiss", () => button(page, "Save").click()), /not valid JSON/);
+      assert.equal(await editor.inputValue(), '{"a":2,}');
+      assert.equal((await valuesOf(client))["stale"], '{"a":1}');
+      await editor.fill('{"a":2}');
+      await button(page, "Save").click();
+      await shows(page.locator("pre.value"), '{\n  "a": 2\n}');
+    },
+  );
 
   await t.test("a difference in whitespace, line endings or escapes alone is shown", async () => {
     const rows = [
@@ -182,7 +185,7 @@ test("the editor and the differences are exact", async (t) => {
     await shows(page.getByRole("alert"), /did not exist at revision 2/);
   });
 
-  await t.test("a link reveals its key far down in the tree, in the order of the bytes", async () => {
+  await t.test("a link scrolls the tree to its key, even beyond the first page, in byte order", async () => {
     // As text, the escape \xff sorts before the letters.
     const names = [...Array.from({ length: 450 }, (_, i) => `p${100 + i}/x`), "\xff"];
     await Promise.all(

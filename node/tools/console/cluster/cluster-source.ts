@@ -1,4 +1,4 @@
-// A running cluster as the console's source. Reads are serializable, so the keys can be browsed without a quorum.
+// The console's data source for a running cluster. Reads are serializable, so keys can be browsed without a quorum.
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { rangeOf, type Span } from "../../../common/etcd-client/key-pages.ts";
@@ -20,7 +20,7 @@ import { Cluster, type ClusterOptions, hasStatus } from "./cluster.ts";
 import { Identity } from "./identity.ts";
 import { Monitor } from "./monitor.ts";
 
-/** A scan takes as long as its prefix is large. The user can cancel it by leaving the page. */
+/** A scan takes time proportional to the prefix's size. The user can cancel it by leaving the page. */
 const scanTimeoutMs = 10 * 60_000;
 const progressEveryMs = 200;
 

@@ -1,4 +1,4 @@
-// One user's connections to the members of a cluster. Requests go to one member, and reads move on to the next when it fails.
+// One user's connections to the members of a cluster. Requests go to one member, and reads fail over to the next.
 
 import {
   type ClusterAccess,
@@ -31,22 +31,22 @@ export class Cluster {
     return this.#current;
   }
 
-  /** Moves to one of these members, unless the current one is among them. */
+  /** Switches to one of these members, unless the current member is among them. */
   prefer(healthy: readonly MemberClient[]): void {
     if (!healthy.includes(this.#current)) this.#current = healthy[0] ?? this.#current;
   }
 
-  /** Moves to the first member that responds to this request without an error. Resolves with false if none does. */
+  /** Switches to the first member on which this request succeeds. Resolves with false if it fails on all members. */
   async moveToAnyWith<Request, Response>(
     method: MethodOf<Request, Response>,
     request: Request,
     stop: AbortSignal,
   ): Promise<boolean> {
-    const asked = this.clients.map(async (client) => {
+    const requests = this.clients.map(async (client) => {
       await client.call(method, request, this.options.dialTimeoutMs, stop);
       return client;
     });
-    const found = await Promise.any(asked).catch(() => undefined);
+    const found = await Promise.any(requests).catch(() => undefined);
     this.#current = found ?? this.#current;
     return found !== undefined;
   }

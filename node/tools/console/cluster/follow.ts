@@ -1,22 +1,22 @@
-// Tells the page when keys have changed. It watches only until the first event and then pauses, so that a busy prefix sends
-// the console a few events a second instead of all its values.
+// Notifies the web UI when keys change. It watches only until the first event and then pauses, so that a busy prefix
+// sends the console a few events per second instead of all its values.
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { rangeOf, type Span } from "../../../common/etcd-client/key-pages.ts";
 import { codecs } from "../../../wire/codecs.ts";
 import type { WatchRequest } from "../../../wire/rpc.ts";
 import { services } from "../../../wire/services.ts";
-import type { Work } from "../source.ts";
+import type { Task } from "../source.ts";
 
 const pauseMs = 1_000;
-/** The watch is renewed this often, so that it leaves a member that has fallen behind. */
+/** The watch is recreated this often, so that it does not stay on a member that has fallen behind. */
 const watchMs = 30_000;
 const watchesMax = 100;
 
-/** Calls `report` with the current revision, at first and after changes in the span. Ends only by rejecting, or without keys to watch. */
+/** Calls `report` with the current revision, initially and after changes. Returns only if there is nothing to watch. */
 export async function follow(
   span: Span,
-  { source, stop }: Work,
+  { source, stop }: Task,
   report: (revision: number) => void,
 ): Promise<number> {
   for (;;) {

@@ -1,5 +1,5 @@
-// Finds out who the console's user is and which keys it may read. The members enforce the permissions; the console needs them
-// because etcd rejects a whole range when one key in it is not readable.
+// Determines the console's etcd user and the keys that this user may read. The members enforce the permissions; the
+// console needs them because etcd rejects a whole range if one key in it is not readable.
 
 import { X509Certificate } from "node:crypto";
 import type { Span } from "../../../common/etcd-client/key-pages.ts";
@@ -13,21 +13,21 @@ import { accountsMax, accountsOf } from "../accounts.ts";
 import type { Accounts } from "../calls.ts";
 import { type Cluster, hasStatus } from "./cluster.ts";
 
-/** The requests for users and roles go through the Raft log, so they are not repeated often. */
-const knownMs = 60_000;
+/** Requests for users and roles go through the Raft log, so their results are cached this long. */
+const cacheMs = 60_000;
 const retryMs = 5_000;
 
 interface Permissions {
   readonly user: string;
   /** True for the root role, and while authentication is disabled. */
   readonly isUnlimited: boolean;
-  /** Undefined if there is no limit, or none is known. */
+  /** The readable key ranges; undefined if access is unlimited or the permissions are unknown. */
   readonly ranges: KeyRanges | undefined;
 }
 
 export class Identity {
   readonly #cluster: Cluster;
-  /** The login's name, or the common name of the client certificate. */
+  /** The user name from the credentials, or the common name of the client certificate. */
   readonly #name: string | undefined;
   #known: Promise<Permissions> | undefined;
   #expiresMs = Number.POSITIVE_INFINITY;
@@ -41,7 +41,7 @@ export class Identity {
     this.#name = login?.name ?? /^CN=(.*)$/m.exec(subject ?? "")?.[1];
   }
 
-  /** Returns the last known permissions, and renews them in the background. It works without a quorum. */
+  /** Returns the cached permissions, and refreshes them in the background, so this works without a quorum. */
   permissions(): Promise<Permissions> {
     this.#known ??= this.#renew({ user: this.#name ?? "", isUnlimited: false, ranges: undefined });
     if (performance.now() > this.#expiresMs) {
@@ -79,7 +79,7 @@ export class Identity {
   async #renew(last: Permissions): Promise<Permissions> {
     try {
       const permissions = await this.#find();
-      this.#expiresMs = performance.now() + knownMs;
+      this.#expiresMs = performance.now() + cacheMs;
       return permissions;
     } catch (error) {
       if (!(error instanceof RequestError)) throw error;
@@ -112,7 +112,7 @@ export class Identity {
     try {
       return (await this.#cluster.read(services.auth.authStatus, {})).enabled;
     } catch (error) {
-      // Before etcd 3.7, only the root role may ask while authentication is enabled.
+      // Before etcd 3.7, AuthStatus requires the root role while authentication is enabled.
       if (hasStatus(error, "PERMISSION_DENIED")) return true;
       throw error;
     }

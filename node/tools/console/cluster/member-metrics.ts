@@ -1,4 +1,4 @@
-// Reads the few figures that Overview needs from a member's /metrics. etcd and etcdlike use the same names.
+// Reads the metrics that the Overview page needs from a member's /metrics. etcd and etcdlike use the same names.
 
 import type { IncomingMessage } from "node:http";
 import { contextOf, type MemberTls } from "../../../common/etcd-client/member-client.ts";
@@ -10,9 +10,9 @@ export interface MemberMetrics {
   readonly timeMs: number;
   readonly reads: number;
   readonly writes: number;
-  /** The number of WAL syncs that took at most so many seconds, in ascending order of the bound. */
+  /** The cumulative histogram buckets of the WAL fsync duration, in ascending order. */
   readonly walSyncs: readonly (readonly [boundSeconds: number, count: number])[];
-  /** etcd 3.5 has its quota only here, and not in its status. */
+  /** etcd 3.5 reports its quota only in the metrics, not in the Status response. */
   readonly quotaBytes: number;
   /** Whether the member is connected to each peer, by the peer's ID. A peer that was never connected has no entry. */
   readonly peers: ReadonlyMap<string, boolean>;
@@ -71,7 +71,7 @@ export interface Rates {
   readonly walSyncMs: number | undefined;
 }
 
-/** Returns undefined if the member has restarted in between. */
+/** Returns undefined if the member restarted between the two scrapes. */
 export function ratesBetween(before: MemberMetrics, after: MemberMetrics): Rates | undefined {
   const seconds = (after.timeMs - before.timeMs) / 1000;
   const syncs = after.walSyncs.map(

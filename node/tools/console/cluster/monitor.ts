@@ -1,4 +1,4 @@
-// Asks the members for their status and metrics, and keeps the last minutes for the charts. It asks only while a page does.
+// Polls the members' status and metrics while a browser requests them, and keeps a few minutes of samples for charts.
 
 import { alerts } from "../../../common/alerts.ts";
 import { rangeOf } from "../../../common/etcd-client/key-pages.ts";
@@ -15,14 +15,14 @@ import type { Cluster } from "./cluster.ts";
 import type { Identity } from "./identity.ts";
 import { fetchMetrics, type MemberMetrics, type Rates, ratesBetween } from "./member-metrics.ts";
 
-/** Pages that ask within this time share one result. */
-const freshMs = 1_500;
+/** Requests within this time share one cached result. */
+const cacheMs = 1_500;
 const chartMs = 5 * 60_000;
 
 interface Probe {
   readonly client: MemberClient;
   readonly status: StatusResponse | undefined;
-  /** Empty if the member responded, even with a rejection. */
+  /** Empty if the member responded, even with "permission denied". */
   readonly error: string;
   readonly rates: Rates | undefined;
   /** Undefined if the member's metrics were not read, or do not name its peers. */
@@ -50,7 +50,7 @@ export class Monitor {
     if (this.#latest === undefined || performance.now() > this.#staleMs) {
       this.#staleMs = Number.POSITIVE_INFINITY;
       this.#latest = this.#observe().finally(() => {
-        this.#staleMs = performance.now() + freshMs;
+        this.#staleMs = performance.now() + cacheMs;
       });
     }
     return this.#latest;
@@ -133,7 +133,7 @@ export class Monitor {
         status: { ...status, dbSizeQuota },
         error: "",
         rates: before && ratesBetween(before, after),
-        // Behind a load balancer or proxy, the metrics can be another process's.
+        // Behind a load balancer or proxy, the metrics may come from another process.
         peers:
           after.peers.size === 0 || after.peers.has(hexId(status.header?.memberId ?? 0n))
             ? undefined
@@ -159,11 +159,11 @@ export class Monitor {
       { linearizable: false },
       this.#cluster.options.dialTimeoutMs,
     );
-    // The last list stays in use if the member has just failed. The next probe reports that.
+    // If the member has just failed, keep the previous list. The next probe reports the failure.
     this.#members = (await list?.catch(() => undefined))?.members ?? this.#members;
   }
 
-  /** Returns the duration of a linearizable read in milliseconds, or a note that says why there is none. */
+  /** Returns the duration of a linearizable read in milliseconds, or a message that says why the read was not done. */
   async #timeRead(): Promise<number | string> {
     const [span] = await this.#identity.readable({ start: emptyBytes, end: undefined });
     if (span === undefined) return "Reads were not checked, because the user may read no key.";
@@ -274,7 +274,7 @@ function uncheckedOf({ id, name, status, error, reachedBy }: MemberRow): string[
 function alarmsOf(probes: readonly Probe[]): { readonly memberId: bigint; readonly alarm: string }[] {
   const texts = new Set(probes.flatMap(({ status }) => status?.errors ?? []));
   return [...texts].flatMap((text) => {
-    // Member ID 0 is left out of the text.
+    // Protobuf's text format omits a member ID of 0.
     const [, id = "0", alarm] = /(?:memberID:\s*(\d+)\s+)?alarm:\s*(\w+)/.exec(text) ?? [];
     return alarm === undefined ? [] : [{ memberId: BigInt(id), alarm }];
   });

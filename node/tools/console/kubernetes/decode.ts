@@ -15,7 +15,7 @@ type Fields = Record<string, unknown>;
 const kinds = new Map<string, string>(Object.entries(schema.kinds));
 const messages = new Map<string, Readonly<Record<number, string>>>(Object.entries(schema.messages));
 const magic = Buffer.from("k8s\0");
-/** No object of the API is nested nearly this deep. */
+/** Far deeper than any Kubernetes API object is nested. */
 const depthMax = 50;
 
 export interface KubernetesObject {
@@ -46,7 +46,7 @@ export function decodeKubernetes(value: Uint8Array): KubernetesObject | undefine
   }
 }
 
-/** Returns a lookup of a message's length-delimited fields. A missing one is empty. */
+/** Returns a lookup function for a message's length-delimited fields. A missing field is empty. */
 function bytesFields(bytes: Uint8Array): (field: number) => Uint8Array {
   const found = new Map<number, Uint8Array>();
   const reader = new Reader(bytes);
@@ -115,7 +115,7 @@ function jsonOf(raw: Uint8Array | bigint, type: string, depth: number): unknown 
     case "runtime.RawExtension":
       return raw.length === 0 ? null : parseExact(stringOfBytes(bytesFields(raw)(1)) || "null");
     default:
-      // A list of strings that is a map's value has a message around it.
+      // Protobuf wraps a list of strings in a message when the list is a map's value.
       return type.endsWith(".ExtraValue") ? (fields["items"] ?? []) : fields;
   }
 }

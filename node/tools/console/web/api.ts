@@ -1,4 +1,4 @@
-// Sends the page's calls to the console's server, with the token from the URL, from an earlier visit, or from a login.
+// Sends API requests to the console's server, with the token from the URL, from an earlier visit, or from a login.
 
 import type { CallName, Line, RequestOf, ResultOf, Unauthorized } from "../calls.ts";
 
@@ -33,7 +33,7 @@ export async function logOut(): Promise<void> {
   await post("logout", {}, {});
 }
 
-/** Called once the server has accepted the token, so that links without it open in this browser. */
+/** Stores the token once the server has accepted it, so that links without a token open in this browser. */
 export function rememberToken(): void {
   localStorage.setItem(tokenItem, token);
 }

@@ -1,4 +1,4 @@
-// The frame around the pages: access, navigation, the theme and keyboard shortcuts.
+// The application shell: authentication, navigation, the theme and keyboard shortcuts.
 
 import type { ComponentType } from "preact";
 import { useEffect, useLayoutEffect, useState } from "preact/hooks";
@@ -19,7 +19,7 @@ import {
   leaveQuestion,
   linkTo,
   type PageName,
-  type Place,
+  type RouteParams,
   separator,
   setSeparator,
   useRoute,
@@ -28,7 +28,7 @@ import {
 const pages: readonly {
   name: PageName;
   title: string;
-  Page: ComponentType<{ place: Place }>;
+  Page: ComponentType<{ place: RouteParams }>;
   hasTree?: true;
 }[] = [
   { name: "overview", title: "Overview", Page: OverviewPage },
@@ -64,14 +64,14 @@ function toggleTheme(): void {
 export function App() {
   const [denied, setDenied] = useState<Unauthorized | undefined>(undefined);
   useLayoutEffect(() => {
-    // The login form would replace an editor with its unsaved text.
+    // Do not show the login form while an editor has unsaved text, because the form would replace the editor.
     whenUnauthorized((reason) => leaveQuestion === undefined && setDenied(reason));
     document.documentElement.dataset["theme"] = localStorage.getItem(themeItem) ?? "";
   }, []);
-  return denied === undefined ? <Admitted /> : <Login denied={denied} onDone={() => setDenied(undefined)} />;
+  return denied === undefined ? <Session /> : <Login denied={denied} onDone={() => setDenied(undefined)} />;
 }
 
-function Admitted() {
+function Session() {
   const about = useCall("about", {});
   const isAccepted = about.data !== undefined;
   useEffect(() => {
@@ -103,8 +103,8 @@ function Frame() {
   }, [current]);
   useEffect(() => {
     const onKey = (event: KeyboardEvent) => {
-      const isTaken = (event.target as Element).closest("input, textarea, select, dialog") !== null;
-      if (isTaken || event.ctrlKey || event.metaKey || event.altKey) return;
+      const isInField = (event.target as Element).closest("input, textarea, select, dialog") !== null;
+      if (isInField || event.ctrlKey || event.metaKey || event.altKey) return;
       const numbered = pages[Number(event.key) - 1];
       if (numbered !== undefined) location.hash = linkTo(numbered.name);
       else if (event.key === "t") toggleTheme();

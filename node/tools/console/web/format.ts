@@ -42,7 +42,7 @@ export function prefixesOf(key: string): string[] {
     .map((_, i, names) => names.slice(0, i + 1).join(separator) + separator);
 }
 
-/** Compares keys by their bytes, as the store does. The order of their texts differs for escapes and for non-ASCII characters. */
+/** Compares keys by their bytes, as etcd does. Escaped text sorts differently for escapes and non-ASCII characters. */
 export function isBefore(key: string, other: string): boolean {
   const bytesOf = (text: string) =>
     text.replace(/\\(?:\\|x(\w\w)|u(\w{4}))|[^ -~]+/g, (found, byte?: string, unit?: string) => {

@@ -11,7 +11,7 @@ export const AboutContext = createContext<About | undefined>(undefined);
 export const useAbout = (): About => useContext(AboutContext) as About;
 
 export interface Loaded<T> {
-  /** The last result. It stays while the next one is loading. */
+  /** The last result, which is kept while the next result is loading. */
   readonly data: T | undefined;
   readonly error: string | undefined;
   /** Undefined unless a load that the user asked for is in progress. */
@@ -20,14 +20,14 @@ export interface Loaded<T> {
 }
 
 /**
- * Loads when `id` changes, and refreshes in the background when `tick` does. A refresh waits `restFactor` times as long as the
+ * Loads when `id` changes, and refreshes in the background when `tick` does. A refresh waits `backoffFactor` times as long as the
  * last load took, so an open page is a small load on a large store.
  */
 export function useLoad<T>(
   id: string,
   load: (options: Required<CallOptions<unknown>>) => Promise<T>,
   tick = 0,
-  restFactor = 10,
+  backoffFactor = 10,
 ): Loaded<T> {
   const [state, setState] = useState<Omit<Loaded<T>, "reload">>({
     data: undefined,
@@ -53,7 +53,7 @@ export function useLoad<T>(
             update({ error: message, progress: undefined, ...(isFirst ? { data: undefined } : {}) }),
         );
         await new Promise((resolve) =>
-          setTimeout(resolve, Math.min(60_000, restFactor * (performance.now() - began))),
+          setTimeout(resolve, Math.min(60_000, backoffFactor * (performance.now() - began))),
         );
         if (!stop.aborted && latest.current.tick === tick)
           await new Promise<void>((resolve) => Object.assign(latest.current, { wake: resolve }));
@@ -73,12 +73,12 @@ export function useCall<Name extends CallName>(
   return useLoad(JSON.stringify([name, request]), (options) => call(name, request, options), tick);
 }
 
-/** Repeats a cheap call every two seconds. It does not slow down when it has to wait for a failed member. */
+/** Repeats a cheap request every 2 seconds, without backing off when a failed member makes it slow. */
 export function usePoll<Name extends "overview" | "top">(name: Name): Loaded<ResultOf<Name>> {
   return useLoad(name, (options) => call(name, {}, options), useInterval(2_000), 0);
 }
 
-/** Returns the times of revisions as far as they are known. They load separately, because they need a quorum. */
+/** Returns the known timestamps of revisions. They load separately, because the request needs a quorum. */
 export function useTimes(revisions: readonly number[]): ResultOf<"times"> {
   return (
     useCall("times", { revisions: useAbout().kind === "etcdlike" ? revisions.slice(0, 100) : [] }).data ?? {}
@@ -95,7 +95,7 @@ function useIsVisible(): boolean {
   return isVisible;
 }
 
-/** Returns a number that rises at an interval while the page is visible. A snapshot does not change, so there it stays. */
+/** Returns a counter that increments at an interval while the page is visible. For a snapshot, it never increments. */
 export function useInterval(everyMs: number): number {
   const [tick, setTick] = useState(0);
   const isOn = [useIsVisible(), useAbout().kind !== "snapshot"].every(Boolean);
@@ -106,7 +106,7 @@ export function useInterval(everyMs: number): number {
   return tick;
 }
 
-/** Returns the latest revision at which the key or prefix changed. A hidden page gives up its connection, since a browser has few. */
+/** Returns the revision of the last change of a key or prefix. A hidden tab disconnects: browsers limit connections. */
 export function useFollow(key: string, isPrefix: boolean, isWanted = true): number {
   const [revision, setRevision] = useState(0);
   const isOn = [useIsVisible(), useAbout().kind !== "snapshot", isWanted].every(Boolean);
@@ -115,7 +115,7 @@ export function useFollow(key: string, isPrefix: boolean, isWanted = true): numb
     void (async () => {
       while (isOn && !ended.signal.aborted) {
         const onProgress = (_: string, now = 0) => setRevision(now);
-        // After a failure the page refreshes, and its own calls then report what is wrong.
+        // After a failure, trigger a refresh, whose requests then report the error.
         await call("follow", { key, isPrefix }, { stop: ended.signal, onProgress }).catch(
           () => ended.signal.aborted || setRevision(-performance.now()),
         );
@@ -130,7 +130,7 @@ export function useFollow(key: string, isPrefix: boolean, isWanted = true): numb
 export interface Action {
   readonly isBusy: boolean;
   readonly error: string | undefined;
-  /** Does nothing while earlier work is in progress. */
+  /** Does nothing while an earlier action is in progress. */
   readonly run: (work: () => Promise<unknown>) => void;
 }
 

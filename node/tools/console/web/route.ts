@@ -1,10 +1,10 @@
-// The page's place is in the URL's fragment, such as #/keys?key=a, so that every view has a link.
+// The router. The current view is stored in the URL's fragment, such as #/keys?key=a, so that every view has a link.
 
 import { useEffect, useLayoutEffect, useState } from "preact/hooks";
 
 export type PageName = "overview" | "keys" | "history" | "usage" | "leases" | "users";
 
-export interface Place {
+export interface RouteParams {
   readonly key?: string | undefined;
   readonly prefix?: string | undefined;
   readonly search?: string | undefined;
@@ -13,16 +13,16 @@ export interface Place {
 }
 
 const separatorItem = "etcdlike-separator";
-/** One ASCII character that does not occur in the escapes of keys. */
+/** One ASCII character that does not occur in key escape sequences. */
 const separatorPattern = /^(?![A-Za-z0-9\\])[ -~]$/;
 
 /** The character that ends a prefix. It comes from the link, or else from this browser's setting. */
 export let separator = "/";
-/** Set while leaving the page would lose the user's work. */
+/** The confirmation prompt to show while leaving the page would lose the user's work. */
 export let leaveQuestion: string | undefined;
 
 /** Ignores a text that cannot be a separator. */
-export function setSeparator(text: string, page: PageName, place: Place): void {
+export function setSeparator(text: string, page: PageName, place: RouteParams): void {
   if (!separatorPattern.test(text)) return;
   separator = text;
   localStorage.setItem(separatorItem, text);
@@ -32,7 +32,7 @@ export function setSeparator(text: string, page: PageName, place: Place): void {
 
 export const mayLeave = (): boolean => leaveQuestion === undefined || confirm(leaveQuestion);
 
-/** Asks the question before a navigation or a reload. */
+/** Asks the user to confirm `question` before a navigation or a reload. */
 export function useLeaveQuestion(question: string | undefined): void {
   useLayoutEffect(() => {
     if (question === undefined) return undefined;
@@ -46,7 +46,7 @@ export function useLeaveQuestion(question: string | undefined): void {
   }, [question]);
 }
 
-export function linkTo(page: PageName, place: Place = {}): string {
+export function linkTo(page: PageName, place: RouteParams = {}): string {
   const fields = Object.entries({ ...place, separator: separator === "/" ? undefined : separator }).flatMap(
     ([name, value]) =>
       value === undefined ? [] : `${name}=${encodeURIComponent(value).replaceAll("%2F", "/")}`,
@@ -54,11 +54,11 @@ export function linkTo(page: PageName, place: Place = {}): string {
   return `#/${page}${fields.length === 0 ? "" : "?"}${fields.join("&")}`;
 }
 
-export function goTo(page: PageName, place: Place): void {
+export function goTo(page: PageName, place: RouteParams): void {
   location.hash = linkTo(page, place);
 }
 
-export function useRoute(): { readonly page: string; readonly place: Place } {
+export function useRoute(): { readonly page: string; readonly place: RouteParams } {
   const [{ hash }, setRoute] = useState({ hash: location.hash });
   useEffect(() => {
     const note = ({ oldURL }: HashChangeEvent) =>

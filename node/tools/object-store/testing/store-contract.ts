@@ -1,4 +1,4 @@
-// The behaviour that every back end must have. Faults that only one of them has are tested beside it.
+// The contract tests that every storage back end must pass. Back-end-specific failures are tested with each back end.
 
 import assert from "node:assert/strict";
 import { buffer } from "node:stream/consumers";
@@ -8,43 +8,43 @@ import { type ArtifactStore, MissingArtifact, StoreError } from "../store.ts";
 
 const textOf = async (store: ArtifactStore) => String(await buffer(store.read()));
 
-async function listingOf(folder: ArtifactStore): Promise<readonly string[]> {
+async function listingOf(dir: ArtifactStore): Promise<readonly string[]> {
   const lines: string[] = [];
-  for await (const { name, sizeBytes } of folder.list()) lines.push(`${name} ${sizeBytes}`);
+  for await (const { name, sizeBytes } of dir.list()) lines.push(`${name} ${sizeBytes}`);
   return lines.sort();
 }
 
-const cases: Readonly<Record<string, (folder: ArtifactStore) => Promise<void>>> = {
-  async "a file is written once, and is read as it was written"(folder) {
-    const file = folder.extendedBy("a b/ä+%20.db");
+const cases: Readonly<Record<string, (dir: ArtifactStore) => Promise<void>>> = {
+  async "a file cannot be overwritten, and reads back unchanged"(dir) {
+    const file = dir.extendedBy("a b/ä+%20.db");
     assert.equal(await file.exists(), false);
     assert.equal(await file.write([utf8("one "), utf8(""), utf8("two")]), true);
     assert.equal(await file.write([utf8("other")]), false);
     assert.deepEqual([await file.exists(), await textOf(file)], [true, "one two"]);
-    assert.deepEqual(await listingOf(folder), ["a b/ä+%20.db 7"]);
+    assert.deepEqual(await listingOf(dir), ["a b/ä+%20.db 7"]);
   },
 
-  async "exactly one of several concurrent writers creates a file"(folder) {
+  async "exactly one of several concurrent writers creates a file"(dir) {
     const texts = ["1", "2", "3"];
-    const won = await Promise.all(texts.map((text) => folder.extendedBy("a").write([utf8(text)])));
+    const won = await Promise.all(texts.map((text) => dir.extendedBy("a").write([utf8(text)])));
     assert.deepEqual(
       texts.filter((_, i) => won[i]),
-      [await textOf(folder.extendedBy("a"))],
+      [await textOf(dir.extendedBy("a"))],
     );
   },
 
-  async "a write whose source fails leaves no file, and reports the source's error"(folder) {
+  async "a write whose source fails leaves no file, and reports the source's error"(dir) {
     function* broken() {
       yield utf8("half");
       throw new Error("the source broke");
     }
-    await folder.extendedBy("empty").write([]);
-    await assert.rejects(folder.extendedBy("a").write(broken()), /the source broke/);
-    assert.deepEqual(await listingOf(folder), ["empty 0"]);
+    await dir.extendedBy("empty").write([]);
+    await assert.rejects(dir.extendedBy("a").write(broken()), /the source broke/);
+    assert.deepEqual(await listingOf(dir), ["empty 0"]);
   },
 
-  async "replace creates or overwrites a file, and remove can be repeated"(folder) {
-    const file = folder.extendedBy("a");
+  async "replace creates or overwrites a file, and remove can be repeated"(dir) {
+    const file = dir.extendedBy("a");
     for (const text of ["first", "second"]) {
       await file.replace(utf8(text));
       assert.equal(await textOf(file), text);
@@ -53,34 +53,32 @@ const cases: Readonly<Record<string, (folder: ArtifactStore) => Promise<void>>> 
     assert.equal(await file.exists(), false);
   },
 
-  async "a missing file or folder is reported with our own errors"(folder) {
+  async "a missing file or directory is reported as a StoreError"(dir) {
     const isMissing = (error: unknown) => error instanceof StoreError && error.reason === "missing";
-    await assert.rejects(textOf(folder.extendedBy("a")), MissingArtifact);
-    await assert.rejects(folder.extendedBy("a").modifiedMs(), isMissing);
-    const listed = await listingOf(folder.extendedBy("none/")).catch((error) =>
-      isMissing(error) ? [] : error,
-    );
+    await assert.rejects(textOf(dir.extendedBy("a")), MissingArtifact);
+    await assert.rejects(dir.extendedBy("a").modifiedMs(), isMissing);
+    const listed = await listingOf(dir.extendedBy("none/")).catch((error) => (isMissing(error) ? [] : error));
     assert.deepEqual(listed, []);
-    await folder.extendedBy("none/").removeUnfinished();
+    await dir.extendedBy("none/").removeUnfinished();
   },
 
-  async "a listing has the files at any depth below the folder, and removing the folder keeps them"(folder) {
-    for (const name of ["a/1", "a/b/2", "ab/3"]) await folder.extendedBy(name).write([utf8(name)]);
-    await folder.extendedBy("a/").remove();
-    await folder.removeUnfinished();
-    assert.deepEqual(await listingOf(folder.extendedBy("a/")), ["1 3", "b/2 5"]);
+  async "a listing is recursive, and removing a directory keeps its files"(dir) {
+    for (const name of ["a/1", "a/b/2", "ab/3"]) await dir.extendedBy(name).write([utf8(name)]);
+    await dir.extendedBy("a/").remove();
+    await dir.removeUnfinished();
+    assert.deepEqual(await listingOf(dir.extendedBy("a/")), ["1 3", "b/2 5"]);
   },
 
-  async "the probe finds exclusive creates and the storage's time, and leaves no file"(folder) {
-    await folder.extendedBy("a").write([]);
-    const { isExclusive, modifiedMs } = await folder.extendedBy("probe").probe();
+  async "the probe detects conditional writes and reads the storage's clock, and leaves no file"(dir) {
+    await dir.extendedBy("a").write([]);
+    const { isExclusive, modifiedMs } = await dir.extendedBy("probe").probe();
     assert.equal(isExclusive, true);
-    assert.ok(modifiedMs >= (await folder.extendedBy("a").modifiedMs()));
-    assert.deepEqual(await listingOf(folder), ["a 0"]);
+    assert.ok(modifiedMs >= (await dir.extendedBy("a").modifiedMs()));
+    assert.deepEqual(await listingOf(dir), ["a 0"]);
   },
 };
 
-/** `empty` is a folder without files. */
+/** `empty` is a directory without files. */
 export async function checkStoreContract(t: TestContext, empty: ArtifactStore): Promise<void> {
   for (const [i, [name, check]] of Object.entries(cases).entries())
     await t.test(name, () => check(empty.extendedBy(`${i}/`)));

@@ -1,4 +1,4 @@
-// A key's versions with their differences, a prefix's recent changes, or a prefix as it was at a revision.
+// The History page: a key's versions with diffs, a prefix's recent changes, or a prefix at a past revision.
 
 import { useState } from "preact/hooks";
 import type { Version, Versions } from "../../calls.ts";
@@ -11,12 +11,12 @@ import { Card, Empty, Notice, Shown, scrollTo, submitted } from "../parts/layout
 import { RecentChanges } from "../parts/recent-changes.tsx";
 import { type Undo, UndoDialog } from "../parts/undo.tsx";
 import { ValuePane } from "../parts/value.tsx";
-import { goTo, linkTo, type Place } from "../route.ts";
+import { goTo, linkTo, type RouteParams } from "../route.ts";
 
 type OnUndo = (undo: Undo) => void;
 
-export function HistoryPage({ place }: { readonly place: Place }) {
-  // The dialog keeps its own target, so that neither a live update nor a navigation changes it.
+export function HistoryPage({ place }: { readonly place: RouteParams }) {
+  // The dialog's target is separate state, so that neither a live update nor a navigation changes it.
   const [undo, setUndo] = useState<Undo | undefined>(undefined);
   return (
     <>
@@ -26,7 +26,7 @@ export function HistoryPage({ place }: { readonly place: Place }) {
   );
 }
 
-function History({ place, onUndo }: { readonly place: Place; readonly onUndo: OnUndo }) {
+function History({ place, onUndo }: { readonly place: RouteParams; readonly onUndo: OnUndo }) {
   const { key, prefix, revision } = place;
   const tabs = (
     <div class="segments">
@@ -89,7 +89,7 @@ function KeyHistory({
   readonly name: string;
   readonly revision: number | undefined;
 }) {
-  // The list goes back from this revision. "all" includes deletions and what came before them.
+  // The list goes back from this revision. "all" also includes deletions and the versions before them.
   const [from, setFrom] = useState<number | "all">(0);
   const listed = useLoad(
     String(from),
@@ -199,7 +199,7 @@ function PrefixHistory({
 }: {
   readonly onUndo: OnUndo;
   readonly tabs: preact.JSX.Element;
-  readonly place: Place;
+  readonly place: RouteParams;
   readonly prefix: string;
 }) {
   const { kind, allowsWrites } = useAbout();
@@ -218,7 +218,7 @@ function PrefixHistory({
       if (isUndo) onUndo({ prefix: field("prefix"), revision: at });
     }),
   );
-  // The form has either a revision or a time.
+  // Typing a revision clears the time field, and vice versa.
   const clearing = (name: string) => (event: Event) => {
     const other = (event.currentTarget as HTMLInputElement).form?.elements.namedItem(name);
     if (other instanceof HTMLInputElement) other.value = "";

@@ -1,4 +1,4 @@
-// The tree or the search results on the left, and the selected key or prefix on the right.
+// The Keys page: the tree or the search results on the left, and the selected key or prefix on the right.
 
 import { useState } from "preact/hooks";
 import { countText } from "../format.ts";
@@ -7,9 +7,9 @@ import { DeleteDialog, EditDialog } from "../parts/edit.tsx";
 import { KeyTree } from "../parts/key-tree.tsx";
 import { Empty, Path, Shown, scrollTo, submitted } from "../parts/layout.tsx";
 import { ValuePane } from "../parts/value.tsx";
-import { goTo, linkTo, type Place } from "../route.ts";
+import { goTo, linkTo, type RouteParams } from "../route.ts";
 
-export function KeysPage({ place: { key, prefix, search } }: { readonly place: Place }) {
+export function KeysPage({ place: { key, prefix, search } }: { readonly place: RouteParams }) {
   const { kind, allowsWrites } = useAbout();
   const [isLive, setIsLive] = useState(true);
   const [writeCount, setWriteCount] = useState(0);

@@ -1,14 +1,14 @@
-// Leases with their keys, and the holders and waiters of locks and elections.
+// The Leases page: leases with their keys, and the holders and waiters of locks and elections.
 
 import type { Lease, Lock } from "../../calls.ts";
 import { countText, numberText, secondsText } from "../format.ts";
 import { useCall, useInterval } from "../hooks.ts";
 import { Badge, Bar, Card, Empty, KeyLink, Shown, Table } from "../parts/layout.tsx";
-import { linkTo, type Place } from "../route.ts";
+import { linkTo, type RouteParams } from "../route.ts";
 
 const waitersMax = 10;
 
-export function LeasesPage({ place: { start = "" } }: { readonly place: Place }) {
+export function LeasesPage({ place: { start = "" } }: { readonly place: RouteParams }) {
   const leases = useCall("leases", { start }, useInterval(2_000));
   return (
     <Shown of={leases}>

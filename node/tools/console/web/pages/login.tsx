@@ -1,4 +1,4 @@
-// What a visitor sees without access: the login form, or where to find the token.
+// The page for an unauthenticated visitor: the login form, or a hint on where to find the token.
 
 import type { Unauthorized } from "../../calls.ts";
 import { logIn } from "../api.ts";

@@ -1,4 +1,4 @@
-// The first page: what is wrong, the members, and charts of throughput and latency.
+// The Overview page: problems, members, and charts of throughput and latency.
 
 import { useState } from "preact/hooks";
 import type { MemberRow, Overview } from "../../calls.ts";
@@ -140,15 +140,15 @@ function cellsOf(
   _: number,
   all: readonly MemberRow[],
 ) {
-  const isUnasked = status === undefined && error === "";
-  const fault = error !== "" ? "not responding" : isUnasked && missedBy.length > 0 && "unreachable";
+  const isUnchecked = status === undefined && error === "";
+  const fault = error !== "" ? "not responding" : isUnchecked && missedBy.length > 0 && "unreachable";
   const first = [
     <b key="name">{name}</b>,
     <span key="id" class="key whole">
       {id}
     </span>,
     <Badge key="role" tone={fault ? "critical" : role === "leader" ? "accent" : "neutral"}>
-      {fault || (isUnasked && role === "follower" && reachedBy.length === 0 ? "not checked" : role)}
+      {fault || (isUnchecked && role === "follower" && reachedBy.length === 0 ? "not checked" : role)}
     </Badge>,
     <span key="url" class="key whole">
       {url}

@@ -1,4 +1,4 @@
-// What fills the store, and who loads it.
+// The Usage page: the largest prefixes and keys, and the busiest clients.
 
 import type { ComponentChildren } from "preact";
 import type { Footprint, Top, Traffic } from "../../calls.ts";
@@ -6,11 +6,11 @@ import { bytesText, countText, numberText, secondsText } from "../format.ts";
 import { useAbout, useCall, usePoll } from "../hooks.ts";
 import { Bar, Card, Empty, KeyLink, Notice, Path, Shown, Table } from "../parts/layout.tsx";
 import { branching, sizeOf, Treemap } from "../parts/treemap.tsx";
-import { linkTo, type Place, separator } from "../route.ts";
+import { linkTo, type RouteParams, separator } from "../route.ts";
 
 const rowsMax = 10;
 
-export function UsagePage({ place: { prefix = "" } }: { readonly place: Place }) {
+export function UsagePage({ place: { prefix = "" } }: { readonly place: RouteParams }) {
   const { kind } = useAbout();
   return (
     <>

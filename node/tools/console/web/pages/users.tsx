@@ -1,4 +1,4 @@
-// Users with their roles, and roles with their key ranges.
+// The Users page: users with their roles, and roles with their key ranges.
 
 import type { Role } from "../../calls.ts";
 import { useCall, useInterval } from "../hooks.ts";

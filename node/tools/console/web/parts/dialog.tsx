@@ -6,7 +6,7 @@ import { mayLeave, useLeaveQuestion } from "../route.ts";
 
 interface Props {
   readonly title: string;
-  /** If set, the user must confirm this before the dialog closes or the page is left. */
+  /** If set, the user must confirm this question before closing the dialog or leaving the page. */
   readonly question?: string | undefined;
   readonly onClose: () => void;
   readonly children: ComponentChildren;

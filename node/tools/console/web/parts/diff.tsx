@@ -1,4 +1,4 @@
-// Shows how a version of a key differs from the one before it.
+// Shows the diff between a version of a key and the previous version.
 
 import { diffLines } from "diff";
 import type { ComponentChildren } from "preact";
@@ -25,14 +25,14 @@ interface Comparison {
   readonly shown: Value | null;
   readonly hasSecret: boolean;
   readonly isTruncated: boolean;
-  /** True if a lack of differences means that the bytes are equal. */
+  /** True if an empty diff means that the bytes are equal. */
   readonly isIdentical: boolean;
 }
 
 interface Props {
   readonly name: string;
   readonly version: Version;
-  /** Further buttons. */
+  /** Additional buttons. */
   readonly children: ComponentChildren;
 }
 
@@ -90,7 +90,7 @@ export function Diff({ name: key, version, children }: Props) {
   );
 }
 
-/** With "auto", this goes on to more literal formats until one shows a difference, such as in the whitespace of JSON. */
+/** With "auto", tries more literal formats until a difference shows, such as a change in JSON whitespace. */
 async function compared(
   version: Version,
   wanted: Format | "auto",

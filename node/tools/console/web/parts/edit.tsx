@@ -10,7 +10,7 @@ import { Dialog } from "./dialog.tsx";
 import { Notice, Scope, Shown, submitted } from "./layout.tsx";
 
 interface Props {
-  /** The key. For a new key, this is the text that its field starts with. */
+  /** The key. For a new key, this is the initial text of the key field. */
   readonly name: string;
   readonly onClose: () => void;
   readonly onDone: () => void;
@@ -114,7 +114,7 @@ function jsonErrorOf(text: string): string | undefined {
   }
 }
 
-/** With `shownRevision`, the dialog deletes one key, and only the version that the page showed. Otherwise it deletes a prefix. */
+/** With `shownRevision`, deletes one key if it is still at that revision. Otherwise deletes a prefix. */
 export function DeleteDialog({
   name: key,
   shownRevision,

@@ -1,4 +1,4 @@
-// The tree of keys. Each open prefix loads one page of names, so the size of the store does not matter. Sizes follow later.
+// The key tree. Each expanded prefix loads one page of names, so the store's size does not matter. Sizes load later.
 
 import { useEffect, useState } from "preact/hooks";
 import type { Name } from "../../calls.ts";
@@ -63,7 +63,7 @@ function Children({
   const limit = useAbout().kind === "etcd" || revision > 0 ? 0 : (names.data?.items.length ?? 0);
   const figures = useLoad(
     JSON.stringify([prefix, start, limit > 0]),
-    // Deleted children have figures too, so the list needs room for them.
+    // The response also includes deleted children, so request more than the number of names.
     async (options) =>
       limit === 0 ? [] : call("figures", { prefix, separator, start, limit: limit + 50 }, options),
     tick,
@@ -147,7 +147,7 @@ function Children({
   );
 }
 
-/** The keys of the ARIA tree pattern. */
+/** Handles the keyboard navigation of the ARIA tree pattern. */
 function move(event: KeyboardEvent, choose: Tree["choose"]): void {
   const items = [...(event.currentTarget as Element).querySelectorAll<HTMLElement>("[role=treeitem]")];
   const item = event.target as HTMLElement;

@@ -58,7 +58,7 @@ export function Progress({ text }: { readonly text: string }) {
   );
 }
 
-/** Shows the data once it is there, and otherwise the progress or the error. */
+/** Renders the data once it has loaded, and otherwise the progress or the error. */
 export function Shown<T>({
   of,
   children,
@@ -188,7 +188,7 @@ export function Scope({ name, isPrefix }: { readonly name: string; readonly isPr
 
 const markedCharactersMax = 100_000;
 
-/** Highlights the characters that the eye would miss: spaces at the end of a line, tabs, and unusual or zero-width spaces. */
+/** Highlights invisible characters: trailing spaces, tabs, and unusual or zero-width spaces. */
 export function marked(text: string): ComponentChildren {
   if (text.length > markedCharactersMax) return text;
   return text
@@ -227,7 +227,7 @@ export function CopyButton({
   );
 }
 
-/** Returns a submit handler that passes the form's fields on, including the name and value of the pressed button. */
+/** Returns a submit handler that calls `use` with the form's fields, including the pressed button's value. */
 export function submitted(use: (field: (name: string) => string) => void): (event: SubmitEvent) => void {
   return (event) => {
     event.preventDefault();

@@ -1,8 +1,8 @@
-// Shows one of the chart's runbooks. They use little Markdown: headings, lists, code, emphasis, and links to the manual.
+// Shows a runbook from the Helm chart. Supports only a Markdown subset: headings, lists, code, emphasis and links.
 
 import { Dialog } from "./dialog.tsx";
 
-/** The bundler puts the runbooks here, by the names of their alerts. */
+/** The runbooks by alert name, injected by the bundler. */
 declare const RUNBOOKS: Readonly<Record<string, string>>;
 
 export function Runbook({ name, onClose }: { readonly name: string; readonly onClose: () => void }) {

@@ -13,7 +13,7 @@ const tileShareMin = 0.002;
 const hues = [222, 168, 28, 280, 340, 196, 96, 48];
 
 interface Tile extends Omit<UsageNode, "children"> {
-  /** Stands for the children of `key` that have no tile. */
+  /** This tile represents all children of `key` that are too small for a separate tile. */
   readonly isRest: boolean;
   readonly children: readonly Tile[];
 }

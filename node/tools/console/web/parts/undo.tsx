@@ -1,4 +1,4 @@
-// Shows what it would take to put a prefix or one key back to a revision, and does it after a confirmation.
+// Previews the changes that revert a prefix or a key to a revision, and applies them after confirmation.
 
 import { useState } from "preact/hooks";
 import type { UndoAction, UndoResult, UndoTarget } from "../../calls.ts";
@@ -16,7 +16,7 @@ const actions = {
 } as const satisfies Record<UndoAction, unknown>;
 
 export interface Undo extends UndoTarget {
-  /** An earlier revision at which the key had the same value. The user knows the version by it, but it may be compacted. */
+  /** The revision to display: the version's mod revision, which is earlier than `revision` and may be compacted. */
   readonly shownRevision?: number;
 }
 

@@ -20,11 +20,11 @@ const formatNames: Readonly<Record<Format, string>> = {
 
 interface Props {
   readonly name: string;
-  /** 0 is the current revision. Only that one can be changed. */
+  /** 0 means the current revision. Past revisions are read-only. */
   readonly revision: number;
   readonly tick: number;
   readonly onWritten?: () => void;
-  /** Further buttons. */
+  /** Additional buttons. */
   readonly children?: ComponentChildren;
 }
 
@@ -146,7 +146,7 @@ export function ValuePane({ name: key, revision, tick, onWritten, children }: Pr
   );
 }
 
-/** Marks the field names of JSON and YAML, and a text's final newline. */
+/** Highlights the field names of JSON and YAML, and the final newline of plain text. */
 function highlighted({ text, format }: Value) {
   if (format === "text" && text.endsWith("\n"))
     return [
