@@ -26,7 +26,7 @@ const pages = new Map(
 
 const reference = await referencePages();
 
-/** How GitHub names the place of a heading. */
+/** Returns the anchors that GitHub generates for a page's headings. */
 function anchorsOf(page: string): ReadonlySet<string> {
   const headings = withoutCode(page).matchAll(/^#+ (.+)$/gm);
   return new Set(
@@ -41,7 +41,7 @@ function anchorsOf(page: string): ReadonlySet<string> {
 
 const withoutCode = (page: string): string => page.replace(/^ *```[\s\S]*?^ *```$/gm, "");
 
-/** The commands of a page's shell blocks, one a line. */
+/** Returns the commands in a page's shell blocks, with continuation lines joined. */
 function commandsOf(page: string): readonly string[] {
   const blocks = [...page.matchAll(/^ *```sh\n([\s\S]*?)^ *```$/gm)].map(([, block = ""]) => block);
   return blocks.flatMap((block) => block.replace(/\\\n\s*|^ +/gm, "").split("\n"));
@@ -49,7 +49,7 @@ function commandsOf(page: string): readonly string[] {
 
 const commands = [...pages].flatMap(([path, page]) => commandsOf(page).map((command) => ({ path, command })));
 
-test("every link leads to a file, and to a heading in it", () => {
+test("every link points to an existing file and heading", () => {
   const broken: string[] = [];
   for (const [path, page] of pages) {
     for (const [, target = ""] of withoutCode(page).matchAll(/\]\(([^)\s]+)\)/g)) {
@@ -66,7 +66,7 @@ test("every link leads to a file, and to a heading in it", () => {
   assert.deepEqual(broken, []);
 });
 
-test("every file and folder that a page names is there", () => {
+test("every file and directory that a page names exists", () => {
   const missing = [...pages].flatMap(([path, page]) =>
     [...page.matchAll(/`((?:node|operator|test|charts|crds|proto)\/[\w./-]*)`/g)]
       .map(([, place = ""]) => place)
@@ -76,17 +76,19 @@ test("every file and folder that a page names is there", () => {
   assert.deepEqual(missing, []);
 });
 
-test("every page of the documentation is linked from the README", () => {
-  const readme = pages.get("README.md") ?? "";
-  const pagesOfDocs = [...pages.keys()].filter((path) => path.startsWith("docs/"));
-  assert.ok(pagesOfDocs.length > 10);
+test("the README links the manual's index, and the index links every page", () => {
+  const indexPath = "docs/README.md";
+  assert.ok(pages.get("README.md")?.includes(`](${indexPath})`));
+  const index = pages.get(indexPath) ?? "";
+  const manual = [...pages.keys()].filter((path) => path.startsWith("docs/") && path !== indexPath);
+  assert.ok(manual.length > 10);
   assert.deepEqual(
-    pagesOfDocs.filter((path) => !readme.includes(`](${path})`)),
+    manual.filter((path) => !index.includes(`](${relative("docs", path)})`)),
     [],
   );
 });
 
-test("every npm script that is named exists", () => {
+test("every npm script that a page names exists", () => {
   const { scripts } = JSON.parse(readFileSync(join(root, "package.json"), "utf8")) as {
     scripts: Record<string, string>;
   };
@@ -103,7 +105,7 @@ test("every npm script that is named exists", () => {
   );
 });
 
-test("a member takes every command line that is shown for it", () => {
+test("a member accepts every command line that a page shows", () => {
   const shown = commands.filter(({ command }) => /^etcdlike( --|$)/.test(command));
   assert.ok(shown.length > 0);
   for (const { path, command } of shown) {
@@ -113,7 +115,7 @@ test("a member takes every command line that is shown for it", () => {
   }
 });
 
-test("commands on files have every flag that is shown for them", async () => {
+test("subcommands have every flag that a page shows for them", async () => {
   const shown = commands.flatMap(({ path, command }) => {
     const match = /^etcdlike ((?:snapshot |archive )?[a-z][a-z-]*)( .*)?$/.exec(command);
     return match === null ? [] : [{ path, words: match[1] ?? "", rest: match[2] ?? "" }];
@@ -129,7 +131,7 @@ test("commands on files have every flag that is shown for them", async () => {
   }
 });
 
-test("the chart has every value that is set", () => {
+test("the chart has every value that a page sets", () => {
   const set = [...pages].flatMap(([page, text]) =>
     [...text.matchAll(/--set ([\w.]+)=/g)].map(([, path = ""]) => ({ page, path })),
   );
@@ -200,7 +202,7 @@ test("descriptions are escaped for Markdown, except in code spans", () => {
   assert.equal(table(["h"], [["`a|b`"]]), "| h |\n|---|\n| `a\\|b` |");
 });
 
-test("the page of exit codes has them all", () => {
+test("the exit code reference lists every exit code", () => {
   const page = pages.get("docs/reference/exit-codes.md") ?? "";
   const listed = [...page.matchAll(/^\| (\d+) \| ([A-Z_]+) \|/gm)].map(([, code, reason]) => [
     reason,
@@ -209,7 +211,7 @@ test("the page of exit codes has them all", () => {
   assert.deepEqual(Object.fromEntries(listed), exitCodes);
 });
 
-test("every metric that is said to be there is there", async () => {
+test("a member exports every metric that the reference recommends watching", async () => {
   const metrics = createMetrics({ isExtensive: true, features: [] });
   metrics.attachPeers(nodeId(1n));
   const exposed = `${await metrics.scrape()}\n${readFileSync(join(root, "node", "observe", "status.ts"), "utf8")}`;

@@ -1,4 +1,4 @@
-// `npm run docs` writes docs/reference from the descriptions in the source. Each page has a generator in this folder,
+// `npm run docs` writes docs/reference from the descriptions in the source. Each page has a generator in this directory,
 // and test/docs.test.ts fails when a page is stale or something on it has no description.
 
 import { writeFileSync } from "node:fs";
